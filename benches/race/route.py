@@ -18,7 +18,7 @@ class Route:
 
     def __enter__(self):
         own = lab.directory()
-        self.key, self.config, self.known_hosts = own / "id_ed25519", own / "ssh_config", own / "known_hosts"
+        self.key = own / "id_ed25519"
         if self.rtt_ms or self.counting:
             self.relay = subprocess.Popen(
                 [sys.executable, "-m", "race.relay", str(self.rtt_ms), *self.hosts.values()],
@@ -29,7 +29,8 @@ class Route:
             )
             ports = json.loads(self.relay.stdout.readline())["ports"]
             self.ports = {address: ("127.0.0.1", port) for address, port in ports.items()}
-            self._write_access(own)
+        # Not the lab's own file, which avoids the costs of the default key exchange.
+        self._write_access(own)
         return self
 
     def __exit__(self, *_):
