@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -28,7 +29,9 @@ pub(super) fn control_folder() -> std::io::Result<TempDir> {
     }
     let folder = made?;
     if let (Some(parent), Ok(metadata)) = (folder.path().parent(), std::fs::metadata(folder.path())) {
-        remove_dead(parent, metadata.uid());
+        // Not for each host: the work would grow with the square of their number.
+        static CLEANED: Once = Once::new();
+        CLEANED.call_once(|| remove_dead(parent, metadata.uid()));
     }
     Ok(folder)
 }
