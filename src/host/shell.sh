@@ -11,8 +11,8 @@ end='#kuboard-ha end'
 # With one of these, each bash of a script would run ~/.bashrc.
 unset SSH_CLIENT SSH2_CLIENT
 # Runs a script from standard input. An argument is limited to 128 KiB and visible to all users, and a file needs a
-# writable disk.
-runner='text=$(cat); exec </dev/null; eval "$text"'
+# writable disk. Without the name, bash would read byte by byte.
+runner='. /proc/self/fd/0'
 
 send() { printf '\n%s\n' "$*" >&3 2>/dev/null || quit; }
 
@@ -84,7 +84,7 @@ read_text() {
 # timed out.
 # shellcheck disable=SC2086  # the interpreter may have arguments
 run_observation() {
-    printf '%s\n' "$prelude" "$runtime" "$2" |
+    printf '%s\n' 'exec </dev/null' "$prelude" "$runtime" "$2" 2>/dev/null |
         timeout -k 5 "$1" $interpreter -c "$runner" kuboard-ha 3>&- 4<&-
 }
 
@@ -118,15 +118,14 @@ $text"
     code=${printed##*[!0-9]}
     printed=${printed%?"$code"}
     # The controller reads the output by its size, so nothing in it can pass for a frame.
-    send "gathered $code ${#printed} $other"
-    printf '%s' "$printed" >&3 2>/dev/null || quit
+    printf '\n%s\n%s' "gathered $code ${#printed} $other" "$printed" >&3 2>/dev/null || quit
 }
 
 # The record of another run that holds the lease into $other, or nothing. Creates no file and locks only for the test.
 find_other() {
     other=''
     [ -z "$leased" ] && [ -e "$STATE/lease" ] || return 0
-    (exec 8<"$STATE/lease" && ! flock -s -n 8) 2>/dev/null || return 0
+    ! flock -s -n 8 2>/dev/null 8<"$STATE/lease" || return 0
     read_active_holder
     other=$holder
 }
