@@ -15,7 +15,7 @@ help:
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, shellcheck'
 	@echo 'make advisories  known vulnerabilities of the dependencies (downloads the RustSec database)'
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
-	@echo 'make bench       compare with a shell script, pyinfra and Ansible (hours; see benches/README.md)'
+	@echo 'make bench       compare with a shell script, pyinfra and Ansible (one hour; see benches/README.md)'
 	@echo 'make install     install kuboard-ha with cargo'
 	@echo 'make dist        build a static program for amd64 as an archive and a Debian package, in target/dist'
 	@echo 'make dist-test   try both on Debian 11 and on a system without glibc'

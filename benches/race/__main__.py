@@ -19,9 +19,9 @@ def numbers(text):
 def main():
     names = [kind.name for kind in tools.ALL]
     parser = argparse.ArgumentParser(prog="benches/run", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="number of rounds (default 5)")
-    parser.add_argument("--rtt", type=numbers, default=[0, 20, 100], help="round-trip times in ms (default 0,20,100)")
-    parser.add_argument("--hosts", type=numbers, default=[3, 20, 50], help="additional numbers of hosts (default 3,20,50)")
+    parser.add_argument("--rounds", type=int, default=3, help="number of rounds (default 3)")
+    parser.add_argument("--rtt", type=numbers, default=[0, 100], help="round-trip times in ms (default 0,100)")
+    parser.add_argument("--hosts", type=numbers, default=[50], help="additional numbers of hosts (default 50)")
     parser.add_argument("--only", type=lambda text: text.split(","), default=names, help=f"only these tools (default {','.join(names)})")
     parser.add_argument("--no-counts", action="store_true", help="do not count connections, commands and bytes")
     parser.add_argument("--report", action="store_true", help="only write the report, from the earlier results")
