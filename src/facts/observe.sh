@@ -131,8 +131,13 @@ read_mounts() {
 		if cd -P -- "$near" 2>/dev/null; then pwd -P; else realpath "$near"; fi
 	done
 	cd /
-	section mounted
-	findmnt -n -r -o TARGET,FSTYPE,OPTIONS,UUID,MAJ:MIN 2>/dev/null
+	print_later mounted /proc/self/mountinfo
+}
+
+# read_disks : the UUID of each mount, by its number.
+read_disks() {
+	section disks
+	findmnt -n -r -o ID,UUID 2>/dev/null
 }
 
 # read_packages NAME... : installed versions, by Debian package name.
@@ -236,7 +241,7 @@ only $1"
 # read_texts : prints the requested texts. One process reads them all, because the shell reads byte by byte.
 read_texts() {
 	section texts
-	printf '%s\n' "$shown" | awk -v mark="$mark" '
+	awk -v mark="$mark" '
 		function guarded(line) {
 			gsub(/:\/\/[^ \/]*@/, "://***@", line)
 			# The name of a server may contain such a word.
@@ -261,15 +266,18 @@ read_texts() {
 				print line
 			}
 			close($2)
-		}'
+		}' <<-SHOWN
+			$shown
+		SHOWN
 }
 
-# read_directories PATH... : which of them are not empty.
+# read_directories PATH... : which of them are not empty. A service could put links there, so none is followed.
 read_directories() {
 	section directories
 	for path in "$@"; do
-		for entry in "$path"/* "$path"/.[!.]*; do
-			case ${entry##*/} in aside-* | lost+found) continue ;; esac
+		[ ! -L "$path" ] || continue
+		for entry in "$path"/* "$path"/.*; do
+			case ${entry##*/} in . | .. | aside-* | lost+found) continue ;; esac
 			# A pattern that matches nothing stays as it is.
 			if [ -L "$entry" ] || [ -e "$entry" ]; then printf '%s\n' "$path" && break; fi
 		done
@@ -351,16 +359,32 @@ read_docker() {
 	esac
 }
 
-# ask_docker 'IMAGE...' : answers of the engine to curl, each followed by `url ADDRESS STATUS`, with status
-# 000 if there was none. All of them take a third of the time of one call of the docker client. The list of
-# containers does not contain environments. The version is taken from the headers, because the engine runs
-# programs to answer a question for it.
+# ask_docker 'IMAGE...' : answers of the engine, each followed by `url ADDRESS STATUS`, with status 000 if there was
+# none. The list of containers does not contain environments. The version is taken from the headers, because the
+# engine runs programs to answer a question for it. Perl starts in 2 ms, curl in 12 ms. Needs a subshell.
+docker_socket=/run/docker.sock
 ask_docker() {
-	command -v curl >/dev/null 2>&1 && [ -S /run/docker.sock ] || return 0
+	[ -S "$docker_socket" ] || return 0
 	set -- "$1" 'http://docker/containers/json?all=1'
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
-	curl -s -g -i -m 4 --noproxy '*' --unix-socket /run/docker.sock -w '\nurl %{url_effective} %{http_code}\n' "$@"
+	if command -v perl >/dev/null 2>&1; then
+		# AF_UNIX and SOCK_STREAM are 1. The module with their names would double the time.
+		# shellcheck disable=SC2016  # Perl fills in its own variables
+		exec perl -e 'my $socket = pack "S Z*", 1, shift;
+			sub silent { print "\nurl $url 000\n"; exit }
+			$SIG{ALRM} = $SIG{PIPE} = \&silent;
+			undef $/;
+			for $url (@ARGV) {
+				alarm 4;
+				socket(ENGINE, 1, 1, 0) && connect(ENGINE, $socket) or silent;
+				syswrite ENGINE, "GET " . substr($url, length "http://docker") . " HTTP/1.0\r\nHost: docker\r\n\r\n";
+				my $answer = <ENGINE>;
+				$answer =~ m{^HTTP/\S+ (\d+)} or silent;
+				print "$answer\nurl $url $1\n";
+			}' "$docker_socket" "$@"
+	fi
+	exec curl -s -g -i -m 4 --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
 }
 
 # call_docker 'CONTAINER...' 'IMAGE...' : the same with the docker client. Its calls are slow, so they run in
@@ -389,8 +413,8 @@ docker_or_silent() {
 
 # The start of the names of their files.
 probes=/run/kuboard-ha-look.$mark
-: >"$probes.took" || fail 'cannot write to /run'
-trap 'rm -rf "$probes".*' EXIT
+printf '%s parts\n' "$mark" >"$probes.took" || fail 'cannot write to /run'
+trap 'rm -rf "$probes"*' EXIT
 trap 'exit 1' TERM HUP INT
 
 # beside NAME FUNCTION [ARGUMENT...] : starts a probe in the background.
@@ -410,7 +434,7 @@ beside() {
 probe_ended() {
 	read -r time_now _ </proc/uptime
 	# shellcheck disable=SC2031
-	printf '%s %s %s\n' "$probe_name" "$probe_started" "$time_now" >"$probes.took.$probe_name"
+	printf '%s %s %s\n' "$probe_name" "$probe_started" "$time_now" >>"$probes.took"
 }
 
 # ask_all LIMIT NAME HOST PORT PATH BODY NEXT_NAME NEXT ... : sends requests one after the other from one
@@ -434,7 +458,7 @@ ask_each() {
 			read -r started _ </proc/uptime
 			if ask "$2" "$3" "$4" "$5"; then printf "%s" "$answer"; else printf "\nexit %s" "$?"; fi >>"$probes.$1"
 			read -r ended _ </proc/uptime
-			printf "%s %s %s\n" "$1" "$started" "$ended" >"$probes.took.$1"
+			printf "%s %s %s\n" "$1" "$started" "$ended" >>"$probes.took"
 			if [ -n "$6" ]; then
 				header "$6"
 				eval "$7" >>"$probes.$6"
@@ -444,12 +468,20 @@ ask_each() {
 		wait' - "$@"
 }
 
+later=
+# print_later SECTION FILE : prints a file with the output of the probes, which saves a process.
+print_later() {
+	printf '%s %s\n' "$mark" "$1" >"$probes-$1"
+	later="$later $probes-$1 $2"
+}
+
 # print_probes : waits for all probes and prints their sections.
 print_probes() {
 	section wait
 	wait
-	printf '%s parts\n%s\n' "$mark" "${part_times%
-*}" >"$probes.took"
-	cat "$probes".*
+	printf '%s\n' "${part_times%
+*}" >>"$probes.took"
+	# shellcheck disable=SC2086  # our paths contain no spaces
+	cat $later "$probes".*
 	section end
 }

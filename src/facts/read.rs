@@ -47,6 +47,7 @@ pub fn read(requests: &FactRequests, text: &str) -> (HostFacts, bool) {
             space: &lines("rooms"),
             real_paths: &lines("reals"),
             mounted: &lines("mounted"),
+            disks: &lines("disks"),
         }),
         packages: packages(requests, &lines("packages")),
         links: files::links(&entries, requests.links.union(&requests.directories)),

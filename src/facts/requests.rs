@@ -12,6 +12,8 @@ use crate::shell::Procedure;
 pub struct FactRequests {
     /// Paths; their file systems are observed.
     pub paths: BTreeSet<String>,
+    /// Whether the UUIDs of these file systems are needed.
+    pub disk_ids: bool,
     /// Ports that only certain hosts should be connected to.
     pub ports: BTreeSet<u16>,
     /// Packages by Debian name; their versions are observed.

@@ -62,6 +62,9 @@ pub fn script(requests: &FactRequests) -> String {
             let _ = writeln!(text, "{function}{}", words(names));
         }
     }
+    if requests.disk_ids {
+        text.push_str("read_disks\n");
+    }
     for (path, request) in &requests.files {
         let (function, names) = match request {
             FileRequest::Shown => ("read_text", &[][..]),

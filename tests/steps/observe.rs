@@ -3,6 +3,8 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::symlink;
+use std::os::unix::net::UnixListener;
 use std::sync::{Arc, Mutex};
 
 use kuboard_ha::facts::model::Observed;
@@ -198,7 +200,7 @@ PATH=$PWD/bin:$PATH
 fn docker_without_answer_is_unknown() {
     let docker = DockerRequest { containers: ["kuboard".into()].into(), images: ["a/b:1".into()].into() };
     let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
-    // The engine seems to run, and curl cannot ask it.
+    // The engine seems to run, and only the client can ask it.
     let asks = "is_active() { true; }\nask_docker() { :; }\nbeside docker";
     let script = format!("{SLOW_DOCKER}{}", facts_script(&requests).replacen("beside docker", asks, 1));
     in_every_shell(|scratch| {
@@ -214,6 +216,90 @@ fn docker_without_answer_is_unknown() {
                 "{call}: {:?}",
                 facts.docker
             );
+        }
+    });
+}
+
+/// An engine with the container `kuboard` and the image `a/b:1`. It hangs for the image `hangs:1`, and sends half an answer for `cut:1`.
+fn docker_engine(listener: &UnixListener) {
+    let mut waiting = Vec::new();
+    for mut caller in listener.incoming().flatten() {
+        let lines = BufReader::new(&caller).lines().map_while(Result::ok);
+        let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        let (status, body) = match head[0].split(' ').nth(1).unwrap() {
+            "/containers/json?all=1" => (200, "[{\"Names\":[\"/kuboard\"],\"State\":\"running\"}]\n"),
+            "/images/a/b:1/json" => (200, "{\"Id\":\"sha256:ab\"}\n"),
+            "/images/cut:1/json" => (200, "{\"Id\":"),
+            "/images/hangs:1/json" => {
+                waiting.push(caller);
+                continue;
+            }
+            _ => (404, "{\"message\":\"No such image\"}\n"),
+        };
+        let _ = write!(caller, "HTTP/1.0 {status} -\r\nServer: Docker/20.10.24 (linux)\r\n\r\n{body}");
+    }
+}
+
+#[test]
+fn docker_engine_is_asked_with_perl_or_curl() {
+    let scratch = Scratch::new(&["dash"]);
+    let listener = UnixListener::bind(scratch.path("docker.sock")).unwrap();
+    std::thread::spawn(move || docker_engine(&listener));
+    for tool in ["perl", "curl"] {
+        scratch
+            .run(&format!("mkdir {tool}; ln -s /usr/bin/{tool} {tool}; ln -s /bin/false {tool}/docker"))
+            .unwrap();
+        let observe = |image: &str| {
+            let docker = DockerRequest {
+                containers: ["kuboard".into()].into(),
+                images: ["a/b:1".into(), image.into()].into(),
+            };
+            let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
+            let only_tool =
+                format!("is_active() {{ true; }}\ndocker_socket=docker.sock PATH=$PWD/{tool} beside docker");
+            let script = facts_script(&requests).replacen("beside docker", &only_tool, 1);
+            read(&requests, &scratch.run(&script).unwrap()).0.docker
+        };
+        let docker = observe("missing:1").known().cloned().flatten().expect(tool);
+        assert_eq!(docker.version.as_deref(), Some("20.10.24"), "{tool}");
+        assert_eq!(docker.images, [("a/b:1".to_owned(), "sha256:ab".to_owned())].into(), "{tool}");
+        assert!(docker.containers["kuboard"].running, "{tool}");
+        for image in ["hangs:1", "cut:1"] {
+            assert_eq!(observe(image).known(), None, "{tool}, {image}");
+        }
+    }
+}
+
+#[test]
+fn content_of_a_directory_is_found_without_following_links() {
+    in_every_shell(|scratch| {
+        scratch.run("mkdir -p empty/lost+found empty/aside-1 hidden/..data plain/data").unwrap();
+        symlink("plain", scratch.path("link")).unwrap();
+        let path = |name| scratch.path(name).to_str().unwrap().to_owned();
+        let directories = ["empty", "hidden", "link", "plain"].map(path).into();
+        let output =
+            scratch.run(&facts_script(&FactRequests { directories, ..FactRequests::default() })).unwrap();
+        let found = sections(&output).into_iter().find(|section| section.name == "directories").unwrap();
+        assert_eq!(found.lines, ["hidden", "plain"].map(path));
+    });
+}
+
+#[test]
+fn mounts_are_those_that_findmnt_reports() {
+    in_every_shell(|scratch| {
+        let requests = FactRequests {
+            paths: ["/".into(), "/proc".into()].into(),
+            disk_ids: true,
+            ..FactRequests::default()
+        };
+        let mounts = scratch.observe(&requests).mounts;
+        for path in &requests.paths {
+            let mount = mounts[path].clone();
+            let observed = [mount.point, mount.kind, mount.uuid.unwrap_or_default(), mount.device.unwrap()];
+            let expected = scratch
+                .run(&format!("findmnt -n -r -o TARGET,FSTYPE,UUID,MAJ:MIN {path} | tail -n 1"))
+                .unwrap();
+            assert_eq!(observed.join(" "), expected.trim());
         }
     });
 }

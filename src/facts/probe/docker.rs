@@ -22,8 +22,11 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     let mut docker = Docker::default();
     let mut answer = "";
     for line in &lines[1..] {
-        if let Some(url) = line.strip_prefix("url ") {
-            engine(url, answer, &mut docker);
+        if let Some(url) = line.strip_prefix("url ").and_then(|url| url.strip_suffix(" 200")) {
+            let Ok(value) = serde_json::from_str(answer) else {
+                return Observed::Unknown("the answer of docker is incomplete".to_owned());
+            };
+            engine(url, &value, &mut docker);
         } else if let Some(version) = line.strip_prefix("Server: Docker/") {
             docker.version = version.split_whitespace().next().map(str::to_owned);
         }
@@ -63,11 +66,9 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
 }
 
 /// Parses an answer of the engine: the list of containers, or an image.
-fn engine(url: &str, answer: &str, docker: &mut Docker) {
-    let Ok(value) = serde_json::from_str::<Value>(answer) else { return };
+fn engine(url: &str, value: &Value, docker: &mut Docker) {
     let text = |value: &Value| value.as_str().map(str::to_owned);
-    let address = url.split(' ').next().unwrap_or_default();
-    let path = address.trim_start_matches("http://docker/");
+    let path = url.trim_start_matches("http://docker/");
     if let Some(name) = path.strip_prefix("images/").and_then(|rest| rest.strip_suffix("/json")) {
         docker.images.extend(text(&value["Id"]).map(|id| (name.to_owned(), id)));
         let digests = value["RepoDigests"].as_array().into_iter().flatten().filter_map(Value::as_str);

@@ -1,6 +1,6 @@
 //! File systems.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::model::Mount;
 
@@ -13,13 +13,16 @@ pub struct Storage<'t> {
     pub space: &'t [&'t str],
     /// The real path of each `NEAR`, in the order of `paths`.
     pub real_paths: &'t [&'t str],
-    /// `TARGET TYPE OPTIONS [UUID] [DEVICE]` of all mounts, in the order in which they were mounted.
+    /// `/proc/self/mountinfo`: all mounts, in the order in which they were mounted.
     pub mounted: &'t [&'t str],
+    /// `MOUNT_ID UUID`, if requested.
+    pub disks: &'t [&'t str],
 }
 
 /// The file system of each path: the last one mounted at the longest mount point that contains the path.
 pub fn mounts(storage: Storage<'_>) -> BTreeMap<String, Mount> {
-    let table: Vec<Vec<&str>> = storage.mounted.iter().map(|line| line.split(' ').collect()).collect();
+    let disks = storage.disks.iter().filter_map(|line| line.trim().split_once(' ')).collect();
+    let table: Vec<Mount> = storage.mounted.iter().filter_map(|line| mounted(line, &disks)).collect();
     let space: BTreeMap<&str, &str> = storage.space.iter().filter_map(|line| line.split_once(' ')).collect();
     let mount = |(index, line): (usize, &&str)| {
         let (path, near) = line.split_once(' ')?;
@@ -30,20 +33,11 @@ pub fn mounts(storage: Storage<'_>) -> BTreeMap<String, Mount> {
             .filter_map(|word| word.parse().ok())
             .collect();
         let real = storage.real_paths.get(index).copied().unwrap_or(near);
-        let at = table
-            .iter()
-            .filter(|words| words.first().is_some_and(|target| holds(&unescaped(target), real)))
-            .max_by_key(|words| words[0].len());
-        let word =
-            |index: usize| at.and_then(|words| words.get(index)).copied().filter(|word| !word.is_empty());
+        let at = table.iter().filter(|mount| holds(&mount.point, real)).max_by_key(|mount| mount.point.len());
         let mount = Mount {
             free: room.first()?.saturating_mul(*room.get(1)?),
             free_inodes: room.get(3).filter(|all| **all > 0).and_then(|_| room.get(2)).copied(),
-            point: word(0).map(unescaped).unwrap_or_default(),
-            kind: word(1).unwrap_or_default().to_owned(),
-            options: word(2).iter().flat_map(|options| options.split(',')).map(str::to_owned).collect(),
-            uuid: word(3).map(str::to_owned),
-            device: word(4).map(str::to_owned),
+            ..at.cloned().unwrap_or_default()
         };
         Some((path.to_owned(), mount))
     };
@@ -56,9 +50,24 @@ fn holds(target: &str, path: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// findmnt's raw output writes a space as `\\x20`.
-fn unescaped(target: &str) -> String {
-    target.replace("\\x20", " ")
+/// Parses `ID PARENT DEVICE ROOT POINT OPTIONS … - TYPE SOURCE OPTIONS`. The last options are those of the file system: after a disk
+/// error, only they say `ro`.
+fn mounted(line: &str, disks: &BTreeMap<&str, &str>) -> Option<Mount> {
+    let words: Vec<&str> = line.split(' ').collect();
+    let [id, _, device, _, point, options, .., "-", kind, _, more] = words[..] else { return None };
+    let mut options: BTreeSet<String> =
+        options.split(',').chain(more.split(',')).map(str::to_owned).collect();
+    if options.contains("ro") {
+        options.remove("rw");
+    }
+    Some(Mount {
+        point: point.replace("\\040", " "),
+        kind: kind.to_owned(),
+        options,
+        uuid: disks.get(id).map(|uuid| (*uuid).to_owned()),
+        device: Some(device.to_owned()),
+        ..Mount::default()
+    })
 }
 
 #[cfg(test)]
@@ -66,16 +75,16 @@ mod tests {
     use super::*;
 
     const TABLE: &[&str] = &[
-        "/ overlay rw,relatime  0:45",
-        "/var ext4 rw 0-0",
-        "/var/lib/etcd tmpfs rw",
-        "/var/lib/etcd ext4 rw,noexec 1-2-3",
-        "/var/lib/etc tmpfs rw",
-        "/my\\x20disk xfs rw 4-5",
+        "1 0 0:45 / / rw,relatime - overlay overlay rw",
+        "2 1 8:1 / /var rw shared:1 master:2 - ext4 /dev/sda1 ro,errors=remount-ro",
+        "3 2 0:46 / /var/lib/etcd rw - tmpfs tmpfs rw",
+        "4 3 8:2 / /var/lib/etcd rw,noexec shared:3 - ext4 /dev/sda2 rw",
+        "5 2 0:47 / /var/lib/etc rw - tmpfs  rw",
+        "6 1 8:3 / /my\\040disk rw - xfs /dev/sda3 rw",
     ];
 
     fn found(paths: &[&str], space: &[&str], real_paths: &[&str]) -> BTreeMap<String, Mount> {
-        mounts(Storage { paths, space, real_paths, mounted: TABLE })
+        mounts(Storage { paths, space, real_paths, mounted: TABLE, disks: &["1 ", "4 1-2-3", "6 4-5"] })
     }
 
     #[test]
@@ -90,8 +99,14 @@ mod tests {
         assert!(disk.options.contains("noexec"), "the last mount hides earlier ones");
         let root = &found["/opt/new"];
         assert_eq!((root.point.as_str(), root.free_inodes, &root.uuid), ("/", None, &None));
-        assert_eq!((root.device.as_deref(), &disk.device), (Some("0:45"), &None));
+        assert_eq!((root.device.as_deref(), disk.device.as_deref()), (Some("0:45"), Some("8:2")));
         assert_eq!(found.len(), 2);
+    }
+
+    #[test]
+    fn file_system_is_read_only_after_a_disk_error() {
+        let options = &found(&["/var /var"], &["/var 1 1 1 1"], &["/var"])["/var"].options;
+        assert!(options.contains("ro") && !options.contains("rw"), "{options:?}");
     }
 
     #[test]

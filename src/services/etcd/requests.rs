@@ -43,6 +43,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         return;
     }
     requests.paths.extend([etcd.data_dir.clone(), HOME.to_owned()]);
+    requests.disk_ids = true;
     requests.users.insert(USER.to_owned());
     requests.directories.extend([etcd.data_dir.clone(), HOME.to_owned()]);
     requests.links.insert(CURRENT.to_owned());

@@ -10,7 +10,7 @@
 		if (unreadable) print "unreadable yes"
 	}'
 # The format of the tables, and since QuestDB 7 a second number for the whole database.
-[ ! -d "$data_dir" ] || as_owner "$data_dir" 'od -An -tu4 -N8 db/_upgrade.d' 2>/dev/null |
+[ ! -d "$data_dir" ] || as_owner "$data_dir" 'exec od -An -tu4 -N8 db/_upgrade.d' 2>/dev/null |
 	awk '{ print "format", ($2 ? $1 "." $2 : $1) }'
 
 # Reading the version from Java's release file is 30 times faster than running Java.

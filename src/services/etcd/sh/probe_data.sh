@@ -3,4 +3,4 @@
 [ ! -d "$data_dir" ] || as_owner "$data_dir" '
 	newest=
 	for file in member/wal/*.wal; do newest=$file; done
-	if [ -f "$newest" ]; then od -An -v -tx1 -N 128 "$newest"; fi'
+	if [ -f "$newest" ]; then exec od -An -v -tx1 -N 128 "$newest"; fi'
