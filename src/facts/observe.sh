@@ -369,7 +369,7 @@ ask_docker() {
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
 	if command -v perl >/dev/null 2>&1; then
-		# AF_UNIX and SOCK_STREAM are 1. The module with their names would double the time.
+		# AF_UNIX and SOCK_STREAM are 1. Loading the module with their names costs time.
 		# shellcheck disable=SC2016  # Perl fills in its own variables
 		exec perl -e 'my $socket = pack "S Z*", 1, shift;
 			sub silent { print "\nurl $url 000\n"; exit }
@@ -413,7 +413,10 @@ docker_or_silent() {
 
 # The start of the names of their files.
 probes=/run/kuboard-ha-look.$mark
-printf '%s parts\n' "$mark" >"$probes.took" || fail 'cannot write to /run'
+printf '%s parts\n' "$mark" >"$probes.took" || {
+	echo 'cannot write to /run: check its free space with df -h /run'
+	exit 1
+}
 trap 'rm -rf "$probes"*' EXIT
 trap 'exit 1' TERM HUP INT
 

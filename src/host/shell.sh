@@ -11,7 +11,7 @@ end='#kuboard-ha end'
 # With one of these, each bash of a script would run ~/.bashrc.
 unset SSH_CLIENT SSH2_CLIENT
 # Runs a script from standard input. An argument is limited to 128 KiB and visible to all users, and a file needs a
-# writable disk. Without the name, bash would read byte by byte.
+# writable disk. With `sh -s`, bash would read byte by byte.
 runner='. /proc/self/fd/0'
 
 send() { printf '\n%s\n' "$*" >&3 2>/dev/null || quit; }
