@@ -72,7 +72,7 @@ bench:
 
 lint: $(tools)/installed
 	cargo fmt --all --check
-	cargo clippy --locked --all-targets -- -D warnings
+	cargo clippy --locked --workspace --all-targets -- -D warnings
 	$(with_tools) cargo deny check licenses sources bans
 	@# Scripts with what they source, and the texts that the program runs on hosts.
 	$(with_tools) shellcheck -x -a $$(git grep -lE '^#!/(usr/)?bin/(env )?(ba)?sh' -- ':!*.rs' ':!*.j2') $$(git ls-files 'src/*.sh' 'tests/lab/*.sh')

@@ -67,7 +67,7 @@
 //!
 //! # Where things are
 //!
-//! A folder imports only from the rows below its own. `tests/layers.rs` checks this. Only [`cli`], [`run`], [`host`] and
+//! A folder imports only from the rows below its own. `tests/cli/layers.rs` checks this. Only [`cli`], [`run`], [`host`] and
 //! [`artifact`] have side effects.
 //!
 //! | folder | content |

@@ -1,5 +1,5 @@
 //! The fuzz targets. Each one takes any bytes and panics if the program breaks a promise.
-//! `cargo +nightly fuzz run TARGET` runs one without a time limit; `tests/fuzz.rs` runs all of them briefly on stable.
+//! `cargo +nightly fuzz run TARGET` runs one without a time limit; `tests/model/fuzz.rs` runs all of them briefly on stable.
 
 use std::io::Write as _;
 use std::path::Path;

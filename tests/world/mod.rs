@@ -1,7 +1,7 @@
 //! A model of hosts for tests that need none. This file predicts facts with the `effects` of steps; `hosts.rs` simulates
 //! disks, processes and clusters.
 
-#![allow(dead_code, reason = "each test binary uses a part of it")]
+#![expect(missing_docs, clippy::missing_panics_doc, reason = "only tests use it, and they fail by panicking")]
 
 pub mod cases;
 pub mod etcd;

@@ -1,0 +1,148 @@
+//! Backups in files on this machine: `backup --inventory` and `up --restore FILE`.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use kuboard_ha::digest::Sha256Digest;
+
+const NAME: &str = "20261217T055600Z-etcd2";
+const INVENTORY: &str = "cluster: kuboard\n";
+const RECIPIENT: &str = "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe";
+const IDENTITY: &str = "AGE-SECRET-KEY-16AGAUZL75VWL5R68QTXXS6YAED0QXL6TUTELMYZG7DDLR7629P9QAFW3TL";
+
+/// A snapshot as etcd writes it: it ends with its own digest.
+fn snapshot() -> Vec<u8> {
+    let mut bytes = vec![7; 3_000_000];
+    let digest = Sha256Digest::of(&bytes);
+    let digits = digest.as_str().as_bytes().chunks(2);
+    bytes.extend(digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()));
+    bytes
+}
+
+fn archive(data: &[u8]) -> Vec<u8> {
+    let info = b"taken 1797486960\nrevision 41877\nsize 3000032\nusers 3\nclusters 2\n";
+    let members: [(&str, &[u8]); 4] = [
+        ("info", info),
+        ("inventory.yaml", INVENTORY.as_bytes()),
+        ("secrets/agent-key", b"k"),
+        ("etcd.db", data),
+    ];
+    let mut tar = tar::Builder::new(Vec::new());
+    for (name, content) in members {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        tar.append_data(&mut header, format!("{NAME}/{name}"), content).unwrap();
+    }
+    tar.into_inner().unwrap()
+}
+
+#[expect(deprecated, reason = "most versions of age create only these keys")]
+fn encrypted(content: &[u8]) -> Vec<u8> {
+    age::encrypt(&RECIPIENT.parse::<age::x25519::Recipient>().unwrap(), content).unwrap()
+}
+
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    fn new() -> Self {
+        let folder = Self(tempfile::tempdir().unwrap());
+        folder.write("key.txt", IDENTITY.as_bytes());
+        folder.write("backup.tar", &archive(&snapshot()));
+        folder.write("backup.tar.age", &encrypted(&archive(&snapshot())));
+        folder
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, content: &[u8]) {
+        std::fs::write(self.path(name), content).unwrap();
+    }
+
+    fn run(&self, arguments: &[&str], code: i32) -> (String, String) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
+        let Output { status, stdout, stderr } =
+            command.args(arguments).current_dir(self.0.path()).output().unwrap();
+        let (stdout, stderr) = (String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap());
+        assert_eq!(status.code(), Some(code), "{stdout}{stderr}");
+        (stdout, stderr)
+    }
+}
+
+#[test]
+fn inventory_of_a_backup_is_printed() {
+    let folder = Folder::new();
+    assert_eq!(folder.run(&["backup", "--inventory", "backup.tar"], 0).0, INVENTORY);
+    let encrypted = ["backup", "--inventory", "backup.tar.age", "--identity", "key.txt"];
+    assert_eq!(folder.run(&encrypted, 0).0, INVENTORY);
+    let (_, error) = folder.run(&encrypted[..3], 2);
+    assert!(error.contains("is encrypted") && error.contains("--identity FILE"), "{error}");
+}
+
+#[test]
+fn damaged_and_other_files_are_refused() {
+    let folder = Folder::new();
+    let mut data = snapshot();
+    data[9000] ^= 1;
+    folder.write("flipped.tar", &archive(&data));
+    let whole = archive(&snapshot());
+    folder.write("short.tar", &whole[..whole.len() / 2]);
+    folder.write("short.tar.age", &encrypted(&whole)[..whole.len() / 2]);
+    folder.write("other.tar", b"not a backup");
+    for name in ["flipped.tar", "short.tar", "short.tar.age", "other.tar", "missing.tar"] {
+        let (_, error) = folder.run(&["backup", "--inventory", name, "--identity", "key.txt"], 2);
+        assert!(error.contains(&format!("cannot use the backup {name}")), "{error}");
+    }
+}
+
+/// The plan on the given hosts, from a file.
+fn plan(folder: &Folder, facts: &kuboard_ha::facts::Facts, file: &str) -> String {
+    folder.write("facts.json", serde_json::to_string(facts).unwrap().as_bytes());
+    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let inventory = inventory.to_str().unwrap();
+    let arguments =
+        ["up", "--dry-run", "--facts", "facts.json", "--restore", file, "--identity", "key.txt", inventory];
+    folder.run(&arguments, 0).0.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn backup_is_restored_from_a_file() {
+    let folder = Folder::new();
+    let facts = world::bare(&world::inventory(Path::new("inventories/manual.yaml")));
+    for file in ["backup.tar", "./backup.tar.age"] {
+        let plan = plan(&folder, &facts, file);
+        assert!(plan.contains(NAME) && plan.contains("3 users, 2 clusters"), "{plan}");
+    }
+}
+
+#[test]
+fn source_can_be_an_etcd_host() {
+    let folder = Folder::new();
+    let (_, facts) = world::cases::facts(Path::new("tests/plan_cases/backup-restored/case.json"));
+    let plan = plan(&folder, &facts, "etcd2");
+    assert!(plan.contains("The data of etcd2 is saved as a backup. Then this backup replaces"), "{plan}");
+}
+
+#[test]
+fn source_that_fits_a_file_and_a_backup_is_refused() {
+    let folder = Folder::new();
+    let name = "20261217T055600Z-host.tar";
+    folder.write(name, b"");
+    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let (_, error) = folder.run(&["up", "--restore", name, inventory.to_str().unwrap()], 2);
+    assert!(error.contains("both a file in this folder and the name of a backup"), "{error}");
+}
+
+#[test]
+fn copies_need_a_key_or_plain() {
+    let folder = Folder::new();
+    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let inventory = inventory.to_str().unwrap();
+    let (_, error) = folder.run(&["backup", "--to", ".", inventory], 5);
+    assert!(error.contains("encrypt_to") && error.contains("--plain"), "{error}");
+    let (_, error) = folder.run(&["backup", "--to", "missing", "--plain", inventory], 2);
+    assert!(error.contains("there is no folder missing"), "{error}");
+}

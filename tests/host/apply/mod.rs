@@ -1,0 +1,478 @@
+//! Applies plans with real shells on this machine: order, waiting, failures, secrets, archives and interruptions.
+
+#![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
+
+mod answers;
+mod archives;
+mod history;
+mod leases;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use kuboard_ha::artifact;
+use kuboard_ha::event::{Event, EventSink, Silent};
+use kuboard_ha::host::cancel::Cancel;
+use kuboard_ha::host::fleet::Fleet;
+use kuboard_ha::host::local::Local;
+use kuboard_ha::host::session::{Session, SessionOptions};
+use kuboard_ha::host::{HostErrorKind, Transport};
+use kuboard_ha::inventory::Context;
+use kuboard_ha::inventory::model::Inventory;
+use kuboard_ha::plan::model::{
+    Action, Guard, Job, JobId, Plan, Reason, Risk, SecretChange, Stage, StageId, Step, UnitChange,
+};
+use kuboard_ha::resource::{Artifact, HostName, ResourceId};
+use kuboard_ha::run::apply::{ApplyContext, ApplyOutcome, ArtifactSource, FailureKind, apply, lease};
+use kuboard_ha::secret::{Secret, SecretId};
+use kuboard_ha::shell::{Procedure, RUNTIME};
+use tempfile::TempDir;
+use tokio::sync::Semaphore;
+
+/// Hosts that are folders on this machine.
+struct Sandbox {
+    root: TempDir,
+    fleet: Fleet,
+    events: Events,
+    inventory: Inventory,
+    secrets: BTreeMap<SecretId, Secret<String>>,
+    cancel: Cancel,
+    /// How long it takes to fetch an archive to this machine.
+    slow: Duration,
+}
+
+#[derive(Default)]
+struct Events(Mutex<Vec<Event>>);
+
+impl EventSink for Events {
+    fn emit(&self, event: Event) {
+        self.0.lock().unwrap().push(event);
+    }
+}
+
+/// Serves the files in a folder by digest, after a delay.
+struct Folder(PathBuf, Duration);
+
+impl ArtifactSource for Folder {
+    fn path<'a>(
+        &'a self,
+        artifact: &'a Artifact,
+        _sink: &'a dyn EventSink,
+    ) -> BoxFuture<'a, Result<PathBuf, artifact::Error>> {
+        Box::pin(async {
+            tokio::time::sleep(self.1).await;
+            Ok(self.0.join(artifact.sha256.as_str()))
+        })
+    }
+}
+
+/// An inventory with `transfer: push`. The jobs in these tests do not belong to a service.
+fn inventory() -> Inventory {
+    let text = include_str!("../../../inventories/one-machine.yaml");
+    let nothing = |_: &Path| Err("there are no files".to_owned());
+    let context = Context { folder: Path::new("/"), home: None, read: &nothing };
+    kuboard_ha::inventory::load(text, &context).unwrap().inventory
+}
+
+impl Sandbox {
+    fn new(hosts: &[&str]) -> Self {
+        let root = tempfile::Builder::new().prefix("kh-sandbox").tempdir().unwrap();
+        let fleet = Self::fleet(&root, hosts, "r1");
+        Self {
+            root,
+            fleet,
+            events: Events::default(),
+            inventory: inventory(),
+            secrets: BTreeMap::new(),
+            cancel: Cancel::new(),
+            slow: Duration::ZERO,
+        }
+    }
+
+    fn fleet(root: &TempDir, hosts: &[&str], run: &str) -> Fleet {
+        let member = |name: &&str| {
+            let mut options = SessionOptions::new("demo", run, RUNTIME);
+            options.started_by = format!("{run}'s user on this machine");
+            options.state_root = format!("{}/{name}/state", root.path().display());
+            options.run_root = format!("{}/{name}/run", root.path().display());
+            let host: Arc<dyn Transport> = Arc::new(Local::new(name));
+            (HostName::new(*name), (host, options))
+        };
+        Fleet::new(hosts.iter().map(member).collect(), 8)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.root.path().join(name).to_str().unwrap().to_owned()
+    }
+
+    fn lines(&self, name: &str) -> Vec<String> {
+        std::fs::read_to_string(self.path(name)).unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    async fn sessions(&self) -> BTreeMap<HostName, Session> {
+        let opened = self.fleet.each(&Silent, |session| async { Ok(session) }).await;
+        opened.into_iter().map(|(name, session)| (name, session.unwrap())).collect()
+    }
+
+    async fn apply(&self, jobs: Vec<Job>) -> ApplyOutcome {
+        let mut sessions = self.sessions().await;
+        assert!(!lease(&mut sessions, &self.events, &self.cancel).await.unwrap());
+        let outcome = self.apply_with(jobs, &mut sessions).await;
+        for session in sessions.into_values() {
+            session.close().await.unwrap();
+        }
+        outcome
+    }
+
+    async fn apply_with(&self, jobs: Vec<Job>, sessions: &mut BTreeMap<HostName, Session>) -> ApplyOutcome {
+        let plan = Plan { stages: vec![Stage { id: StageId("s".into()), title: "S".into() }], jobs };
+        let artifacts = Folder(self.root.path().to_owned(), self.slow);
+        let uploads = Semaphore::new(2);
+        let context = ApplyContext {
+            fleet: &self.fleet,
+            inventory: &self.inventory,
+            artifacts: &artifacts,
+            secrets: &self.secrets,
+            uploads: &uploads,
+            sink: &self.events,
+            cancel: &self.cancel,
+        };
+        apply(&plan, sessions, &context).await
+    }
+
+    fn events_matching(&self, wanted: impl Fn(&Event) -> Option<String>) -> Vec<String> {
+        self.events.0.lock().unwrap().iter().filter_map(wanted).collect()
+    }
+
+    /// Appends a word to the log, which shows the order of steps.
+    fn note(&self, word: &str) -> Step {
+        self.call("printf '%s\\n' \"$word\" >>\"$log\"", word, 10)
+    }
+
+    /// Runs shell text that can use `$word`, `$root` and `$log`.
+    fn call(&self, text: &'static str, word: &str, limit: u64) -> Step {
+        step(Action::Call(self.procedure(text, word)), limit)
+    }
+
+    fn wait(&self, text: &'static str, word: &str, limit: u64) -> Step {
+        step(Action::Await(self.procedure(text, word)), limit)
+    }
+
+    fn procedure(&self, text: &'static str, word: &str) -> Procedure {
+        let args = [("word", word.to_owned()), ("root", self.path("")), ("log", self.path("log"))];
+        Procedure::new("test.call", text, args)
+    }
+}
+
+fn step(action: Action, limit: u64) -> Step {
+    Step {
+        resource: ResourceId::new("test", "thing"),
+        action,
+        reason: Reason::Missing,
+        risk: Risk::None,
+        limit: Duration::from_secs(limit),
+    }
+}
+
+fn job(what: &str, host: &str, after: &[&str], steps: Vec<Step>) -> Job {
+    let id = |text: &str| {
+        let (what, host) = text.split_once('@').unwrap();
+        JobId::new(what, &HostName::new(host))
+    };
+    Job {
+        id: JobId::new(what, &HostName::new(host)),
+        stage: StageId("s".into()),
+        host: HostName::new(host),
+        after: after.iter().map(|text| id(text)).collect::<BTreeSet<_>>(),
+        guards: Vec::new(),
+        steps,
+        undo: Vec::new(),
+    }
+}
+
+/// Waits for a file inside the step.
+const WAIT_FOR_FILE: &str = "until [ -e \"$root$word\" ]; do sleep 0.02; done";
+
+#[tokio::test]
+async fn jobs_start_after_their_dependencies() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    let outcome = sandbox
+        .apply(vec![
+            job("one", "a", &[], vec![sandbox.note("1"), sandbox.note("2")]),
+            job("two", "b", &["one@a"], vec![sandbox.note("3")]),
+            job("three", "a", &["two@b", "gone@a"], vec![sandbox.note("4")]),
+        ])
+        .await;
+    assert!(outcome.is_complete(), "{outcome:?}");
+    assert_eq!(outcome.changed, 4);
+    assert_eq!(sandbox.lines("log"), ["1", "2", "3", "4"]);
+    let jobs = sandbox.events_matching(|event| match event {
+        Event::JobStarted { job, .. } => Some(format!("+{job}")),
+        Event::JobFinished { job, .. } => Some(format!("-{job}")),
+        _ => None,
+    });
+    assert_eq!(jobs, ["+one@a", "-one@a", "+two@b", "-two@b", "+three@a", "-three@a"]);
+    let steps = sandbox.events_matching(|event| match event {
+        Event::StepStarted { job, step, .. } => Some(format!("+{job}/{step}")),
+        Event::StepFinished { job, step, .. } => Some(format!("-{job}/{step}")),
+        _ => None,
+    });
+    assert_eq!(steps[..4], ["+one@a/0", "-one@a/0", "+one@a/1", "-one@a/1"]);
+}
+
+#[tokio::test]
+async fn hosts_work_in_parallel() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    // Each host waits for a file of the other, so they could not finish one after the other.
+    let outcome = sandbox
+        .apply(vec![
+            job(
+                "one",
+                "a",
+                &[],
+                vec![
+                    sandbox.call(": >\"$root$word\"", "from-a", 5),
+                    sandbox.call(WAIT_FOR_FILE, "from-b", 10),
+                ],
+            ),
+            job(
+                "two",
+                "b",
+                &[],
+                vec![
+                    sandbox.call(WAIT_FOR_FILE, "from-a", 10),
+                    sandbox.call(": >\"$root$word\"", "from-b", 5),
+                ],
+            ),
+        ])
+        .await;
+    assert!(outcome.is_complete(), "{outcome:?}");
+}
+
+#[tokio::test]
+async fn failure_stops_only_dependent_jobs() {
+    let sandbox = Sandbox::new(&["a", "b", "c"]);
+    let outcome = sandbox
+        .apply(vec![
+            job(
+                "bad",
+                "a",
+                &[],
+                vec![
+                    sandbox.note("1"),
+                    sandbox.call("echo one; echo two; fail \"no $word left\"", "space", 5),
+                    sandbox.note("never"),
+                ],
+            ),
+            job("next", "b", &["bad@a"], vec![sandbox.note("never")]),
+            job("other", "a", &[], vec![sandbox.note("2")]),
+            job("worse", "c", &[], vec![sandbox.call("sleep 60", "", 1)]),
+        ])
+        .await;
+    assert_eq!(sandbox.lines("log"), ["1", "2"]);
+    assert_eq!(outcome.changed, 2);
+    let mut errors: Vec<_> =
+        outcome.failed.iter().map(|f| (f.host.as_str(), f.step, f.error.as_str())).collect();
+    errors.sort_unstable();
+    assert_eq!(errors, [("a", 1, "no space left"), ("c", 0, "timed out after 1 s")]);
+    let bad = outcome.failed.iter().find(|failed| failed.host.as_str() == "a").unwrap();
+    assert_eq!(bad.evidence, ["one", "two", "no space left"]);
+    assert!(matches!(bad.kind, FailureKind::Status(1)));
+    assert!(outcome.disconnected.is_empty() && !outcome.interrupted);
+}
+
+#[tokio::test]
+async fn job_is_undone_if_a_dependent_job_fails() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    let undone = |what: &str, after: &[&str]| {
+        let undo = vec![sandbox.note("undo"), sandbox.note(what)];
+        Job { undo, ..job(what, "a", after, vec![sandbox.note("do")]) }
+    };
+    let outcome = sandbox
+        .apply(vec![
+            undone("refused", &[]),
+            undone("accepted", &[]),
+            job("check", "b", &["refused@a"], vec![sandbox.call("fail refused", "", 5)]),
+            job("other", "b", &["accepted@a"], vec![sandbox.note("fine")]),
+        ])
+        .await;
+    let mut log = sandbox.lines("log");
+    assert_eq!(log.split_off(3), ["undo", "refused"], "undo steps must run last");
+    log.sort();
+    assert_eq!(log, ["do", "do", "fine"]);
+    assert_eq!(outcome.failed.len(), 1);
+}
+
+#[tokio::test]
+async fn failed_unit_is_explained_and_its_host_continues() {
+    let sandbox = Sandbox::new(&["a"]);
+    let unit = "kuboard-ha-absent.service";
+    let (change, stamp) = (UnitChange::Restart, Vec::new());
+    let start = step(Action::Unit { unit: unit.to_owned(), change, stamp }, 5);
+    let outcome = sandbox
+        .apply(vec![
+            job("start", "a", &[], vec![start]),
+            job("other", "a", &[], vec![sandbox.note("goes on")]),
+        ])
+        .await;
+    // Even without systemd, or if it does not know the unit, there is a line about the unit.
+    let evidence = &outcome.failed[0].evidence;
+    assert!(evidence.iter().any(|line| line.starts_with(&format!("{unit}: "))), "{evidence:?}");
+    assert_eq!(sandbox.lines("log"), ["goes on"]);
+    assert!(outcome.disconnected.is_empty());
+}
+
+#[tokio::test]
+async fn failed_precondition_asks_for_a_new_plan() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    let mut guarded = job("guarded", "a", &["one@b"], vec![sandbox.note("never")]);
+    let guard = |text| Guard { title: "nothing is there".into(), test: sandbox.procedure(text, "x") };
+    guarded.guards = vec![guard("[ -n \"$word\" ]"), guard("[ -z \"$word\" ]")];
+    // Preconditions are also checked before a step that waits.
+    let mut waiting = job("waiting", "b", &["one@b"], vec![sandbox.wait("true", "", 5), sandbox.note("w")]);
+    waiting.guards = vec![guard("[ -n \"$word\" ]")];
+    let outcome = sandbox.apply(vec![job("one", "b", &[], vec![sandbox.note("1")]), guarded, waiting]).await;
+    assert_eq!(outcome.failed_preconditions.len(), 1);
+    assert_eq!(
+        (outcome.failed_preconditions[0].job.as_str(), outcome.failed_preconditions[0].precondition.as_str()),
+        ("guarded@a", "nothing is there")
+    );
+    assert!(!sandbox.lines("log").contains(&"never".to_owned()));
+    assert!(outcome.failed.is_empty());
+}
+
+#[tokio::test]
+async fn waiting_does_not_block_other_jobs() {
+    let sandbox = Sandbox::new(&["a"]);
+    let waits = "echo looking; if [ -e \"$root$word\" ]; then echo \"$word is there\"; else echo \"no $word yet\"; false; fi";
+    let start = Instant::now();
+    let outcome = sandbox
+        .apply(vec![
+            job("waits", "a", &[], vec![sandbox.wait(waits, "file", 20), sandbox.note("seen")]),
+            // On the same host and later in the plan: this job could never run if the wait blocked the shell.
+            job(
+                "makes",
+                "a",
+                &[],
+                vec![sandbox.call("sleep 0.3; : >\"$root$word\"", "file", 5), sandbox.note("made")],
+            ),
+        ])
+        .await;
+    assert!(outcome.is_complete(), "{outcome:?}");
+    assert_eq!(outcome.changed, 3, "waiting changes nothing");
+    assert_eq!(sandbox.lines("log"), ["made", "seen"]);
+    assert!(start.elapsed() < Duration::from_secs(8));
+    let observed = sandbox.events_matching(|event| match event {
+        Event::StepWaiting { observed, .. } => Some(observed.clone()),
+        _ => None,
+    });
+    assert!(observed.is_empty() || observed == ["no file yet"], "{observed:?}");
+    let started = sandbox.events_matching(|event| match event {
+        Event::StepStarted { job, step: 0, .. } if job == "waits@a" => Some(job.clone()),
+        _ => None,
+    });
+    assert_eq!(started.len(), 1, "a step must start only once, even if it waits several times");
+}
+
+#[tokio::test]
+async fn timed_out_wait_reports_what_was_observed() {
+    let sandbox = Sandbox::new(&["a"]);
+    let probe = "echo member 1 is well; echo \"1 of 3 members answer\"; exit 1";
+    let outcome = sandbox.apply(vec![job("waits", "a", &[], vec![sandbox.wait(probe, "", 3)])]).await;
+    assert_eq!(outcome.failed.len(), 1);
+    assert_eq!(outcome.failed[0].error, "timed out after 3 s: 1 of 3 members answer");
+    assert_eq!(outcome.failed[0].evidence, ["member 1 is well"]);
+    assert!(matches!(outcome.failed[0].kind, FailureKind::TimedOut));
+    let observed = sandbox.events_matching(|event| match event {
+        Event::StepWaiting { observed, .. } => Some(observed.clone()),
+        _ => None,
+    });
+    assert_eq!(observed, ["1 of 3 members answer"]);
+}
+
+#[tokio::test]
+async fn secrets_are_generated_copied_and_supplied() {
+    let mut sandbox = Sandbox::new(&["a", "b"]);
+    let (generated, supplied, lost) =
+        (SecretId::new("generated"), SecretId::new("supplied"), SecretId::new("lost"));
+    sandbox.secrets.insert(supplied.clone(), Secret::new("a'b\"c $x".into()));
+    let secret = |id: &SecretId, change| step(Action::Secret { id: id.clone(), change }, 10);
+    let copy = || SecretChange::Copy { from: HostName::new("a") };
+    let outcome = sandbox
+        .apply(vec![
+            job("generate", "a", &[], vec![secret(&generated, SecretChange::Generate { length: 24 })]),
+            job(
+                "copy",
+                "b",
+                &["generate@a"],
+                vec![
+                    sandbox.note("before"),
+                    secret(&generated, copy()),
+                    secret(&supplied, SecretChange::Supply),
+                ],
+            ),
+            job("lose", "b", &["generate@a"], vec![secret(&lost, copy())]),
+            job("forget", "b", &[], vec![secret(&lost, SecretChange::Supply)]),
+        ])
+        .await;
+    let at = |host: &str, id: &SecretId| {
+        std::fs::read_to_string(sandbox.path(&format!("{host}/state/demo/secrets/{id}")))
+    };
+    let value = at("a", &generated).unwrap();
+    assert_eq!((value.len(), at("b", &generated).unwrap()), (24, value));
+    assert_eq!(at("b", &supplied).unwrap(), "a'b\"c $x");
+    let mut errors: Vec<_> = outcome.failed.iter().map(|failed| failed.error.as_str()).collect();
+    errors.sort_unstable();
+    assert_eq!(errors, ["a has no secret lost", "no value was given for the secret lost"]);
+}
+
+#[tokio::test]
+async fn cancelling_ends_between_steps() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    let cancel = sandbox.cancel.clone();
+    let until_stopped = "while [ -s \"$WORK/go\" ]; do sleep 0.02; done; printf 'whole\\n' >>\"$log\"";
+    let jobs = vec![
+        job("one", "a", &[], vec![sandbox.call(until_stopped, "", 20), sandbox.note("never")]),
+        job("two", "b", &[], vec![sandbox.wait("false", "", 60)]),
+        job("three", "b", &["one@a"], vec![sandbox.note("never")]),
+    ];
+    let watching = async {
+        loop {
+            let started =
+                sandbox.events_matching(|event| matches!(event, Event::StepStarted { .. }).then(String::new));
+            if started.len() == 2 {
+                return cancel.cancel();
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let start = Instant::now();
+    let (outcome, ()) = tokio::join!(sandbox.apply(jobs), watching);
+    assert!(
+        outcome.interrupted && outcome.failed.is_empty() && outcome.disconnected.is_empty(),
+        "{outcome:?}"
+    );
+    assert_eq!(sandbox.lines("log"), ["whole"]);
+    assert!(start.elapsed() < Duration::from_secs(10));
+}
+
+#[tokio::test]
+async fn lost_host_is_reported_and_others_continue() {
+    let sandbox = Sandbox::new(&["a", "b"]);
+    // The resident shell is the grandparent of this process.
+    let kill = "read -r _ _ _ shell _ </proc/$PPID/stat; kill -9 \"$shell\"; sleep 0.5";
+    let outcome = sandbox
+        .apply(vec![
+            job("dies", "a", &[], vec![sandbox.call(kill, "", 20)]),
+            job("then", "a", &["dies@a"], vec![sandbox.note("never")]),
+            job("other", "b", &[], vec![sandbox.call("sleep 0.5", "", 5), sandbox.note("1")]),
+        ])
+        .await;
+    assert_eq!(sandbox.lines("log"), ["1"]);
+    let lost: Vec<_> = outcome.disconnected.iter().map(|(host, why)| (host.as_str(), why.kind)).collect();
+    assert_eq!(lost, [("a", HostErrorKind::Disconnected)]);
+    assert!(outcome.failed.is_empty(), "the result of its job is unknown: {outcome:?}");
+}

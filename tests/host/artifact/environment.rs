@@ -1,0 +1,165 @@
+//! Proxies and certificates from the environment. They are read once per process, so each case runs in its
+//! own process.
+
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
+
+use tempfile::TempDir;
+
+use super::server::{Bench, Reply, Server, artifact, payload};
+
+const SOURCE: &str = "KUBOARD_HA_TEST_SOURCE";
+
+/// The child process of the tests below: downloads from the address in `SOURCE` and prints the result. Does
+/// nothing in a normal run.
+#[tokio::test]
+async fn child_downloads_from_source_variable() {
+    let Ok(source) = std::env::var(SOURCE) else { return };
+    match Bench::new().fetch(&artifact(source, &payload())).await {
+        Ok(bytes) => println!("outcome: {} bytes", bytes.len()),
+        Err(error) => println!("outcome: {}: {error}", error.kind()),
+    }
+}
+
+/// The result of a download in a process with only these environment variables.
+async fn outcome(source: &str, variables: &[(&str, &str)]) -> String {
+    let child = tokio::process::Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", "artifact::environment::child_downloads_from_source_variable", "--nocapture"])
+        .env_clear()
+        .env(SOURCE, source)
+        .envs(variables.iter().copied())
+        .output();
+    let Output { stdout, stderr, .. } = child.await.unwrap();
+    let text = String::from_utf8(stdout).unwrap();
+    match text.split_once("outcome: ") {
+        Some((_, rest)) => rest.lines().next().unwrap().to_owned(),
+        None => panic!("{text}\n{}", String::from_utf8_lossy(&stderr)),
+    }
+}
+
+async fn server() -> Server {
+    let body = payload();
+    Server::start(move |_, _| Reply::whole(&body)).await
+}
+
+#[tokio::test]
+async fn proxy_and_no_proxy_are_respected() {
+    let (proxy, direct) = (server().await, server().await);
+    let http_proxy = format!("http://{}", proxy.address);
+    let far = outcome("http://mirror.invalid/a", &[("http_proxy", &http_proxy)]).await;
+    assert_eq!(far, "300000 bytes");
+    assert_eq!(proxy.requests()[0].path, "http://mirror.invalid/a");
+    let variables = [("http_proxy", http_proxy.as_str()), ("no_proxy", "127.0.0.1")];
+    assert_eq!(outcome(&format!("http://{}/a", direct.address), &variables).await, "300000 bytes");
+    assert_eq!((proxy.requests().len(), direct.requests().len()), (1, 1));
+}
+
+#[tokio::test]
+async fn refusing_proxy_is_reported() {
+    let proxy = Server::start(|_, _| Reply::status("407 Proxy Authentication Required")).await;
+    let address = format!("http://{}", proxy.address);
+    let variables = [("https_proxy", address.as_str()), ("http_proxy", address.as_str())];
+    for source in ["https://mirror.invalid/a", "http://mirror.invalid/a"] {
+        let output = outcome(source, &variables).await;
+        assert!(output.starts_with("proxy: "), "{output}");
+    }
+}
+
+#[tokio::test]
+async fn missing_certificates_stop_only_https() {
+    let (server, empty) = (server().await, TempDir::new().unwrap());
+    let variables = [("SSL_CERT_DIR", empty.path().to_str().unwrap())];
+    assert_eq!(outcome(&format!("http://{}/", server.address), &variables).await, "300000 bytes");
+    let output = outcome("https://127.0.0.1:1/", &variables).await;
+    assert!(output.starts_with("tls: ") && output.contains("No CA certificates"), "{output}");
+}
+
+#[tokio::test]
+async fn unusable_certificate_file_is_reported() {
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("ca.pem");
+    let path = path.to_str().unwrap();
+    for content in
+        [None, Some("no certificate"), Some("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")]
+    {
+        if let Some(content) = content {
+            std::fs::write(path, content).unwrap();
+        }
+        let output = outcome("https://127.0.0.1:1/", &[("SSL_CERT_FILE", path)]).await;
+        assert!(output.starts_with("tls: ") && output.contains(path), "{content:?}: {output}");
+    }
+}
+
+/// An https server on loopback with a certificate from a private authority.
+struct TlsServer {
+    dir: TempDir,
+    address: String,
+    server: Child,
+    /// The server's output; the server would end if this pipe were closed.
+    _lines: BufReader<ChildStdout>,
+}
+
+impl TlsServer {
+    /// Serves the payload as `/a`; `None` without openssl.
+    #[expect(clippy::print_stderr, reason = "a skipped test must be visible")]
+    fn start() -> Option<Self> {
+        if Command::new("openssl").arg("version").output().is_err() {
+            assert!(std::env::var_os("CI").is_none(), "openssl is missing: apt-get install openssl");
+            eprintln!("SKIPPED: openssl is missing (apt-get install openssl)");
+            return None;
+        }
+        let dir = TempDir::new().unwrap();
+        std::fs::write(dir.path().join("a"), payload()).unwrap();
+        let new = "req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2";
+        openssl(dir.path(), &format!("{new} -x509 -subj /CN=Lab -keyout ca.key -out ca.pem"));
+        openssl(dir.path(), &format!("{new} -subj /CN=mirror -keyout key.pem -out request.pem"));
+        std::fs::write(dir.path().join("names"), "subjectAltName=IP:127.0.0.1\n").unwrap();
+        openssl(
+            dir.path(),
+            "x509 -req -in request.pem -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 -extfile names -out cert.pem",
+        );
+        let mut server = Command::new("openssl")
+            .args("s_server -accept 127.0.0.1:0 -cert cert.pem -key key.pem -WWW".split(' '))
+            .current_dir(dir.path())
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        let mut lines = BufReader::new(server.stdout.take().unwrap());
+        let mut line = String::new();
+        while !line.starts_with("ACCEPT ") {
+            line.clear();
+            assert_ne!(lines.read_line(&mut line).unwrap(), 0, "openssl s_server does not listen");
+        }
+        let address = line["ACCEPT ".len()..].trim().to_owned();
+        Some(Self { dir, address, server, _lines: lines })
+    }
+
+    fn authority(&self) -> String {
+        self.dir.path().join("ca.pem").to_str().unwrap().to_owned()
+    }
+}
+
+impl Drop for TlsServer {
+    fn drop(&mut self) {
+        let _ = self.server.kill();
+        let _ = self.server.wait();
+    }
+}
+
+fn openssl(dir: &Path, arguments: &str) {
+    let ran = Command::new("openssl").args(arguments.split(' ')).current_dir(dir).output().unwrap();
+    assert!(ran.status.success(), "openssl {arguments}: {}", String::from_utf8_lossy(&ran.stderr));
+}
+
+#[tokio::test]
+async fn private_authority_from_environment_is_trusted() {
+    let Some(server) = TlsServer::start() else { return };
+    let source = format!("https://{}/a", server.address);
+    let authority = server.authority();
+    assert_eq!(outcome(&source, &[("SSL_CERT_FILE", &authority)]).await, "300000 bytes");
+    let untrusted = outcome(&source, &[]).await;
+    assert!(untrusted.starts_with("tls: "), "{untrusted}");
+}

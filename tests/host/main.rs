@@ -1,0 +1,11 @@
+//! Tests with real shells and servers on this machine: sessions, steps, SSH, downloads and HAProxy.
+
+mod apply;
+mod artifact;
+mod balancing;
+mod contract;
+mod pgwire;
+mod shells;
+mod ssh;
+mod steps;
+mod transcripts;

@@ -1,0 +1,138 @@
+//! The shell texts that query etcd members, with fake answers.
+
+use std::fmt::Write as _;
+use std::fs;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use kuboard_ha::facts::model::HostFacts;
+use kuboard_ha::inventory::{Context, load};
+use kuboard_ha::resource::HostName;
+use kuboard_ha::services::requests;
+use kuboard_ha::shell::{quote, without_comments};
+
+use super::in_every_shell;
+
+/// Answers every request with `$reply`, also in texts that send requests from bash.
+const MEMBER: &str = r#"export reply
+http_get() { printf 'HTTP/1.0 %s\r\nContent-Length: 0\r\n\r\n%s' "$status" "$reply"; }
+http_ask='ask() { answer="HTTP/1.0 200 OK
+
+$reply"; }
+'
+"#;
+
+#[test]
+fn first_keys_are_found_in_any_json_format() {
+    let keys = concat!(
+        include_str!("../../../src/services/kuboard/waiting.sh"),
+        include_str!("../../../src/services/kuboard/keys.sh")
+    );
+    in_every_shell(|scratch| {
+        let run = |reply: &str| {
+            let given = "docker() { echo true; }\nlogin=default etcd=a=127.0.0.1=1\n";
+            scratch.run(&format!("{MEMBER}{given}reply='{reply}'\n{keys}"))
+        };
+        for reply in [
+            r#"{"header":{"revision":"2"},"kvs":[{"key":"L2s="}],"count":"1"}"#,
+            r#"{ "count" : "12", "header": { } }"#,
+            r#"{"more":0, "count": 1}"#,
+        ] {
+            run(reply).unwrap();
+        }
+        for reply in [r#"{"header":{"revision":"2"}}"#, r#"{"header":{},"count":"0"}"#] {
+            run(reply).unwrap_err();
+        }
+    });
+}
+
+#[test]
+fn other_members_are_found_in_any_json_format() {
+    let text = include_str!("../../../src/services/etcd/sh/probe_others.sh");
+    in_every_shell(|scratch| {
+        for answer in [
+            r#"{"members":[{"ID":"1","peerURLs":["http://10.0.0.1:2380"],"clientURLs":["http://10.0.0.1:2379"]},{"peerURLs":["http://[fd00::2]:2380"]}]}"#,
+            r#"{ "members" : [ { "name": "\"peerURLs\":[\"http://x:1", "peerURLs" : [ "http://10.0.0.1:2380" ] }, { "peerURLs": [ "http://[fd00::2]:2380" ], "isLearner": true } ] }"#,
+            r#"{"members":[{"peerURLs":["http://10.0.0.1:2380"]},{"peerURLs":["http://$(id)/x:1"]},{"peerURLs":["http://[fd00::2]:2380"]}]}"#,
+        ] {
+            let bash = "ask() { echo \"asked $1 $2\"; }\nown=http://10.0.0.1:2380\n";
+            let script = format!("answer='{answer}'\n{bash}{text}wait");
+            let output = scratch.run(&format!("bash -c {}", kuboard_ha::shell::quote(&script))).unwrap();
+            let url = "http://[fd00::2]:2380";
+            assert_eq!(output, format!("silent {url}\nasked fd00::2 2380\nanswers {url}\n"), "{answer}");
+        }
+    });
+}
+
+#[test]
+fn credentials_of_clusters_are_not_printed() {
+    let text = fs::read_to_string("inventories/two-balancers.yaml").unwrap();
+    let read = |_: &std::path::Path| Err("not read".to_owned());
+    let folder = std::path::Path::new("inventories");
+    let inventory = load(&text, &Context { folder, home: None, read: &read }).unwrap().inventory;
+    let http = requests(&inventory, &HostName::new("etcd1")).http;
+    let (procedure, parse) =
+        http.into_iter().find(|request| request.name == "etcd.clusters").unwrap().next.unwrap();
+    let key = |name: &str| STANDARD.encode(format!("/kind/KubernetesCluster/cluster/{name}/{name}"));
+    let (mut list, mut ask) = (Vec::new(), String::new());
+    for (name, value) in [
+        ("prod", r#"{"spec":{"connectionType":"agent","token":"s3cret"}}"#),
+        ("test", r#"{ "kind":"x","spec":{"connectionType":"kubeconfig","kubeconfig":"s3cret"}}"#),
+        ("dev", r#"{  "kind":"x","spec":{"connectionType":"token","token":"s3cret"}}"#),
+        ("other", r#"{"spec":{"type":"s3cret"}}"#),
+    ] {
+        list.push(format!(r#"{{"key":"{}","version":"1"}}"#, key(name)));
+        let answer = format!(r#"{{"kvs":[{{"key":"{}","value":"{}"}}]}}"#, key(name), STANDARD.encode(value));
+        let _ = writeln!(ask, "*{}*) answer='{answer}' ;;", key(name));
+    }
+    let bash = format!("ask() {{ case $4 in {ask} esac; }}\nanswer='{{\"kvs\":[{}]}}'\n", list.join(", "));
+    let script = format!("{bash}{}\nwait", without_comments(&procedure.script()));
+    in_every_shell(|scratch| {
+        let output = scratch.run(&format!("bash -c {}", quote(&script))).unwrap();
+        assert_eq!(output, format!("agent {}\ndirect {}\ndirect {}\n", key("prod"), key("test"), key("dev")));
+        let mut facts = HostFacts::default();
+        parse(&output, &mut facts);
+        let found =
+            [("prod", true), ("test", false), ("dev", false)].map(|(name, agent)| (name.to_owned(), agent));
+        assert_eq!(facts.etcd.unwrap().agents, found.into());
+    });
+}
+
+#[test]
+fn removing_a_removed_member_succeeds() {
+    let text = include_str!("../../../src/services/etcd/sh/remove_member.sh");
+    in_every_shell(|scratch| {
+        let run = |status: &str, reply: &str| {
+            let given = "http_post() { printf '%s\\n' \"$4\" >>asked; http_get; }\nsleep() { :; }\nsurvivors='a b' port=1 id=17 url=u\n";
+            scratch.run(&format!("{MEMBER}{given}status='{status}' reply='{reply}'\n{text}"))
+        };
+        run("200 OK", "{}").unwrap();
+        assert_eq!(std::fs::read_to_string(scratch.path("asked")).unwrap(), "{\"ID\":\"17\"}\n");
+        run("404 Not Found", r#"{ "message" : "etcdserver: member not found" }"#).unwrap();
+        let why =
+            run("503 Service Unavailable", r#"{"message":"etcdserver: unhealthy cluster"}"#).unwrap_err();
+        assert!(why.contains("u could not be removed"), "{why}");
+    });
+}
+
+#[test]
+fn lost_data_is_detected_between_restarts() {
+    let text = include_str!("../../../src/services/etcd/sh/probe_local.sh");
+    // The current run of the unit has not logged anything yet.
+    let journal = r#"mkdir -p bin data/member/wal
+printf '%s\n' '#!/bin/sh' 'case "$*" in _SYSTEMD_UNIT=etcd.service*) echo "panic: tocommit(9) is out of range [lastIndex(0)]" ;; esac' >bin/journalctl
+chmod +x bin/journalctl
+PATH=$PWD/bin:$PATH data_dir=$PWD/data
+"#;
+    in_every_shell(|scratch| {
+        let complains = |restarts: u32, active: &str| {
+            let units = format!(
+                "units='Id=etcd.service\nLoadState=loaded\nActiveState={active}\nSubState=start\nMainPID=0\nNRestarts={restarts}\nInvocationID=1f'"
+            );
+            scratch.run(&format!("{journal}{units}\n{text}")).unwrap().contains("complaint amnesiac")
+        };
+        assert!(complains(3, "activating"));
+        assert!(!complains(0, "activating"), "after a manual start, earlier runs do not count");
+        assert!(!complains(3, "inactive"));
+    });
+}

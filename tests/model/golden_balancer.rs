@@ -1,0 +1,254 @@
+//! Golden files for balancer hosts. If HAProxy and Keepalived are installed, they check their configuration too.
+
+#![expect(clippy::print_stdout, reason = "a test says what it skips")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use expect_test::expect_file;
+use kuboard_ha::facts::model::{Address, Facts, HostFacts, HostState, Observed};
+use kuboard_ha::facts::service::BalancerFacts;
+use kuboard_ha::inventory::model::{SecretSource, Tls};
+use kuboard_ha::inventory::{Context, Inventory, load};
+use kuboard_ha::plan::builder::PlanBuilder;
+use kuboard_ha::plan::model::Action;
+use kuboard_ha::resource::{Content, HostName, Part};
+use kuboard_ha::secret::{Fingerprint, SecretId};
+use kuboard_ha::services::load_balancer;
+
+fn name(text: &str) -> HostName {
+    HostName::new(text)
+}
+
+fn inventory(network: &str, balancers: &[&str]) -> Inventory {
+    load_inventory(&inventory_text(network, balancers))
+}
+
+fn inventory_text(network: &str, balancers: &[&str]) -> String {
+    format!(
+        "
+        cluster: kuboard
+        hosts:
+          lb-1: '{network}18'
+          lb-2: '{network}19'
+          kuboard-1: '{network}21'
+          kuboard-2: '{network}22'
+        etcd: {{ hosts: [kuboard-1] }}
+        kuboard: {{ hosts: [kuboard-1, kuboard-2], audit: disabled }}
+        load_balancer: {{ address: '{network}20', hosts: [{}], virtual_router_id: 51 }}
+        ",
+        balancers.join(", ")
+    )
+}
+
+fn load_inventory(text: &str) -> Inventory {
+    let context = Context { folder: Path::new("/"), home: None, read: &|_| Err("no files".to_owned()) };
+    load(text, &context).unwrap_or_else(|problems| panic!("{problems:#?}")).inventory
+}
+
+/// A load balancer in front of other machines, without Kuboard.
+fn forward(address: &str, forward: &str) -> Inventory {
+    let text = format!(
+        "
+        cluster: kubernetes
+        hosts: {{ lb-1: 10.99.16.18, lb-2: 10.99.16.19 }}
+        load_balancer:
+          address: {address}
+          hosts: [lb-1, lb-2]
+          forward: {forward}
+        "
+    );
+    let context = Context { folder: Path::new("/"), home: None, read: &|_| Err("no files".to_owned()) };
+    load(&text, &context).unwrap_or_else(|problems| panic!("{problems:#?}")).inventory
+}
+
+fn with_tls(mut inventory: Inventory) -> Inventory {
+    "https://kuboard.example.com".clone_into(&mut inventory.kuboard.url);
+    if let Some(balancer) = &mut inventory.load_balancer {
+        balancer.tls = Some(Tls {
+            certificate: PathBuf::from("chain.pem"),
+            certificate_pem: "-----BEGIN CERTIFICATE-----\nMII=\n-----END CERTIFICATE-----\n".to_owned(),
+            key: SecretSource::File(PathBuf::from("key.pem")),
+        });
+    }
+    inventory
+}
+
+fn with_strict_audit(network: &str) -> Inventory {
+    load_inventory(
+        &inventory_text(network, &["lb-1", "lb-2"])
+            .replace("audit: disabled }", "audit: strict }\n        questdb: { host: kuboard-1 }"),
+    )
+}
+
+fn facts(inventory: &Inventory, prefix: u8) -> Facts {
+    let hosts = inventory
+        .hosts
+        .iter()
+        .map(|(host, wanted)| {
+            let addresses = vec![Address { interface: "eth0".to_owned(), ip: wanted.address, prefix }];
+            let balancer = inventory.load_balancer.as_ref().is_some_and(|b| b.hosts.contains(host));
+            let observed = BalancerFacts {
+                healthy: Observed::Known(false),
+                answers: Observed::Known(false),
+                adverts: Observed::Known(Vec::new()),
+                ..BalancerFacts::default()
+            };
+            let facts =
+                HostFacts { addresses, balancer: balancer.then_some(observed), ..HostFacts::default() };
+            (host.clone(), HostState::Reached(Box::new(facts)))
+        })
+        .collect();
+    let key = SecretId::new(SecretId::TLS_KEY);
+    let tls = inventory.load_balancer.as_ref().is_some_and(|balancer| balancer.tls.is_some());
+    let supplied = tls.then(|| (key, Fingerprint::observed("key"))).into_iter().collect();
+    Facts { hosts, supplied, ..Facts::default() }
+}
+
+/// The files that a plan writes on a host.
+fn files(inventory: &Inventory, prefix: u8, host: &str) -> BTreeMap<String, Content> {
+    let facts = facts(inventory, prefix);
+    let mut builder = PlanBuilder::new(
+        inventory,
+        &facts,
+        kuboard_ha::services::effects,
+        &kuboard_ha::plan::goal::Goal::Converge,
+    );
+    load_balancer::plan(&mut builder);
+    let (_, jobs, findings) = builder.into_parts();
+    assert!(findings.is_empty(), "{findings:?}");
+    jobs.into_iter()
+        .filter(|job| job.host == name(host))
+        .flat_map(|job| job.steps)
+        .filter_map(|step| match step.action {
+            Action::WriteFile { path, content, .. } => Some((path, content)),
+            _ => None,
+        })
+        .collect()
+}
+
+fn golden(path: &str, text: &str) {
+    expect_file![Path::new("../golden").join(path)].assert_eq(text);
+}
+
+const CFG: &str = "/etc/haproxy/haproxy.cfg";
+const CONF: &str = "/etc/keepalived/keepalived.conf";
+const SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
+const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serves";
+const PEM: &str = "/etc/haproxy/kuboard-ha.pem";
+
+#[test]
+fn haproxy_files() {
+    let plain = files(&inventory("10.99.16.", &["lb-1", "lb-2"]), 24, "lb-1");
+    golden("haproxy/haproxy.cfg", &plain[CFG].masked());
+    let tls = files(&with_tls(inventory("10.99.16.", &["lb-1", "lb-2"])), 24, "lb-1");
+    golden("haproxy/haproxy-tls.cfg", &tls[CFG].masked());
+    golden("haproxy/kuboard-ha.pem", &tls[PEM].masked());
+    assert!(matches!(&tls[PEM].0[0], Part::Secret { id, .. } if id.as_str() == "tls-key"));
+    let six = files(&inventory("fd00::", &["lb-1", "lb-2"]), 64, "lb-1");
+    golden("haproxy/haproxy-ipv6.cfg", &six[CFG].masked());
+    let strict = files(&with_strict_audit("10.99.16."), 24, "lb-1");
+    golden("haproxy/haproxy-strict-audit.cfg", &strict[CFG].masked());
+}
+
+#[test]
+fn files_for_forwarded_ports() {
+    let machines = "{ 6443: [10.99.16.1, 10.99.16.2], 80: [\"10.99.16.1:30080\"] }";
+    let floating = files(&forward("10.99.16.20", machines), 24, "lb-1");
+    golden("haproxy/forward.cfg", &floating[CFG].masked());
+    assert!(floating.contains_key(CONF));
+    let local = files(&forward("127.0.0.1", machines), 24, "lb-1");
+    golden("haproxy/forward-local.cfg", &local[CFG].masked());
+    assert_eq!(local.len(), 1, "only HAProxy: {:?}", local.keys());
+    let direct = files(&forward("10.99.16.20", "{ 6443: [lb-1, lb-2], 80: [lb-1, lb-2] }"), 24, "lb-1");
+    golden("keepalived/direct.conf", &direct[CONF].masked());
+    golden("keepalived/serves", &direct[MACHINE_SCRIPT].masked());
+    assert_eq!(direct.len(), 2, "only Keepalived: {:?}", direct.keys());
+    let mut external = forward("10.99.16.20", machines);
+    external.load_balancer.as_mut().unwrap().hosts.clear();
+    golden("haproxy/forward-external.txt", &load_balancer::external_configuration(&external));
+}
+
+#[test]
+fn keepalived_files() {
+    let wanted = inventory("10.99.16.", &["lb-1", "lb-2"]);
+    golden("keepalived/lb-1.conf", &files(&wanted, 24, "lb-1")[CONF].masked());
+    golden("keepalived/lb-2.conf", &files(&wanted, 24, "lb-2")[CONF].masked());
+    golden("keepalived/haproxy-answers", &files(&wanted, 24, "lb-2")[SCRIPT].masked());
+    let alone = inventory("10.99.16.", &["lb-1"]);
+    golden("keepalived/alone.conf", &files(&alone, 24, "lb-1")[CONF].masked());
+    let six = inventory("fd00::", &["lb-1", "lb-2"]);
+    golden("keepalived/ipv6.conf", &files(&six, 64, "lb-1")[CONF].masked());
+}
+
+#[test]
+fn configuration_for_an_external_balancer() {
+    let mut wanted = inventory("10.99.16.", &["lb-1"]);
+    wanted.load_balancer.as_mut().unwrap().hosts.clear();
+    golden("haproxy/external.txt", &load_balancer::external_configuration(&wanted));
+}
+
+/// Whether a program is installed. Prints a message if not, and fails in CI.
+fn has(program: &str) -> bool {
+    let found = Command::new(program).arg("-v").output().is_ok();
+    if !found {
+        println!("NOT CHECKED: {program} is not installed; apt-get install {program}");
+        assert!(std::env::var_os("CI").is_none(), "{program} is missing, and CI must not skip tests");
+    }
+    found
+}
+
+#[test]
+fn haproxy_accepts_its_configuration() {
+    if !has("haproxy") {
+        return;
+    }
+    for file in
+        ["haproxy.cfg", "haproxy-ipv6.cfg", "haproxy-strict-audit.cfg", "forward.cfg", "forward-local.cfg"]
+    {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/haproxy").join(file);
+        let output = Command::new("haproxy").arg("-c").arg("-f").arg(&path).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success() && !stderr.contains("WARNING"), "{file}: {stderr}");
+    }
+}
+
+/// A network interface with the flag `IFF_MULTICAST` (0x1000), except loopback.
+fn multicast_interface() -> Option<String> {
+    let interfaces = fs::read_dir("/sys/class/net").ok()?;
+    interfaces.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).find(|interface| {
+        let flags = fs::read_to_string(format!("/sys/class/net/{interface}/flags")).unwrap_or_default();
+        let flags = u32::from_str_radix(flags.trim().trim_start_matches("0x"), 16).unwrap_or(0);
+        flags & 0x1000 != 0 && interface != "lo"
+    })
+}
+
+#[test]
+fn keepalived_accepts_its_configuration() {
+    if !has("keepalived") {
+        return;
+    }
+    let Some(interface) = multicast_interface() else {
+        println!("NOT CHECKED: this machine has no multicast network interface, which VRRP needs");
+        return;
+    };
+    for file in ["lb-1.conf", "lb-2.conf", "alone.conf", "ipv6.conf", "direct.conf"] {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/keepalived").join(file);
+        let text = fs::read_to_string(path).unwrap();
+        // `keepalived -t` requires that the interface and the script exist.
+        let folder = tempfile::tempdir().unwrap();
+        let conf = folder.path().join("keepalived.conf");
+        fs::write(
+            &conf,
+            text.replace("eth0", &interface)
+                .replace(SCRIPT, "/bin/true")
+                .replace(MACHINE_SCRIPT, "/bin/true"),
+        )
+        .unwrap();
+        let output = Command::new("keepalived").arg("-t").arg("-f").arg(&conf).output().unwrap();
+        let printed = [output.stdout, output.stderr].concat();
+        assert!(printed.is_empty(), "{file}: {}", String::from_utf8_lossy(&printed));
+    }
+}

@@ -1,0 +1,143 @@
+//! Interrupts every plan of `plan_cases/` after each of its steps. The next `up` must end like a run without interruption.
+//! Cases with a `patch` on the facts have no simulated hosts; there `effects` predicts the facts.
+
+use std::time::Instant;
+
+use kuboard_ha::facts::Facts;
+use kuboard_ha::inventory::Inventory;
+use kuboard_ha::plan::goal::Goal;
+use kuboard_ha::plan::model::Planning;
+use kuboard_ha::planner::plan;
+use kuboard_ha::services::effects;
+
+use super::model::Model;
+use super::simulation::{Outcome, Simulation};
+use world::{cases, hosts::World};
+
+/// How many plans one `up` makes at most.
+const ROUNDS: usize = 5;
+
+/// Interrupts the plan for a world after each step. Returns the number of interruptions.
+fn interrupt(name: &str, world: World) -> Result<usize, String> {
+    let mut model = Model::new(world);
+    let expected =
+        super::run_alone(&mut Simulation::new(model.clone())).map_err(|why| format!("{name}: {why}"))?;
+    let planning = plan(&model.world.inventory, &model.world.observe(), &Goal::Converge);
+    if planning.is_blocked() {
+        assert_eq!(expected, Outcome::Blocked, "{name}");
+        return Ok(0);
+    }
+    let mut count = 0;
+    for job in &planning.plan.jobs {
+        for step in &job.steps {
+            // The jobs are in an order in which every wait succeeds at once.
+            let result = model.world_mut().step(&job.host, step);
+            result.map_err(|why| format!("{name}: {} of {}: {why}", step.resource, job.id))?;
+            count += 1;
+            let at = format!("{name}, interrupted after step {count}, {} of {}", step.resource, job.id);
+            let mut simulation = Simulation::new(model.clone());
+            let outcome = super::run_alone(&mut simulation).map_err(|why| format!("{at}: {why}"))?;
+            if outcome != expected {
+                let world = &simulation.environment.world;
+                let planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
+                return Err(format!("{at}: {outcome:?}, not {expected:?}\n{}", world::listing(&planning)));
+            }
+        }
+    }
+    Ok(count)
+}
+
+/// The outcome of `up` and its last plan, with facts that `effects` predicts.
+fn predicted_outcome(inventory: &Inventory, mut facts: Facts) -> (Outcome, Planning) {
+    for _ in 0..ROUNDS {
+        let planning = plan(inventory, &facts, &Goal::Converge);
+        if planning.is_blocked() {
+            return (Outcome::Blocked, planning);
+        }
+        if planning.plan.is_empty() {
+            return (Outcome::Converged, planning);
+        }
+        facts = world::after(inventory, facts, &planning);
+    }
+    (Outcome::NotConverged, plan(inventory, &facts, &Goal::Converge))
+}
+
+/// Like [`interrupt`], with facts that `effects` predicts.
+fn interrupt_predicted(name: &str, inventory: &Inventory, mut facts: Facts) -> Result<usize, String> {
+    let (expected, _) = predicted_outcome(inventory, facts.clone());
+    let planning = plan(inventory, &facts, &Goal::Converge);
+    if planning.is_blocked() {
+        return Ok(0);
+    }
+    let mut count = 0;
+    for job in &planning.plan.jobs {
+        for step in &job.steps {
+            effects(step, &job.host, inventory, &mut facts);
+            count += 1;
+            let (outcome, last) = predicted_outcome(inventory, facts.clone());
+            if outcome != expected {
+                let at = format!("{name}, interrupted after step {count}, {} of {}", step.resource, job.id);
+                return Err(format!("{at}: {outcome:?}, not {expected:?}\n{}", world::listing(&last)));
+            }
+        }
+    }
+    if expected == Outcome::NotConverged {
+        return Err(format!("{name}: not converged after {ROUNDS} rounds"));
+    }
+    Ok(count)
+}
+
+/// The cases are split over this many tests, which run in parallel.
+const SHARES: usize = 4;
+
+#[test]
+fn next_run_finishes_interrupted_plans_1_of_4() {
+    finish_interrupted_plans(0);
+}
+
+#[test]
+fn next_run_finishes_interrupted_plans_2_of_4() {
+    finish_interrupted_plans(1);
+}
+
+#[test]
+fn next_run_finishes_interrupted_plans_3_of_4() {
+    finish_interrupted_plans(2);
+}
+
+#[test]
+fn next_run_finishes_interrupted_plans_4_of_4() {
+    finish_interrupted_plans(3);
+}
+
+/// Checks every fourth case, starting with number `share`.
+fn finish_interrupted_plans(share: usize) {
+    let start = Instant::now();
+    // Plans and interruptions.
+    let (mut simulated, mut predicted) = ((0, 0), (0, 0));
+    let mut errors = Vec::new();
+    for path in cases::all().into_iter().skip(share).step_by(SHARES) {
+        let name = path.display().to_string();
+        let (sum, result) = if cases::read(&path)["patch"].is_null() {
+            (&mut simulated, interrupt(&name, cases::world(&path)))
+        } else {
+            let (inventory, facts) = cases::facts(&path);
+            (&mut predicted, interrupt_predicted(&name, &inventory, facts))
+        };
+        match result {
+            Ok(count) => *sum = (sum.0 + 1, sum.1 + count),
+            Err(why) => errors.push(why),
+        }
+    }
+    eprintln!(
+        "{} interruptions of {} simulated plans and {} of {} predicted plans in {:.1} s",
+        simulated.1,
+        simulated.0,
+        predicted.1,
+        predicted.0,
+        start.elapsed().as_secs_f64()
+    );
+    assert!(errors.is_empty(), "{}", errors.join("\n\n"));
+    assert!(simulated.0 > 25 && simulated.1 > 250, "{simulated:?}");
+    assert!(predicted.0 > 20 && predicted.1 > 125, "{predicted:?}");
+}
