@@ -1,15 +1,17 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down test check test-lab test-build torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down test test-ignored check check-images test-lab test-images test-build torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
 tools = target/tools
 with_tools = PATH="$$PWD/$(tools)/bin:$$PATH"
+ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:
 	@echo 'make demo        build a highly available Kuboard on eight lab hosts on this machine (Debian 12, root or sudo)'
 	@echo 'make demo-down   remove that lab'
+	@echo 'cargo test       the tests that need only Rust and a C compiler'
 	@echo 'make check       all tests that need no lab, and one lab test'
 	@echo 'make test        all tests'
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, shellcheck'
@@ -47,10 +49,21 @@ demo-down:
 
 # .config/nextest.toml says what runs side by side.
 test: test-lab
-	$(with_tools) cargo nextest run --locked
+	cargo test --locked --no-fail-fast
+	@$(MAKE) --no-print-directory test-ignored
 
-check: test-lab
-	$(with_tools) cargo nextest run --locked -E 'not binary(lab) or test(one_machine)'
+# The tests that `cargo test` leaves out.
+test-ignored: test-lab
+	$(ignored_tests)
+
+check:
+	@$(lab) prepare --tests --packages
+	@$(MAKE) --no-print-directory -j 2 check-images test-build
+	cargo test --locked --no-fail-fast
+	$(ignored_tests) -E 'not binary(lab) or test(one_machine)'
+
+check-images:
+	@$(lab) prepare
 
 test-lab:
 	@$(lab) prepare --tests --packages
@@ -60,11 +73,11 @@ test-images:
 	@$(lab) prepare --tests
 
 test-build: $(tools)/installed
-	$(with_tools) cargo nextest run --locked --no-run
+	cargo test --locked --no-run
 
 # The report is in target/torture afterwards.
 torture: test-lab
-	KUBOARD_HA_KILLS=$${KILLS:-200} $(with_tools) cargo nextest run --locked --no-capture -E 'test(torture::torture)'
+	KUBOARD_HA_KILLS=$${KILLS:-200} $(ignored_tests) --no-capture -E 'test(torture::torture)'
 
 # Nothing else may run on the machine meanwhile.
 bench:

@@ -414,7 +414,7 @@ fn no_secret_leaves_the_host() {
     }
     let profile = Profile { container: Some("kuboard"), ..profile() };
     let requests = super::script::requests(&profile, std::time::Duration::from_secs(9));
-    for shell in ["dash", "bash"] {
+    for shell in ["sh", "bash"] {
         for name in [super::script::UNITS, super::script::CONTAINER] {
             let probe = requests.probes.iter().find(|probe| probe.procedure.name == name).unwrap();
             let text = format!(

@@ -449,6 +449,11 @@ fn on_path(folder: &tempfile::TempDir) -> String {
     format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap())
 }
 
+/// Uses the `kill` of the shell, because a minimal system has no other.
+fn send_signal(name: &str, pid: u32) {
+    assert!(Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status().unwrap().success());
+}
+
 const REFUSED: &str = "echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255";
 
 #[test]
@@ -462,8 +467,7 @@ fn signal_while_observing_exits_with_130() {
         while !started.exists() {
             std::thread::yield_now();
         }
-        let pid = child.id().to_string();
-        assert!(Command::new("kill").args(["-s", signal, &pid]).status().unwrap().success());
+        send_signal(signal, child.id());
         let output = check(child.wait_with_output().unwrap(), 130);
         let printed = text(&output.stdout) + &text(&output.stderr);
         assert!(printed.contains("interrupted") && printed.contains("nothing was changed"), "{printed}");
@@ -483,8 +487,7 @@ fn signal_that_the_parent_process_ignores_stays_ignored() {
     while !folder.path().join("ssh.started").exists() {
         std::thread::yield_now();
     }
-    let hangup = Command::new("kill").args(["-s", "HUP", &child.id().to_string()]).status().unwrap();
-    assert!(hangup.success());
+    send_signal("HUP", child.id());
     std::fs::write(folder.path().join("ssh.go"), "").unwrap();
     let error = text(&check(child.wait_with_output().unwrap(), 4).stderr);
     assert!(!error.contains("interrupted"), "{error}");

@@ -480,7 +480,8 @@ fn all_dependencies_are_documented() {
             .skip_while(|line| *line != head)
             .skip(1)
             .take_while(|line| !line.starts_with('['));
-        body.filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned())).collect()
+        let third_party = body.filter(|line| !line.contains("path = "));
+        third_party.filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned())).collect()
     };
     for (path, page) in in_both_languages("reference") {
         let table = page.tables.iter().find(|rows| rows[0][0] == "clap").unwrap();
@@ -709,6 +710,7 @@ fn local_links_are_valid() {
 }
 
 #[test]
+#[ignore = "needs the OpenSSH client"]
 fn ssh_agent_of_the_gitlab_sample_ends_with_the_job() {
     let home = tempfile::tempdir().unwrap();
     let key = home.path().join("key");

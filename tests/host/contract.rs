@@ -523,5 +523,5 @@ pub fn is_running(pid: &str) -> bool {
 
 pub fn kill_9(pid: &str) {
     assert!(pid.parse::<u32>().is_ok_and(|pid| pid > 1), "{pid:?} is not a process ID");
-    assert!(std::process::Command::new("kill").args(["-9", pid]).status().unwrap().success());
+    assert!(std::process::Command::new("sh").args(["-c", "kill -9 \"$0\"", pid]).status().unwrap().success());
 }

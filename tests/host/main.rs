@@ -4,6 +4,7 @@ mod apply;
 mod artifact;
 mod balancing;
 mod contract;
+mod interpreters;
 mod pgwire;
 mod shells;
 mod ssh;

@@ -7,7 +7,8 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::thread;
 
-const SHELLS: [&[&str]; 3] = [&["dash"], &["bash", "--posix"], &["busybox", "sh"]];
+use crate::interpreters;
+
 const PASSWORD: &str = "a\"b$c\\d e'%s é";
 
 /// How the server answers.
@@ -121,7 +122,7 @@ fn run(shell: &[&str], behaviour: Behaviour, password: &str, query: &str) -> Res
 
 #[test]
 fn correct_password_logs_in_and_is_not_exposed() {
-    for shell in SHELLS {
+    for shell in interpreters::selected() {
         assert_eq!(login(shell, Behaviour::AcceptsLogin, PASSWORD), Ok(()), "{shell:?}");
         assert_eq!(login(shell, Behaviour::AcceptsLogin, &format!("{PASSWORD}\n")), Ok(()), "{shell:?}");
     }
@@ -129,7 +130,7 @@ fn correct_password_logs_in_and_is_not_exposed() {
 
 #[test]
 fn answer_of_a_query_is_printed() {
-    for shell in SHELLS {
+    for shell in interpreters::selected() {
         assert_eq!(run(shell, Behaviour::AcceptsLogin, PASSWORD, ""), Ok(String::new()));
         assert_eq!(run(shell, Behaviour::AcceptsLogin, PASSWORD, "'select 1' 5"), Ok("1\n".to_owned()));
     }
@@ -137,7 +138,7 @@ fn answer_of_a_query_is_printed() {
 
 #[test]
 fn login_failures_have_a_reason() {
-    for shell in SHELLS {
+    for shell in interpreters::selected() {
         let error = |behaviour, password: &str| login(shell, behaviour, password).err().unwrap_or_default();
         for (behaviour, expected) in [
             (Behaviour::RejectsLogin, "refused the login: invalid username/password"),

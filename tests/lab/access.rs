@@ -14,6 +14,7 @@ const QUESTDB: u16 = 8812;
 const LISTS: &str = "/etc/systemd/system/*.service.d/kuboard-ha-access.conf";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn only_clients_can_connect() {
     // This machine, number 1 of the network, must not have access here.
     let lab = Lab::boot("test-access", "10.99.28", Image::Full, "three", |text| {

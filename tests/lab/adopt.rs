@@ -21,6 +21,7 @@ const OTHERS: &str = include_str!("adopt.sh");
 const AGENT_KEY: &str = "32b7d6572c6255211b4eec9009e4a816";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn cluster_from_the_manual_is_adopted() {
     let lab = Lab::boot("test-adopt", NETWORK, Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);

@@ -19,6 +19,7 @@ const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const TIMED_OUT: &str = "timed out after";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn failures_have_a_cause_and_a_hint() {
     let lab = Lab::boot("test-causes", "10.99.37", Image::Full, "three", |text| {
         text.replace("etcd:\n", "etcd:\n  settings: { ETCD_QUOTA_BACKEND_BYTES: \"1048576\" }\n")

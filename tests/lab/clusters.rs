@@ -20,6 +20,7 @@ const FILE: &str = "/init-etcd-scripts/import-cluster-once.yaml";
 const KEYS: &str = "ETCDCTL_API=3 etcdctl get --prefix /kind/KubernetesCluster --keys-only | sort | xargs";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn kubernetes_clusters_are_imported() {
     let lab = Lab::boot("test-clusters", NETWORK, Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);

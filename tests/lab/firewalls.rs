@@ -19,6 +19,7 @@ const FIREWALLS: [(&str, &str, &str); 3] = [
 ];
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn firewalls_are_found_by_connecting() {
     let lab = Lab::boot("test-firewalls", "10.99.34", Image::Full, "three", |text| text);
     let mut course = Course::new(&lab);

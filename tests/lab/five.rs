@@ -14,6 +14,7 @@ use crate::writer::Writer;
 const MEMBERS: [&str; 5] = ["etcd1", "etcd2", "etcd3", "etcd4", "etcd5"];
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn five_members_with_sudo_and_tls() {
     let lab = Lab::boot("test-five", "10.99.24", Image::Full, "five", |text| {
         let removed = ["  questdb: ", "  kuboard-1: ", "  kuboard-2: "];

@@ -19,6 +19,7 @@ const BY_HAND: &str = "systemctl start docker && curl -fs http://10.99.33.2/kubo
      -e KUBOARD_ETCD_ENDPOINTS=10.99.33.99:2379 -e KUBOARD_AGENT_SERVER_TCP_PORT=10081";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn foreign_resources_are_not_changed() {
     let lab = Lab::boot("test-strangers", NETWORK, Image::Full, "eight", |text| {
         text.replace("  etcd2: 10.99.33.12\n  etcd3: 10.99.33.13\n", "  other: 10.99.33.30\n")

@@ -14,6 +14,7 @@ const FAILOVER: Duration = Duration::from_secs(15);
 const GATEWAY: u16 = 7070;
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn forwarded_ports_without_haproxy_and_without_keepalived() {
     let lab = Lab::boot("test-forward", "10.99.29", Image::Full, "three", |text| {
         let (hosts, _) = text.split_once("etcd:\n").unwrap();

@@ -19,6 +19,7 @@ const CANARY: &str = "/tmp/kuboard-ha-pwned";
 const SUDO: &str = "lab-sudo-pass";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn hostile_values_and_secrets() {
     let mut lab = Lab::boot("test-hostile", "10.99.39", Image::Full, "one", |text| hostile(&text));
     for (name, value) in secrets() {

@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::etcd::Etcd;
 use crate::inventory::InventoryFile;
 use crate::poll::until;
+use crate::retry::{Permit, TOO_SLOW};
 use crate::tool::{Outcome, Running};
 
 /// Seconds within which `status` must answer, even if hosts are down.
@@ -90,6 +91,7 @@ impl Lab {
     }
 
     fn prepare(name: &'static str, network: &'static str, image: Image) -> Self {
+        Permit::of(name).check();
         // The same test in another checkout uses the same addresses.
         let lock = File::create(std::env::temp_dir().join(format!("kuboard-ha-lab-{name}.lock"))).unwrap();
         if lock.try_lock().is_err() {
@@ -158,6 +160,10 @@ impl Lab {
         arguments.extend(self.disk.iter().flat_map(|size| ["--disk", size]));
         arguments.extend(hosts.iter().map(String::as_str));
         self.lab(&arguments).unwrap_or_else(|why| unusable(&why));
+    }
+
+    pub fn retry_permit(&self) -> Permit {
+        Permit::of(self.name)
     }
 
     // ---- the program
@@ -258,7 +264,7 @@ impl Lab {
                 return status;
             }
         }
-        panic!("status never answered within {STATUS_LIMIT} s: it took {took:.1?}");
+        panic!("{TOO_SLOW} status never answered within {STATUS_LIMIT} s: it took {took:.1?}");
     }
 
     /// Hosts without a fault that did not answer in time.

@@ -23,6 +23,7 @@ const WRONG_PASSWORD: &str = "lab-wrong-password";
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/somebody";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn all_machines_are_lost() {
     let mut lab = Lab::boot("test-lost", NETWORK, Image::Full, "one", |text| {
         let text = text.replace("  node-1: 10.99.42.11\n", "  store: 10.99.42.11\n  front: 10.99.42.21\n");

@@ -38,6 +38,7 @@ mod poison;
 mod poll;
 mod processes;
 mod releases;
+mod retry;
 mod s3;
 mod seed;
 mod shared_etcd;

@@ -19,6 +19,7 @@ const OLD: &str = "node-1";
 const FOLDER: &str = "/root/kuboard-data";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn one_container_becomes_a_cluster() {
     let lab = Lab::boot("test-moving", NETWORK, Image::Full, "three", |text| text);
     let mut course = Course::new(&lab);

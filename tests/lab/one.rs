@@ -12,6 +12,7 @@ const HOST: &str = "node-1";
 const PASSWORD: &str = "poisonLogin-7f3a";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn one_machine_from_files_with_a_password() {
     let mut lab = Lab::boot("test-one", "10.99.23", Image::Full, "one", |text| {
         text.replace("user: root,", "user: pw, password: { env: LAB_PASSWORD },")

@@ -14,6 +14,7 @@ const REPLICAS: &str = "kuboard:\n  hosts: [node-2, node-3]\n";
 const REPLICAS_EVERYWHERE: &str = "kuboard:\n  hosts: [node-1, node-2, node-3]\n";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn debian_11_12_and_13_form_one_cluster() {
     let image = Image::Releases(&[(DEBIAN_11, "bullseye"), (DEBIAN_13, "trixie")]);
     let lab = Lab::boot("test-releases", "10.99.26", image, "three", |text| {

@@ -18,6 +18,7 @@ const STORE: &str = "node-3";
 const PROXY: &str = "169.254.79.1";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn replicas_share_an_etcd_with_kubernetes() {
     let lab = Lab::boot("test-shared-etcd", NETWORK, Image::Full, "three", |text| with_external_etcd(&text));
     let mut course = Course::new(&lab);

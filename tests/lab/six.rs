@@ -3,10 +3,12 @@
 use crate::checks::{converged, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
+use crate::retry::TOO_SLOW;
 
 const PASSWORD: &str = "lab-sudo-pass";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn six_hosts_with_a_sudo_password() {
     let mut lab = Lab::boot("test-six", "10.99.25", Image::Full, "six", |text| {
         text.replace("user: root,", "user: opsp, sudo_password: { env: LAB_SUDO },")
@@ -56,7 +58,7 @@ fn members_start_in_sequence(lab: &Lab) {
                  /became follower at term 0/ { print $1 - start; exit }'";
     for host in ["etcd1", "etcd2", "etcd3"] {
         let seconds: f64 = lab.exec(host, asked).trim().parse().unwrap();
-        assert!(seconds < 0.9, "{host} waited {seconds} s for the other members");
+        assert!(seconds < 0.9, "{TOO_SLOW} {host} waited {seconds} s for the other members");
     }
 }
 

@@ -12,6 +12,7 @@ use crate::poll::until;
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn three_bare_hosts_run_everything() {
     let lab = Lab::boot("test-three", "10.99.22", Image::Bare, "three", |text| {
         without_java(&text) + "transfer: pull\n"

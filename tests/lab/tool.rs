@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+use crate::retry::TOO_SLOW;
+
 /// Time limit for every command.
 const TIME_LIMIT: Duration = Duration::from_mins(7);
 
@@ -37,7 +39,7 @@ impl Outcome {
     pub fn within(self, seconds: f64) -> Self {
         assert!(
             self.seconds <= seconds,
-            "{} must take at most {seconds} s\n{}",
+            "{TOO_SLOW} {} must take at most {seconds} s\n{}",
             self.command,
             self.transcript()
         );

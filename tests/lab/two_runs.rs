@@ -22,6 +22,7 @@ chmod 755 /usr/local/sbin/systemctl"#;
 const BLOCKED_HOST: &str = "node-2";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn two_runs_from_two_machines() {
     let lab = Lab::boot("mo", "10.99.36", Image::Full, "three", |text| {
         text.replace("ssh: { user: root,", "ssh: { user: root, proxy_jump: root@10.99.36.11,").replace(

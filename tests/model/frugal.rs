@@ -13,7 +13,6 @@ use kuboard_ha::facts::script::script;
 use kuboard_ha::host::local::Local;
 use kuboard_ha::host::session::{Session, SessionOptions};
 use kuboard_ha::host::{Cmd, Deadlines, HostError, Process, Transport};
-use kuboard_ha::inventory::{Context as Reading, load};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::services::requests;
 use kuboard_ha::shell::{RUNTIME, quote};
@@ -30,16 +29,13 @@ async fn observing_a_host_takes_one_command_and_few_bytes() {
         samples.into_iter().filter(|path| path.extension().is_some_and(|e| e == "yaml")).collect();
     assert!(samples.len() > 5, "{samples:?}");
     for sample in samples {
-        let read = |_: &std::path::Path| Err("not read".to_owned());
-        let context = Reading { folder: std::path::Path::new("inventories"), home: None, read: &read };
-        let text = std::fs::read_to_string(&sample).unwrap();
-        let Ok(loaded) = load(&text, &context) else { continue };
-        for host in loaded.inventory.hosts.keys() {
+        let inventory = world::inventory(&sample);
+        for host in inventory.hosts.keys() {
             let counting = Counting::default();
             let options = SessionOptions::new("demo", "r1", RUNTIME);
             let mut session = Session::open(&counting, options).await.unwrap();
             // `:` ignores its argument, so the script is sent but does not run on this machine.
-            let script = format!(": {}", quote(&script(&requests(&loaded.inventory, host))));
+            let script = format!(": {}", quote(&script(&requests(&inventory, host))));
             session.gather(&script, Duration::from_secs(10)).await.unwrap();
             session.close().await.unwrap();
             let (commands, bytes) = counting.counts();

@@ -78,6 +78,9 @@ haproxy haproxy
 keepalived keepalived
 rclone rclone
 age age
+curl curl
+ps procps
+systemd-analyze systemd
 '
 
 # is_there COMMAND|FILE

@@ -142,6 +142,7 @@ async fn files_are_complete_at_every_moment() {
 }
 
 #[tokio::test]
+#[ignore = "needs mount namespaces"]
 async fn full_disk_does_not_stop_the_run() {
     let root = tempfile::Builder::new().prefix("kh-full").tempdir().unwrap();
     let path = |name: &str| root.path().join(name).to_str().unwrap().to_owned();

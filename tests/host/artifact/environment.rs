@@ -11,21 +11,24 @@ use super::server::{Bench, Reply, Server, artifact, payload};
 
 const SOURCE: &str = "KUBOARD_HA_TEST_SOURCE";
 
-/// The child process of the tests below: downloads from the address in `SOURCE` and prints the result. Does
-/// nothing in a normal run.
+/// This test is also the child process of [`outcome`], which downloads from the address in `SOURCE` and prints the result.
 #[tokio::test]
-async fn child_downloads_from_source_variable() {
-    let Ok(source) = std::env::var(SOURCE) else { return };
-    match Bench::new().fetch(&artifact(source, &payload())).await {
-        Ok(bytes) => println!("outcome: {} bytes", bytes.len()),
-        Err(error) => println!("outcome: {}: {error}", error.kind()),
+async fn download_needs_no_variable() {
+    if let Ok(source) = std::env::var(SOURCE) {
+        match Bench::new().fetch(&artifact(source, &payload())).await {
+            Ok(bytes) => println!("outcome: {} bytes", bytes.len()),
+            Err(error) => println!("outcome: {}: {error}", error.kind()),
+        }
+    } else {
+        let server = server().await;
+        assert_eq!(outcome(&format!("http://{}/a", server.address), &[]).await, "300000 bytes");
     }
 }
 
 /// The result of a download in a process with only these environment variables.
 async fn outcome(source: &str, variables: &[(&str, &str)]) -> String {
     let child = tokio::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "artifact::environment::child_downloads_from_source_variable", "--nocapture"])
+        .args(["--exact", "artifact::environment::download_needs_no_variable", "--nocapture"])
         .env_clear()
         .env(SOURCE, source)
         .envs(variables.iter().copied())
@@ -101,14 +104,8 @@ struct TlsServer {
 }
 
 impl TlsServer {
-    /// Serves the payload as `/a`; `None` without openssl.
-    #[expect(clippy::print_stderr, reason = "a skipped test must be visible")]
-    fn start() -> Option<Self> {
-        if Command::new("openssl").arg("version").output().is_err() {
-            assert!(std::env::var_os("CI").is_none(), "openssl is missing: apt-get install openssl");
-            eprintln!("SKIPPED: openssl is missing (apt-get install openssl)");
-            return None;
-        }
+    /// Serves the payload as `/a`.
+    fn start() -> Self {
         let dir = TempDir::new().unwrap();
         std::fs::write(dir.path().join("a"), payload()).unwrap();
         let new = "req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2";
@@ -134,7 +131,7 @@ impl TlsServer {
             assert_ne!(lines.read_line(&mut line).unwrap(), 0, "openssl s_server does not listen");
         }
         let address = line["ACCEPT ".len()..].trim().to_owned();
-        Some(Self { dir, address, server, _lines: lines })
+        Self { dir, address, server, _lines: lines }
     }
 
     fn authority(&self) -> String {
@@ -155,8 +152,9 @@ fn openssl(dir: &Path, arguments: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs openssl"]
 async fn private_authority_from_environment_is_trusted() {
-    let Some(server) = TlsServer::start() else { return };
+    let server = TlsServer::start();
     let source = format!("https://{}/a", server.address);
     let authority = server.authority();
     assert_eq!(outcome(&source, &[("SSL_CERT_FILE", &authority)]).await, "300000 bytes");

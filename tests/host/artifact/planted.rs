@@ -42,13 +42,9 @@ async fn cache_folder_is_made_private() {
 
 const SOURCE: &str = "KUBOARD_HA_TEST_DISK";
 
-/// The child process of the next test: its cache is in the folder for temporary files. Does nothing in a
-/// normal run.
-#[tokio::test]
-async fn child_downloads_to_temporary_folder() {
-    if std::env::var_os(SOURCE).is_none() {
-        return;
-    }
+/// The child process of the next test: its cache is in the folder for temporary files.
+#[expect(clippy::print_stdout, reason = "the parent process reads it")]
+async fn download_to_temporary_folder() {
     let body = payload();
     let server = Server::serving(&body).await;
     let cache = kuboard_ha::artifact::Cache::new(std::env::temp_dir());
@@ -62,7 +58,7 @@ async fn child_downloads_to_temporary_folder() {
 fn on_a_disk(options: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let script = "mount -t tmpfs -o \"$1\" none \"$2\" && TMPDIR=$2 exec \"$3\" --exact \
-                  artifact::planted::child_downloads_to_temporary_folder --nocapture";
+                  artifact::planted::full_and_read_only_disks_are_reported --ignored --nocapture";
     let output = Command::new("unshare")
         .args(["-r", "-m", "sh", "-c", script, "sh", options])
         .args([folder.path(), &std::env::current_exe().unwrap()] as [&Path; 2])
@@ -76,10 +72,15 @@ fn on_a_disk(options: &str) -> String {
     }
 }
 
-#[test]
-fn full_and_read_only_disks_are_reported() {
-    let full = on_a_disk("size=100k");
-    assert!(full.starts_with("file: cannot write ") && full.contains("free some disk space"), "{full}");
-    let shut = on_a_disk("ro");
-    assert!(shut.starts_with("file: ") && shut.contains("check its owner and mode"), "{shut}");
+#[tokio::test]
+#[ignore = "needs mount namespaces"]
+async fn full_and_read_only_disks_are_reported() {
+    if std::env::var_os(SOURCE).is_some() {
+        download_to_temporary_folder().await;
+    } else {
+        let full = on_a_disk("size=100k");
+        assert!(full.starts_with("file: cannot write ") && full.contains("free some disk space"), "{full}");
+        let shut = on_a_disk("ro");
+        assert!(shut.starts_with("file: ") && shut.contains("check its owner and mode"), "{shut}");
+    }
 }

@@ -25,6 +25,7 @@ fn behind(settings: &model::Ssh, client: &SshClient) -> Site {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn hosts_share_the_connection_to_a_bastion() {
     // This bastion accepts one login at a time, so a connection for each host would fail.
     let (bastion, inner) = (Sshd::start("MaxStartups 1:100:1").await, Sshd::start("").await);
@@ -51,6 +52,7 @@ async fn hosts_share_the_connection_to_a_bastion() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn unusable_bastion_is_named() {
     let (bastion, inner) = (Sshd::start("AllowTcpForwarding no").await, Sshd::start("").await);
     let mut settings = through(&bastion, &inner);

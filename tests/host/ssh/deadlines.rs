@@ -28,6 +28,7 @@ async fn behind(sshd: &Sshd, wire: &Wire) -> (Site, SessionOptions) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn server_that_stops_during_the_login_times_out() {
     let sshd = &Sshd::start("").await;
     // During the version exchange, the key exchange, the login, and the start of the shell.
@@ -45,6 +46,7 @@ async fn server_that_stops_during_the_login_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn requests_over_a_silent_connection_time_out() {
     let sshd = Sshd::start("").await;
     let wire = Wire::default();
@@ -75,6 +77,7 @@ async fn requests_over_a_silent_connection_time_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn slow_upload_does_not_time_out() {
     let sshd = Sshd::start("").await;
     let wire = Wire::default();

@@ -50,6 +50,7 @@ impl EventSink for Failures {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn every_failed_host_is_reported() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);
@@ -83,6 +84,7 @@ async fn every_failed_host_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn hanging_host_does_not_delay_others() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);
@@ -108,6 +110,7 @@ async fn hanging_host_does_not_delay_others() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn two_dozen_hosts_connect_at_the_same_time() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);
@@ -133,6 +136,7 @@ impl EventSink for FreeSlots {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn rejected_connections_are_retried() {
     let sshd = Sshd::start("MaxStartups 3:100:3").await;
     let site = Sshd::site(sshd.settings(), None);

@@ -29,6 +29,7 @@ fn check_error(error: &HostError, kind: HostErrorKind, what: &str, hint: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn connection_errors_are_classified() {
     let sshd = Sshd::start("").await;
     let unused_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -57,6 +58,7 @@ async fn connection_errors_are_classified() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn host_key_errors_are_fixed_by_their_hints() {
     let sshd = Sshd::start("").await;
     let (name, known_hosts) = (format!("[127.0.0.1]:{}", sshd.port), sshd.path("known_hosts"));
@@ -97,6 +99,7 @@ async fn host_key_errors_are_fixed_by_their_hints() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn key_and_user_errors_are_explained() {
     let sshd = Sshd::start("MaxAuthTries 3").await;
     let other = sshd.path("other");
@@ -127,6 +130,7 @@ async fn key_and_user_errors_are_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn wrong_password_is_tried_once() {
     let sshd = Sshd::start("UsePAM no\nKbdInteractiveAuthentication no").await;
     let mut settings = sshd.settings();
@@ -142,6 +146,7 @@ async fn wrong_password_is_tried_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn keyboard_interactive_login_accepts_the_password() {
     let sshd = Sshd::start("UsePAM yes\nPasswordAuthentication no\nKbdInteractiveAuthentication yes").await;
     let mut settings = sshd.settings();
@@ -154,6 +159,7 @@ async fn keyboard_interactive_login_accepts_the_password() {
 /// Clients before 8.5 pass the server's prompt to the askpass program unchanged, so a server could ask for any
 /// variable.
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn server_cannot_read_the_environment() {
     let sshd = Sshd::start("UsePAM no\nKbdInteractiveAuthentication no").await;
     let mut settings = sshd.settings();

@@ -47,12 +47,14 @@ async fn refused(site: &Site, sudo: Option<&str>) -> HostError {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn contract_over_ssh() {
     let sshd = Sshd::start("").await;
     contract::all(&|| Sshd::site(sshd.settings(), None)).await;
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn sessions_share_one_connection_that_ends_with_the_host() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);
@@ -67,6 +69,7 @@ async fn sessions_share_one_connection_that_ends_with_the_host() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn lost_connection_leaves_the_lease_to_the_current_step() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);

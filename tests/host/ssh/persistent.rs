@@ -52,6 +52,7 @@ fn kill(pids: &[String]) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn second_command_needs_no_login() {
     let sshd = Sshd::start("").await;
     let settings = staying(&sshd, 60);
@@ -65,6 +66,7 @@ async fn second_command_needs_no_login() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn only_the_connection_stays() {
     let sshd = Sshd::start("").await;
     let settings = model::Ssh { user: Some("ops".into()), ..staying(&sshd, 60) };
@@ -92,6 +94,7 @@ async fn only_the_connection_stays() {
 type Change<'c> = (&'c str, &'c dyn Fn(&mut model::Ssh));
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn changed_login_never_reuses_a_connection() {
     let sshd = Sshd::start("UsePAM no\nKbdInteractiveAuthentication no").await;
     let settings = staying(&sshd, 60);
@@ -134,6 +137,7 @@ async fn changed_login_never_reuses_a_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn open_connection_holds_no_password_and_is_private() {
     let sshd = Sshd::start("UsePAM no\nKbdInteractiveAuthentication no").await;
     let settings = model::Ssh { user: Some("ops".into()), identity_file: None, ..staying(&sshd, 60) };
@@ -172,6 +176,7 @@ async fn open_connection_holds_no_password_and_is_private() {
 
 /// A connection stays open even if its login shell runs no commands.
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn unusable_login_shell_is_explained_each_time() {
     let sshd = Sshd::start("").await;
     for user in ["asks", "leaves"] {
@@ -189,6 +194,7 @@ async fn unusable_login_shell_is_explained_each_time() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn broken_connection_costs_no_more_than_a_new_login() {
     let sshd = Sshd::start("").await;
     let settings = staying(&sshd, 60);
@@ -214,6 +220,7 @@ async fn broken_connection_costs_no_more_than_a_new_login() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn broken_connection_to_a_bastion_is_replaced() {
     let (bastion, inner) = (Sshd::start("").await, Sshd::start("").await);
     let settings = model::Ssh { persist: Some(SECOND * 60), ..through(&bastion, &inner) };
@@ -233,6 +240,7 @@ async fn broken_connection_to_a_bastion_is_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn nothing_is_left_after_the_time() {
     let (bastion, inner) = (Sshd::start("").await, Sshd::start("").await);
     let settings = model::Ssh { persist: Some(SECOND * 2), ..through(&bastion, &inner) };
@@ -265,6 +273,7 @@ async fn nothing_is_left_after_the_time() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn simultaneous_commands_do_not_disturb_each_other() {
     let sshd = Sshd::start("").await;
     let settings = staying(&sshd, 60);
@@ -284,6 +293,7 @@ async fn simultaneous_commands_do_not_disturb_each_other() {
 
 /// Prints how long the first and the second command take with several hosts.
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn six_hosts_need_one_login_each() {
     let mut daemons = Vec::new();
     for _ in 0..6 {

@@ -10,6 +10,7 @@ use super::{observe, open, refused};
 use crate::contract::{self, Site};
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn non_posix_and_noisy_login_shells_are_supported() {
     let sshd = Sshd::start("Banner /etc/os-release\nPrintMotd yes").await;
     for user in ["fish", "csh", "noisy"] {
@@ -18,6 +19,7 @@ async fn non_posix_and_noisy_login_shells_are_supported() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn login_shells_that_run_no_commands_are_explained() {
     let sshd = Sshd::start("Match User lost\nForceCommand echo menu: 1 mail, 2 news").await;
     for (user, what) in [
@@ -45,6 +47,7 @@ async fn login_shells_that_run_no_commands_are_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn messages_do_not_depend_on_the_language() {
     let sshd = Sshd::start("SetEnv LC_ALL=C.UTF-8 LANGUAGE=de:zh_CN LANG=zh_CN.UTF-8").await;
     let mut session = open(&Sshd::site(sshd.settings(), None)).await.unwrap();
@@ -60,6 +63,7 @@ async fn messages_do_not_depend_on_the_language() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn host_with_only_busybox_is_supported() {
     let sshd = Sshd::start("").await;
     let site = sshd.as_user("toor");
@@ -87,6 +91,7 @@ async fn check_host(site: &Site) {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn noexec_home_and_full_or_read_only_tmp_are_supported() {
     let sshd = Sshd::start("").await;
     let site = sshd.as_user("noisy");
@@ -130,6 +135,7 @@ async fn noexec_home_and_full_or_read_only_tmp_are_supported() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn missing_tools_and_unusable_disks_are_named() {
     let sshd = Sshd::start("").await;
     for (tool, package) in [("timeout", "coreutils"), ("dd", "coreutils"), ("flock", "util-linux")] {
@@ -155,6 +161,7 @@ async fn missing_tools_and_unusable_disks_are_named() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn max_sessions_1_is_supported() {
     let sshd = Sshd::start("MaxSessions 1").await;
     let site = Sshd::site(sshd.settings(), None);

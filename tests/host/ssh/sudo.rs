@@ -6,6 +6,7 @@ use super::sshd::Sshd;
 use super::{observe, refused};
 
 #[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn sudo_errors_are_explained() {
     let sshd = Sshd::start("").await;
     let open = Some("open sesame");

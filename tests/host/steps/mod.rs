@@ -12,7 +12,7 @@ mod symlinks;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -29,7 +29,7 @@ use kuboard_ha::resource::{Content, HostName, Part, ResourceId, SecretForm, Sha2
 use kuboard_ha::secret::{Fingerprint, Secret, SecretId};
 use kuboard_ha::shell::{RUNTIME, quote};
 
-const SHELLS: [&[&str]; 3] = [&["dash"], &["bash", "--posix"], &["busybox", "sh"]];
+use crate::interpreters;
 
 const HOSTILE: &str = "quote ' double \" dollar $(touch pwned) back `id` \\ {{x}} %n é\nsecond";
 
@@ -102,11 +102,17 @@ impl Scratch {
         self.act(Action::WriteFile {
             path: path.to_str().unwrap().to_owned(),
             mode: 0o640,
-            owner: "root:root".to_owned(),
+            owner: current_owner(),
             content: content.clone(),
             check: None,
         })
     }
+}
+
+/// `USER:GROUP` of this process, because only root can give a file to another user.
+fn current_owner() -> String {
+    let process = fs::metadata("/proc/self").unwrap();
+    format!("{}:{}", process.uid(), process.gid())
 }
 
 /// The shell text of an action.
@@ -132,7 +138,7 @@ fn text(action: Action) -> String {
 }
 
 fn in_every_shell(test: impl Fn(&Scratch)) {
-    for shell in SHELLS {
+    for shell in interpreters::selected() {
         test(&Scratch::new(shell));
     }
 }
@@ -167,7 +173,7 @@ fn interrupted_write_is_not_intact() {
         let path = scratch.path("app.env");
         scratch.write(&path, &Content::text("old\n")).unwrap();
         let text = format!(
-            "mv() {{ [ \"$3\" != {0} ] || exit 9; command mv \"$@\"; }}\nbegin_file {0} 0640 root:root\ntext 'new' \
+            "mv() {{ [ \"$3\" != {0} ] || exit 9; command mv \"$@\"; }}\nbegin_file {0} 0640 $(id -u):$(id -g)\ntext 'new' \
              >\"$new\"\nend_file {0} 0123",
             quote(path.to_str().unwrap())
         );
@@ -190,7 +196,7 @@ fn failed_check_keeps_the_old_file() {
         let refused = scratch.act(Action::WriteFile {
             path: path.to_str().unwrap().to_owned(),
             mode: 0o644,
-            owner: "root:root".to_owned(),
+            owner: current_owner(),
             content: Content::text("bad\n"),
             check: Some(kuboard_ha::plan::model::Check { title: "grep", text: "grep -q good \"$new\"" }),
         });
@@ -473,7 +479,7 @@ fn step_without_result_fails() {
                 Action::WriteFile {
                     path: missing.clone(),
                     mode: 0o600,
-                    owner: "root:root".into(),
+                    owner: current_owner(),
                     content: Content::text("x"),
                     check: None,
                 },

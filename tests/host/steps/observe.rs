@@ -241,8 +241,9 @@ fn docker_engine(listener: &UnixListener) {
 }
 
 #[test]
+#[ignore = "needs perl and curl"]
 fn docker_engine_is_asked_with_perl_or_curl() {
-    let scratch = Scratch::new(&["dash"]);
+    let scratch = Scratch::new(&["sh"]);
     let listener = UnixListener::bind(scratch.path("docker.sock")).unwrap();
     std::thread::spawn(move || docker_engine(&listener));
     for tool in ["perl", "curl"] {

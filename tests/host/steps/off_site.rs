@@ -64,6 +64,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "needs rclone and age"]
 fn one_host_copies_and_another_takes_over() {
     let site = Site::new();
     site.back_up("a", 6, 3);
@@ -82,6 +83,7 @@ fn one_host_copies_and_another_takes_over() {
 }
 
 #[test]
+#[ignore = "needs rclone and age"]
 fn the_last_copy_with_users_is_never_deleted() {
     let site = Site::new();
     for (hours, users) in [(2000, 3), (1500, 3), (1000, 0)] {
@@ -99,6 +101,7 @@ fn the_last_copy_with_users_is_never_deleted() {
 }
 
 #[test]
+#[ignore = "needs rclone and age"]
 fn failures_are_recorded_without_passwords() {
     let site = Site::new();
     site.back_up("a", 0, 3);

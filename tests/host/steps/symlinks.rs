@@ -17,7 +17,8 @@ use kuboard_ha::planner::plan;
 use kuboard_ha::services::{Service, requests};
 use kuboard_ha::shell::RUNTIME;
 
-use super::{Scratch, in_every_shell};
+use super::Scratch;
+use crate::interpreters;
 use world::cases;
 
 /// Disables commands that ask other programs and hosts. They do not matter for files.
@@ -211,10 +212,8 @@ fn plant(directory: &Path, names: &BTreeMap<PathBuf, bool>, depth: usize, outsid
 }
 
 #[test]
+#[ignore = "needs root"]
 fn links_of_services_are_not_followed() {
-    if !is_root() {
-        return;
-    }
     let all = Texts::all();
     assert!(all.directories.len() >= 3 && all.texts.len() > 8, "{:?} {}", all.directories, all.texts.len());
     for (what, original) in &all.texts {
@@ -257,11 +256,9 @@ fn reads_outside_are_detected() {
 }
 
 #[test]
+#[ignore = "needs root and busybox"]
 fn as_owner_runs_as_the_owner_of_the_directory() {
-    if !is_root() {
-        return;
-    }
-    in_every_shell(|scratch| {
+    for scratch in interpreters::ALL.map(Scratch::new) {
         let directory = scratch.path("data");
         fs::create_dir(&directory).unwrap();
         chown(&directory, Some(USER), Some(USER)).unwrap();
@@ -272,11 +269,5 @@ fn as_owner_runs_as_the_owner_of_the_directory() {
             assert_eq!(scratch.run(&format!("{without}{ask}")).unwrap(), format!("{USER} {USER} a  b\n"));
             assert_eq!(fs::metadata(directory.join("made")).unwrap().uid(), USER);
         }
-    });
-}
-
-fn is_root() -> bool {
-    let root = fs::metadata("/proc/self").unwrap().uid() == 0;
-    assert!(root || std::env::var_os("CI").is_none(), "this test changes owners: run it as root");
-    root
+    }
 }

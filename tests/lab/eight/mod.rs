@@ -22,6 +22,7 @@ const REPLICAS: [&str; 2] = ["kuboard-1", "kuboard-2"];
 const BALANCERS: [&str; 2] = ["lb-1", "lb-2"];
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn eight_hosts() {
     let lab = Lab::boot("test-eight", "10.99.20", Image::Full, "eight", |text| text);
     let mut course = Course::new(&lab);

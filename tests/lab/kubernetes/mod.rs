@@ -10,6 +10,7 @@ use crate::checks::{BOOT, converged, holders, is_healthy};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
+use crate::retry::TOO_SLOW;
 use client::{Served, TOKEN, Traffic};
 
 const MASTERS: [&str; 3] = ["master-1", "master-2", "master-3"];
@@ -22,6 +23,7 @@ const NOTICED: Duration = Duration::from_secs(20);
 const FOLDER: &str = "/srv/kubernetes";
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn kubernetes_behind_a_forwarded_port() {
     let lab = Lab::boot("test-kubernetes", "10.99.41", Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);
@@ -127,7 +129,7 @@ fn during(lab: &Lab, fault: impl FnOnce()) -> Served {
         served.events.as_secs_f64(),
         served.failures.len()
     );
-    assert!(served.requests.max(served.events) < INTERRUPTION, "{served:?}");
+    assert!(served.requests.max(served.events) < INTERRUPTION, "{TOO_SLOW} {served:?}");
     served
 }
 

@@ -37,6 +37,7 @@ const ELECTION: Duration = Duration::from_mins(1);
 static ACKNOWLEDGED: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn states_of_etcd() {
     let lab = Lab::boot("test-states", "10.99.31", Image::Full, "three", |text| small(&text));
     for (host, address) in SPARE {

@@ -55,6 +55,7 @@ const ATTEMPTS: usize = 5;
 const MAX_FAILURES: usize = 3;
 
 #[test]
+#[ignore = "needs root and Docker"]
 fn torture() {
     let target_kills = std::env::var("KUBOARD_HA_KILLS").ok().map_or(20, |text| text.parse().unwrap());
     let lab = Lab::boot_on("test-torture", "10.99.34", Image::Full, Some("2G"), "three", |text| {
