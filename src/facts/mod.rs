@@ -1,5 +1,6 @@
 //! Facts about hosts: the model, the requests and their script, and the parsers of its output.
 
+pub mod backup;
 pub mod connections;
 pub mod existing;
 pub mod history;

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::count;
+pub use crate::facts::backup::{AuditLogBackup, Backup, BackupCopy, BackupFacts, BackupFailure};
 use crate::facts::model::Observed;
 use crate::resource::HostName;
 use crate::secret::Fingerprint;
@@ -259,77 +259,4 @@ pub struct Advert {
     pub router_id: u8,
     /// The addresses that it holds.
     pub addresses: Vec<IpAddr>,
-}
-
-/// The backups of etcd on one host.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct BackupFacts {
-    /// All backups. Each was proven: a temporary etcd started with it and had the right data.
-    pub backups: Vec<Backup>,
-    /// Why no backup succeeds, if the last one failed.
-    pub failure: Option<BackupFailure>,
-    /// The newest copy in another place, when this host last saw it.
-    pub newest_copy: Option<BackupCopy>,
-    /// Why this host cannot copy backups to another place, if the last attempt failed.
-    pub copy_failure: Option<BackupFailure>,
-    /// Backups of the audit log.
-    pub audit_log: Vec<AuditLogBackup>,
-    /// Why no backup of the audit log succeeds, if the last one failed.
-    pub audit_log_failure: Option<BackupFailure>,
-}
-
-/// A backup of the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditLogBackup {
-    /// `20261217T023600Z-questdb`: the time in UTC and the host.
-    pub name: String,
-    /// Its age in seconds.
-    pub age: u64,
-    /// The size of the archive.
-    pub bytes: u64,
-    /// The number of records.
-    pub rows: u64,
-}
-
-/// An encrypted copy of a backup in another place.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupCopy {
-    /// `s3:bucket/kuboard/kuboard-20261217T055600Z-etcd2.tar.age`.
-    pub name: String,
-    /// The age of the backup in seconds.
-    pub age: u64,
-}
-
-/// Backups that fail one after another.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BackupFailure {
-    /// Since when, in seconds.
-    pub seconds: u64,
-    /// Why the last one failed.
-    pub reason: String,
-}
-
-/// A backup of etcd.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Backup {
-    /// `20261217T055600Z-etcd2`: the time in UTC and the host.
-    pub name: String,
-    /// Its age in seconds.
-    pub age: u64,
-    /// The revision of etcd.
-    pub revision: u64,
-    /// The size of the data.
-    pub bytes: u64,
-    /// The number of users, or of all objects if Kuboard does not store its users.
-    pub users: u64,
-    /// The number of imported clusters.
-    pub clusters: u64,
-}
-
-impl Backup {
-    /// `3 users, 1 cluster`.
-    pub fn content(&self) -> String {
-        format!("{}, {}", count(self.users, "user"), count(self.clusters, "cluster"))
-    }
 }

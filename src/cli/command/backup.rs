@@ -335,6 +335,7 @@ mod tests {
             bytes,
             users,
             clusters: 2,
+            ..Backup::default()
         };
         let backups = [
             (HostName::new("etcd2"), backup("20261217T055600Z-etcd2", 180, 18_000_000, 3)),

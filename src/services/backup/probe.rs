@@ -46,6 +46,8 @@ fn read(output: &str, facts: &mut HostFacts) {
             .filter_map(|(name, lines)| audit_log(name, lines, now))
             .collect(),
         audit_log_failure: failure("audit-log/failed"),
+        present: facts.backups.present,
+        ..BackupFacts::default()
     };
 }
 
@@ -94,6 +96,7 @@ fn backup(name: &str, lines: &Lines<'_>, now: u64) -> Option<Backup> {
         bytes: number(lines, "size")?,
         users: number(lines, "users")?,
         clusters: number(lines, "clusters")?,
+        ..Backup::default()
     })
 }
 
@@ -128,6 +131,7 @@ mod tests {
             bytes: 20,
             users: 3,
             clusters: 2,
+            ..Backup::default()
         };
         let expected = BackupFacts {
             backups: vec![backup],

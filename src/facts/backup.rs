@@ -1,0 +1,164 @@
+//! Facts about backups, and about the data that they hold.
+
+use serde::{Deserialize, Serialize};
+
+use crate::event::count;
+
+/// The backups of etcd on one host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupFacts {
+    /// All backups. Each was proven: a temporary etcd started with it and had the right data.
+    pub backups: Vec<Backup>,
+    /// Why no backup succeeds, if the last one failed.
+    pub failure: Option<BackupFailure>,
+    /// The newest copy in another place, when this host last saw it.
+    pub newest_copy: Option<BackupCopy>,
+    /// Why this host cannot copy backups to another place, if the last attempt failed.
+    pub copy_failure: Option<BackupFailure>,
+    /// Backups of the audit log.
+    pub audit_log: Vec<AuditLogBackup>,
+    /// Why no backup of the audit log succeeds, if the last one failed.
+    pub audit_log_failure: Option<BackupFailure>,
+    /// The time on the host, in seconds since 1970.
+    pub now: u64,
+    /// Names of backups and off-site copies with a date in the future. Their age is unknown.
+    pub future: Vec<String>,
+    /// The newest recent off-site copy that another installation wrote to the same folder.
+    pub foreign_copy: Option<BackupCopy>,
+    /// The data in etcd as this host reads it; `None` if unknown.
+    pub present: Option<PresentData>,
+}
+
+/// The data that etcd has now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PresentData {
+    /// As in [`BackupIdentity::lineage`].
+    pub lineage: u64,
+    /// The revision of etcd.
+    pub revision: u64,
+}
+
+/// Who took a backup, of which data, and why.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupIdentity {
+    /// The id of the installation, if its host had one.
+    pub installation: Option<String>,
+    /// The revision at which the oldest user was created; 0 without users. It changes when Kuboard initialises an empty etcd.
+    pub lineage: u64,
+    /// The sequence number of the last operation that replaced the data before the backup; 0 without one.
+    pub generation: u64,
+    /// Why it was taken.
+    pub reason: BackupReason,
+}
+
+/// Why a backup was taken.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BackupReason {
+    /// The timer took it.
+    #[default]
+    Scheduled,
+    /// A user asked for it.
+    Manual,
+    /// `up` took it before a risky change.
+    BeforeChange,
+    /// It holds the data that a restore replaced.
+    BeforeRestore,
+    /// It holds the data of another Kuboard.
+    Migration,
+}
+
+impl BackupReason {
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Scheduled, Self::Manual, Self::BeforeChange, Self::BeforeRestore, Self::Migration];
+
+    /// The word in the description of a backup.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Scheduled => "scheduled",
+            Self::Manual => "manual",
+            Self::BeforeChange => "before-change",
+            Self::BeforeRestore => "before-restore",
+            Self::Migration => "migration",
+        }
+    }
+}
+
+/// What a backup holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BackupFormat {
+    /// A whole managed etcd.
+    Snapshot,
+    /// Only the objects of Kuboard, from an external etcd.
+    Objects,
+}
+
+/// A backup of the audit log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditLogBackup {
+    /// `20261217T023600Z-questdb`: the time in UTC and the host.
+    pub name: String,
+    /// Its age in seconds.
+    pub age: u64,
+    /// The size of the archive.
+    pub bytes: u64,
+    /// The number of records.
+    pub rows: u64,
+}
+
+/// An encrypted copy of a backup in another place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupCopy {
+    /// `s3:bucket/kuboard/kuboard-20261217T055600Z-etcd2.tar.age`.
+    pub name: String,
+    /// The age of the backup in seconds.
+    pub age: u64,
+}
+
+/// Backups that fail one after another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupFailure {
+    /// Since when, in seconds.
+    pub seconds: u64,
+    /// Why the last one failed.
+    pub reason: String,
+}
+
+/// A backup of etcd.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backup {
+    /// `20261217T055600Z-etcd2`: the time in UTC and the host.
+    pub name: String,
+    /// Its age in seconds.
+    pub age: u64,
+    /// The revision of etcd.
+    pub revision: u64,
+    /// The size of the data.
+    pub bytes: u64,
+    /// The number of users, or of all objects if Kuboard does not store its users.
+    pub users: u64,
+    /// The number of imported clusters.
+    pub clusters: u64,
+    /// The number of all keys, if the inventory had no Kuboard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<u64>,
+    /// What it holds; `None` if unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<BackupFormat>,
+    /// Its identity. Backups of format 2 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<BackupIdentity>,
+}
+
+impl Backup {
+    /// `3 users, 1 cluster`, or `20 keys` without Kuboard.
+    pub fn content(&self) -> String {
+        if let Some(keys) = self.keys {
+            return count(keys, "key");
+        }
+        format!("{}, {}", count(self.users, "user"), count(self.clusters, "cluster"))
+    }
+}
