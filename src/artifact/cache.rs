@@ -182,8 +182,12 @@ impl Cache {
 /// The digest of a file; blocks.
 pub fn digest_file(path: impl AsRef<Path>) -> Result<Sha256Digest, Error> {
     let path = path.as_ref();
-    let (hash, _) =
-        File::open(path).and_then(hash_reader).map_err(|source| file_error("read", path, source))?;
+    File::open(path).and_then(digest_reader).map_err(|source| file_error("read", path, source))
+}
+
+/// The digest of everything that is left to read.
+pub(crate) fn digest_reader(reader: impl Read) -> io::Result<Sha256Digest> {
+    let (hash, _) = hash_reader(reader)?;
     Ok(Sha256Digest::from_bytes(&hash.finalize()))
 }
 

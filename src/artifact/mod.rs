@@ -13,6 +13,7 @@ mod listing;
 mod part;
 mod unpack;
 
+pub(crate) use cache::digest_reader;
 pub use cache::{Cache, FetchLimits, digest_file};
 pub use error::{ArchiveProblem, Damage, Error, FetchFailure};
 pub use fetch::fetch;

@@ -1,14 +1,10 @@
 //! The command line. Only this folder reads arguments, the environment and the user's files, prints, and sets exit codes.
 
-mod backup_file;
 pub mod command;
 pub mod engine;
 pub mod error;
 pub mod exit;
-pub mod files;
-mod login;
 pub mod output;
-mod restore_source;
 mod run_error;
 mod secrets;
 pub mod signals;
@@ -25,6 +21,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::{ColorMode, Console, OutputMode, OutputOptions};
 use crate::host::ssh::askpass;
+pub use crate::run::files;
 
 /// Turn Linux hosts into a highly available Kuboard over SSH
 ///

@@ -3,6 +3,7 @@
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::run::apply::LeaseError;
+use crate::run::operations::{ErrorCause, OperationError, RefusalKind};
 use crate::run::{Outcome, RunError, RunErrorKind, RunResult};
 
 impl From<RunError> for CliError {
@@ -14,6 +15,26 @@ impl From<RunError> for CliError {
                 .hint("set HOME or XDG_CACHE_HOME"),
         }
         .after(changed)
+    }
+}
+
+impl From<OperationError> for CliError {
+    fn from(error: OperationError) -> Self {
+        match *error.0 {
+            ErrorCause::Refused { kind, message, causes, hints } => {
+                let exit = match kind {
+                    RefusalKind::Usage => Exit::Usage,
+                    RefusalKind::Blocked => Exit::Blocked,
+                    RefusalKind::Local => Exit::Unexpected,
+                };
+                Self { causes, hints, ..Self::new(exit, message) }
+            }
+            ErrorCause::Host(host, error) => Self::host(&host, &error),
+            ErrorCause::Run(error) => error.into(),
+            ErrorCause::Interrupted => {
+                Self::new(Exit::Interrupted, "interrupted; the same command continues")
+            }
+        }
     }
 }
 

@@ -16,9 +16,10 @@ use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::{Canvas, count};
 use crate::cli::secrets::{ThisMachine, read_all};
 use crate::inventory::{Inventory, LARGEST};
-use crate::plan::goal::Goal;
+use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
+use crate::run::operations::Phase;
 use crate::run::{Outcome, Secrets, Target, started_by};
 use crate::services::backup::has_begun;
 use crate::shell::quote;
@@ -118,6 +119,13 @@ impl Site {
         Ok(self)
     }
 
+    /// The hosts and the goal of one phase of an operation.
+    pub(crate) fn of_phase(&self, phase: &Phase) -> Self {
+        let advice =
+            self.advice.iter().filter(|_| !phase.is_on_old_host()).chain(&phase.findings).cloned().collect();
+        Self { inventory: phase.inventory.clone(), goal: phase.goal.clone(), advice, ..self.clone() }
+    }
+
     /// The cluster for a run.
     pub fn target(&self) -> Target<'_> {
         Target {
@@ -144,14 +152,13 @@ impl Site {
 
     /// Says what continues a run that ended early.
     pub fn continues(&self, outcome: &Outcome) -> String {
-        let needs_same_command = match &self.goal {
-            // The same command would replace the restored data again. But at the end of a move, it says what is left to do.
-            Goal::Restore { id, archive, .. } => {
-                let is_move = archive.as_ref().is_some_and(|archive| archive.agents.is_none());
-                is_move || !has_begun(&outcome.facts, id)
+        let needs_same_command = match self.goal.restore() {
+            // At the end of a migration, the same command says what is left to do.
+            Some(request) => {
+                matches!(request.source, RestoreSource::Kuboard { .. })
+                    || !has_begun(&outcome.facts, &request.id)
             }
-            Goal::MoveOut => true,
-            _ => false,
+            None => !matches!(self.goal, Goal::Converge | Goal::Adopt),
         };
         if needs_same_command {
             return "the same command continues".to_owned();

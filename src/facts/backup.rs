@@ -1,8 +1,11 @@
 //! Facts about backups, and about the data that they hold.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::event::count;
+use crate::event::{count, utc};
+use crate::resource::HostName;
 
 /// The backups of etcd on one host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,4 +164,18 @@ impl Backup {
         }
         format!("{}, {}", count(self.users, "user"), count(self.clusters, "cluster"))
     }
+}
+
+/// `3 h` or `5 days`.
+pub fn age(seconds: u64) -> String {
+    match seconds {
+        0..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
+/// The name of a backup that a host takes at this time, in seconds since 1970.
+pub(crate) fn backup_name(time: u64, host: &HostName) -> String {
+    format!("{}Z-{host}", utc(Duration::from_secs(time)).replace(['-', ':'], ""))
 }

@@ -35,6 +35,18 @@ pub enum Milestone {
 /// Applies the effects of a step to the facts.
 pub type Effects = fn(&Step, &HostName, &Inventory, &mut Facts);
 
+/// Adds the jobs that a risky change must wait for, after the given ones. Returns all jobs to wait for.
+pub(crate) type Safeguard = fn(&mut PlanBuilder<'_>, &[JobId]) -> Vec<JobId>;
+
+/// When the rest of a plan in several parts is checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rest {
+    /// From the predicted facts: a finding that would block the rest blocks this part.
+    CheckedNow,
+    /// After this part, which is right whatever follows.
+    CheckedLater,
+}
+
 /// A plan that is being built.
 pub struct PlanBuilder<'a> {
     /// The wanted state.
@@ -49,6 +61,10 @@ pub struct PlanBuilder<'a> {
     obstacles: Vec<Finding>,
     milestones: BTreeMap<Milestone, BTreeSet<JobId>>,
     effects: Effects,
+    safeguard: Safeguard,
+    /// Jobs that only install something.
+    installations: BTreeSet<JobId>,
+    rest: Rest,
     /// What the plan is for.
     pub goal: &'a Goal,
     /// Whether the rest is planned from new facts, after the jobs so far.
@@ -68,9 +84,59 @@ impl<'a> PlanBuilder<'a> {
             obstacles: Vec::new(),
             milestones: BTreeMap::new(),
             effects,
+            safeguard: |_, after| after.to_vec(),
+            installations: BTreeSet::new(),
+            rest: Rest::CheckedLater,
             goal,
             is_first_part: false,
         }
+    }
+
+    /// Sets what runs before the first risky change.
+    pub(crate) fn with_safeguard(self, safeguard: Safeguard) -> Self {
+        Self { safeguard, ..self }
+    }
+
+    /// Declares a change that could lose data. Returns the jobs that it must wait for, including `after`.
+    pub(crate) fn before_risky_change(&mut self, after: &[JobId]) -> Vec<JobId> {
+        (self.safeguard)(self, after)
+    }
+
+    /// Declares that the rest is planned from new facts, after the jobs so far.
+    pub(crate) fn end_part(&mut self, rest: Rest) {
+        self.is_first_part = true;
+        self.rest = rest;
+    }
+
+    /// When the rest is checked; `None` if this plan is complete.
+    pub(crate) fn rest(&self) -> Option<Rest> {
+        self.is_first_part.then_some(self.rest)
+    }
+
+    /// Like [`Self::job`], for a job that installs something and changes nothing that runs.
+    pub(crate) fn installation(
+        &mut self,
+        what: &str,
+        stage: &'static str,
+        host: &HostName,
+    ) -> JobBuilder<'_, 'a> {
+        self.installations.insert(JobId::new(what, host));
+        self.job(what, stage, host)
+    }
+
+    /// Declares that installations need these jobs, which change nothing that runs.
+    pub(crate) fn needed_to_install(&mut self, jobs: impl IntoIterator<Item = JobId>) {
+        self.installations.extend(jobs);
+    }
+
+    /// Drops all jobs that do more than install something.
+    pub(crate) fn keep_installations(&mut self) {
+        self.jobs.retain(|job| self.installations.contains(&job.id));
+        for job in &mut self.jobs {
+            job.after.retain(|id| self.installations.contains(id));
+        }
+        // They concern jobs that are dropped.
+        self.obstacles.clear();
     }
 
     /// Adds a stage, if it is new.

@@ -2,6 +2,7 @@
 //! convergence tests use them to prove that a plan reaches its goal, and the lab compares them with the facts
 //! after a run.
 
+use crate::facts::manifest::file_entry;
 use crate::facts::model::{
     Active, ContainerFact, DirectoryFact, Docker, Facts, FileFact, FileState, HostFacts, InstallFact,
     Observed, UnitState,
@@ -73,11 +74,11 @@ fn generic(step: &Step, observed: &mut HostFacts) {
         Action::Link { path, target } => {
             observed.links.insert(path.clone(), Some(target.clone()));
             observed.files.remove(path);
-            observed.manifest.remove(&format!("file {path}"));
+            observed.manifest.remove(&file_entry(path));
         }
         Action::Remove { path } => {
             observed.files.insert(path.clone(), Observed::Known(None));
-            observed.manifest.remove(&format!("file {path}"));
+            observed.manifest.remove(&file_entry(path));
         }
         Action::SetAside { path } => {
             if let Some(Some(directory)) = observed.directories.get_mut(path) {
@@ -195,7 +196,7 @@ pub fn stamp_key(files: &[String], observed: &HostFacts) -> ContentKey {
 
 /// The key of a file in the manifest.
 pub fn recorded_key<'a>(path: &str, observed: &'a HostFacts) -> Option<&'a str> {
-    observed.manifest.get(&format!("file {path}"))?.split(' ').next()
+    observed.manifest.get(&file_entry(path))?.split(' ').next()
 }
 
 /// Applies a change to Docker, which exists from then on.

@@ -36,6 +36,54 @@ pub enum Goal {
         /// The backup itself, if it comes from a file of the user.
         archive: Option<Box<BackupArchive>>,
     },
+    /// Like [`Goal::Restore`], for every kind of source.
+    ReplaceData(Box<RestoreRequest>),
+    /// No restore is unfinished, etcd keeps its present data, and the hosts match the inventory.
+    AbandonRestore,
+    /// Kuboard continues without the data that it lost, and the hosts match the inventory.
+    AcceptDataLoss,
+}
+
+/// A request to replace the data of etcd.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreRequest {
+    /// Tells this restore from earlier ones: a random word without spaces.
+    pub(crate) id: String,
+    pub(crate) source: RestoreSource,
+    /// Whether the data is replaced although this source was restored before.
+    pub(crate) again: bool,
+}
+
+/// Where the data of a restore comes from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RestoreSource {
+    /// The name of a backup on a host, or `newest`.
+    Backup(String),
+    /// A member. Its data is first saved as a backup, also without quorum. Without a name, the clock of the host gives one.
+    Member { host: HostName, backup: Option<String> },
+    /// A file of the user.
+    File(BackupArchive),
+    /// A Kuboard that kuboard-ha did not install.
+    Kuboard { host: HostName, archive: BackupArchive },
+}
+
+impl RestoreSource {
+    /// The source as `--restore` takes it.
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Self::Backup(name) => name,
+            Self::Member { host, .. } | Self::Kuboard { host, .. } => host.as_str(),
+            Self::File(archive) => &archive.backup.name,
+        }
+    }
+
+    /// The backup, if it is on this machine.
+    pub(crate) fn archive(&self) -> Option<&BackupArchive> {
+        match self {
+            Self::File(archive) | Self::Kuboard { archive, .. } => Some(archive),
+            Self::Backup(_) | Self::Member { .. } => None,
+        }
+    }
 }
 
 /// A replacement of generated secrets. It is recorded on the hosts, so a later run finishes it with [`Goal::Converge`].
@@ -70,9 +118,31 @@ impl Goal {
             Self::Adopt => Some("up --adopt".to_owned()),
             Self::RotateSecrets(Rotation { agent_key: false, .. }) => Some("up --rotate-secrets".to_owned()),
             Self::RotateSecrets(_) => Some("up --rotate-secrets=agent-key".to_owned()),
-            Self::Restore { member: Some(host), .. } => Some(format!("up --restore {host}")),
-            Self::Restore { source, .. } => Some(format!("up --restore {source}")),
+            Self::Restore { .. } | Self::ReplaceData(_) => self.restore().map(|request| {
+                let again = if request.again { " --again" } else { "" };
+                format!("up --restore {}{again}", request.source.name())
+            }),
+            Self::AbandonRestore => Some("up --abandon-restore".to_owned()),
+            Self::AcceptDataLoss => Some("up --accept-data-loss".to_owned()),
             Self::BackUp | Self::Prepare { .. } | Self::MoveOut => None,
+        }
+    }
+
+    /// The restore that this goal asks for.
+    pub(crate) fn restore(&self) -> Option<RestoreRequest> {
+        match self {
+            Self::ReplaceData(request) => Some((**request).clone()),
+            Self::Restore { id, source, member, archive } => {
+                let source = match (archive, member) {
+                    (Some(archive), _) => RestoreSource::File((**archive).clone()),
+                    (None, Some(host)) => {
+                        RestoreSource::Member { host: host.clone(), backup: Some(source.clone()) }
+                    }
+                    (None, None) => RestoreSource::Backup(source.clone()),
+                };
+                Some(RestoreRequest { id: id.clone(), source, again: false })
+            }
+            _ => None,
         }
     }
 

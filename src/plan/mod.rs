@@ -9,6 +9,7 @@ pub mod finding;
 pub mod goal;
 pub mod manual;
 pub mod model;
+mod operations;
 pub mod order;
 pub mod retire;
 mod rotation;

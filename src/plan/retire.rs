@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::facts::manifest::file_entry;
 use crate::facts::model::{Docker, HostFacts, Observed};
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -112,7 +113,7 @@ pub fn effects(call: &Procedure, observed: &mut HostFacts) {
         words("container").for_each(|name| drop(containers.remove(name)));
     }
     for file in words("files") {
-        if observed.manifest.remove(&format!("file {file}")).is_some() {
+        if observed.manifest.remove(&file_entry(file)).is_some() {
             observed.files.insert(file.to_owned(), Observed::Known(None));
         }
     }

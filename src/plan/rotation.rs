@@ -1,7 +1,10 @@
 //! Replaces generated secrets. `Goal::RotateSecrets` starts it, and every later plan finishes it.
+//!
+//! A host records the rotation as done when it has the new value. So a host without that record has an old value, however long it was away.
 
 use std::collections::BTreeMap;
 
+use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
 use crate::plan::secrets::{MOMENT, SecretWanted};
@@ -9,70 +12,65 @@ use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 
 impl PlanBuilder<'_> {
-    /// The host that generates the new value, if this secret is being replaced: the one that recorded it, or the first that has the
-    /// secret.
-    pub(super) fn rotating_host(&self, wanted: &SecretWanted<'_>) -> Option<HostName> {
-        let entry = rotation_entry(&wanted.id);
-        let recorded = |host: &&HostName| {
-            self.facts.host(host).is_some_and(|observed| observed.manifest.contains_key(&entry))
-        };
-        let has_secret = |host: &&HostName| {
-            self.facts.host(host).is_some_and(|observed| observed.secrets.contains_key(&wanted.id))
-        };
-        let requested = self.goal.rotates(&wanted.id).is_some();
-        let recorded = wanted.hosts.iter().find(recorded);
-        recorded.or_else(|| wanted.hosts.iter().find(has_secret).filter(|_| requested)).cloned()
-    }
-
-    /// Replaces a secret: `source` records the old fingerprint, then generates the new value, which is copied to the other hosts. Each
-    /// step can be the last one of a run. The next run continues, because the record shows whether the new value exists.
+    /// Adds the jobs that give the reachable `hosts` the value of the last rotation. `None` if no rotation decides about this secret.
     pub(super) fn rotate(
         &mut self,
         wanted: &SecretWanted<'_>,
-        source: &HostName,
         hosts: &[HostName],
-    ) -> BTreeMap<HostName, JobId> {
-        let (id, entry) = (&wanted.id, rotation_entry(&wanted.id));
+    ) -> Option<BTreeMap<HostName, JobId>> {
+        let id = &wanted.id;
+        let generated = self.generate_rotated(wanted, hosts);
+        let last = self.last_rotation(id, hosts)?;
+        let mut holders = self.holders(id, hosts, false);
+        holders.retain(|(host, _)| self.last_rotation(id, [host]).as_ref() == Some(&last));
+        let (source, value) = holders.first()?;
+        if holders.iter().any(|(_, other)| other != value) {
+            return None;
+        }
         let mut jobs = BTreeMap::new();
-        let Some(observed) = self.facts.host(source) else { return jobs };
-        let present = observed.secrets.get(id).cloned();
-        let recorded = observed.manifest.get(&entry).and_then(|record| record.split_once(' '));
-        let request = self.goal.rotates(id).filter(|request| recorded.is_none_or(|(run, _)| run != *request));
-        let old = present.as_ref().map(|print| print.as_str().to_owned()).unwrap_or_default();
-        let is_generated = request.is_none() && recorded.is_some_and(|(_, recorded)| recorded != old);
-        let record = request.map(|request| format!("{request} {old}"));
-        let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
-        let mut job = self.job(&format!("secret.{id}"), "secrets", source);
-        if let Some(record) = record {
-            job.record(&entry, &record);
+        for host in hosts {
+            let change = SecretChange::Copy { from: source.clone() };
+            let mut job = self.placement(wanted, host, value, change, generated.as_ref());
+            job.operation(&last);
+            jobs.insert(host.clone(), job.done());
         }
-        if !is_generated {
-            let change = SecretChange::Generate { length: wanted.length };
-            let reason = Reason::Needed("a new value was requested".to_owned());
-            let action = Action::Secret { id: id.clone(), change };
-            job.step(ResourceId::new("secret", id), action, reason, risk, MOMENT);
-        }
-        let generated = job.done();
-        jobs.insert(source.clone(), generated.clone());
-        if let Some(new) = self.facts.host(source).and_then(|host| host.secrets.get(id)).cloned() {
-            for host in hosts.iter().filter(|host| *host != source) {
-                let change = SecretChange::Copy { from: source.clone() };
-                jobs.insert(host.clone(), self.place(wanted, host, &new, change, Some(&generated)));
-            }
-        }
-        // A host that was not reachable gets the new value later.
-        if hosts.len() == wanted.hosts.len() {
-            let copied: Vec<JobId> = jobs.values().cloned().collect();
-            let mut job = self.job(&format!("secret.{id}-rotated"), "secrets", source);
-            job.after(&copied);
-            job.forget(&entry, Reason::Needed("all hosts have the new value".to_owned()));
-            job.done();
-        }
-        jobs
+        Some(jobs)
     }
-}
 
-/// The manifest entry of a secret that is being replaced: the id of the rotation and the fingerprint of the old value.
-fn rotation_entry(id: &SecretId) -> String {
-    format!("rotation {id}")
+    /// The rotation of a secret that wins among these hosts.
+    pub(crate) fn last_rotation<'h>(
+        &self,
+        id: &SecretId,
+        hosts: impl IntoIterator<Item = &'h HostName>,
+    ) -> Option<OperationRecord> {
+        hosts.into_iter().filter_map(|host| self.facts.host(host)?.rotation(id)).max()
+    }
+
+    /// Adds the job that generates a new value, if one was requested or no reachable host has that of a started rotation.
+    fn generate_rotated(&mut self, wanted: &SecretWanted<'_>, hosts: &[HostName]) -> Option<JobId> {
+        let id = &wanted.id;
+        let last = self.last_rotation(id, hosts);
+        let unfinished = last.as_ref().filter(|last| !last.is_done()).map(|last| last.id.as_str());
+        let requested = self.goal.rotates(id).filter(|run| last.as_ref().is_none_or(|last| last.id != *run));
+        // An unreachable host may have generated a value already. The higher number replaces it.
+        let sequence = last.as_ref().map_or(1, |last| last.sequence + 1);
+        let record =
+            OperationRecord::new(OperationKind::Rotation, id.as_str(), requested.or(unfinished)?, sequence);
+        let source = hosts.first()?;
+        let mut started = Vec::new();
+        for host in hosts {
+            let mut job = self.job(&format!("secret.{id}-rotation"), "secrets", host);
+            job.operation(&record);
+            started.push(job.done());
+        }
+        let mut job = self.job(&format!("secret.{id}-new"), "secrets", source);
+        job.after(&started);
+        let action =
+            Action::Secret { id: id.clone(), change: SecretChange::Generate { length: wanted.length } };
+        let reason = Reason::Needed("a new value was requested".to_owned());
+        let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
+        job.step(ResourceId::new("secret", id), action, reason, risk, MOMENT);
+        job.operation(&record.with_state(OperationState::Done));
+        Some(job.done())
+    }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::plan::builder::PlanBuilder;
+use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Severity};
 use crate::resource::{HostName, ResourceId};
@@ -29,7 +29,7 @@ pub struct SecretWanted<'w> {
     pub generated_before: bool,
 }
 
-impl PlanBuilder<'_> {
+impl<'a> PlanBuilder<'a> {
     /// Adds the jobs that bring a secret to its hosts. Returns them by host; whatever uses the secret must
     /// wait for them.
     pub fn secret(&mut self, wanted: &SecretWanted<'_>) -> BTreeMap<HostName, JobId> {
@@ -45,8 +45,8 @@ impl PlanBuilder<'_> {
         if self.is_malformed(wanted) {
             return BTreeMap::new();
         }
-        if let Some(source) = self.rotating_host(wanted) {
-            return self.rotate(wanted, &source, &hosts);
+        if let Some(jobs) = self.rotate(wanted, &hosts) {
+            return jobs;
         }
         let present = self.holders(&wanted.id, wanted.hosts, wanted.generated_before);
         if present.is_empty()
@@ -188,7 +188,7 @@ impl PlanBuilder<'_> {
         job.done()
     }
 
-    pub(super) fn place(
+    fn place(
         &mut self,
         wanted: &SecretWanted<'_>,
         host: &HostName,
@@ -196,11 +196,23 @@ impl PlanBuilder<'_> {
         change: SecretChange,
         after: Option<&JobId>,
     ) -> JobId {
+        self.placement(wanted, host, fingerprint, change, after).done()
+    }
+
+    /// Starts the job that gives a host the value with this fingerprint.
+    pub(super) fn placement(
+        &mut self,
+        wanted: &SecretWanted<'_>,
+        host: &HostName,
+        fingerprint: &Fingerprint,
+        change: SecretChange,
+        after: Option<&JobId>,
+    ) -> JobBuilder<'_, 'a> {
         let observed = self.facts.host(host).and_then(|host| host.secrets.get(&wanted.id)).cloned();
         let mut job = self.job(&format!("secret.{}", wanted.id), "secrets", host);
         job.after(after);
         let reason = match observed {
-            Some(observed) if observed == *fingerprint => return job.done(),
+            Some(observed) if observed == *fingerprint => return job,
             Some(_) => Reason::Differs("it has another value".to_owned()),
             None => match &change {
                 SecretChange::Copy { from } if !wanted.hosts.contains(from) => {
@@ -211,7 +223,7 @@ impl PlanBuilder<'_> {
         };
         let action = Action::Secret { id: wanted.id.clone(), change };
         job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, MOMENT);
-        job.done()
+        job
     }
 
     fn conflict(&mut self, wanted: &SecretWanted<'_>, present: &[(HostName, Fingerprint)]) {

@@ -1,5 +1,6 @@
 //! Step titles, as plans, events and scripts show them.
 
+use crate::facts::operations::OperationRecord;
 use crate::plan::model::{Action, ContainerChange, ImageSource, Reason, SecretChange, Step, UnitChange};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -75,6 +76,9 @@ pub fn procedure_title(procedure: &Procedure) -> &str {
 
 /// The meaning of a manifest entry, if it is known.
 fn record_title(entry: &str, value: &str) -> String {
+    if let Some(OperationRecord { kind, subject, state, .. }) = OperationRecord::parse(entry, value) {
+        return format!("record the {} of {subject} as {}", kind.as_str(), state.as_str());
+    }
     let known = match (entry, value) {
         ("etcd bootstrap", _) => "record the members of the first etcd start",
         ("etcd cluster-id", _) => "record the id of the etcd cluster",

@@ -11,16 +11,19 @@ pub mod undone;
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
-use crate::plan::builder::PlanBuilder;
+use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Planning, Severity};
 use crate::plan::order::order;
 use crate::resource::HostName;
 use crate::services::{Service, access, adoption, backup, clusters, moving};
 
+pub(crate) use prepare::is_conflict;
+
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
-    let mut builder = PlanBuilder::new(inventory, facts, crate::services::effects, goal);
+    let mut builder = PlanBuilder::new(inventory, facts, crate::services::effects, goal)
+        .with_safeguard(backup::before_change);
     for (host, state) in &facts.hosts {
         if let Some(mut finding) = hosts::find(inventory, facts, host, state) {
             if *goal == Goal::BackUp {
@@ -34,16 +37,15 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         Goal::MoveOut => moving::plan(&mut builder),
         _ => converge(&mut builder),
     }
-    if builder.is_first_part && !builder.is_blocked() && adoption::is_pending(&builder) {
-        // What would block the rest must block now, before anything is taken over.
-        for finding in plan(inventory, &builder.facts, &Goal::Converge).findings {
-            builder.find(finding);
-        }
+    check_rest(&mut builder);
+    if let Goal::Prepare { .. } = goal {
+        builder.keep_installations();
+        builder.end_part(Rest::CheckedLater);
     }
-    let is_first_part = builder.is_first_part || matches!(goal, Goal::Prepare { .. });
-    let (stages, mut jobs, mut findings) = builder.into_parts();
-    if let Goal::Prepare { beside } = goal {
-        prepare::retain(&mut jobs, &mut findings, beside.as_ref());
+    let is_first_part = builder.is_first_part;
+    let (stages, jobs, mut findings) = builder.into_parts();
+    if let Goal::Prepare { beside: Some(host) } = goal {
+        findings.retain(|finding| !is_conflict(finding, host));
     }
     let mut findings = preflight::drop_explained(findings);
     findings.sort();
@@ -51,17 +53,43 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     Planning { plan: order(stages, jobs), findings, is_first_part }
 }
 
-/// Plans every part of a deployment, in this order. Jobs of different services run at the same time where they do not depend on each other.
-fn converge(builder: &mut PlanBuilder<'_>) {
-    backup::restore(builder);
-    if !builder.is_first_part {
-        adoption::plan(builder);
+/// Plans the rest from the predicted facts, so that an operation is refused before its first change and not halfway.
+fn check_rest(builder: &mut PlanBuilder<'_>) {
+    // A host that is left out can keep replicas from restarting with new secrets.
+    let may_stall = matches!(builder.goal, Goal::RotateSecrets(_)) && !builder.observed.without.is_empty();
+    let is_checked = may_stall || builder.rest() == Some(Rest::CheckedNow);
+    if !is_checked || builder.is_blocked() {
+        return;
     }
+    let predicted = builder.facts.clone();
+    let mut rest = PlanBuilder::new(builder.inventory, &predicted, crate::services::effects, &Goal::Converge);
+    deploy(&mut rest);
+    let (_, _, findings) = rest.into_parts();
+    // The warnings of an adoption describe the services that run now. Those after a restore depend on data that is unknown yet.
+    let shows_warnings = adoption::is_pending(builder);
+    for finding in findings.into_iter().filter(|finding| shows_warnings || finding.blocks()) {
+        builder.find(finding);
+    }
+}
+
+/// Plans the first of these parts that must run alone, or else all of them.
+fn converge(builder: &mut PlanBuilder<'_>) {
+    let parts: [fn(&mut PlanBuilder<'_>); 5] =
+        [backup::restore, backup::returned_members, backup::check_data, adoption::plan, deploy];
+    for part in parts {
+        if builder.rest().is_none() {
+            part(builder);
+        }
+    }
+}
+
+/// Plans every part of a deployment, in this order. Jobs of different services run at the same time where they do not depend on each other.
+fn deploy(builder: &mut PlanBuilder<'_>) {
     for service in Service::ALL {
-        if builder.is_first_part {
+        service.plan(builder);
+        if builder.rest().is_some() {
             return;
         }
-        service.plan(builder);
     }
     clusters::plan(builder);
     backup::plan(builder);

@@ -95,7 +95,7 @@ pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, Conn
 }
 
 fn is_installed(service: Service, inventory: &Inventory, host: &HostName, observed: &HostFacts) -> bool {
-    observed.manifest.contains_key(&format!("file {}", service.profile(inventory, host).configuration))
+    observed.has_written(service.profile(inventory, host).configuration)
 }
 
 /// Connections that a host refuses: the sources by port, and the balancers from which no VRRP packets arrive.

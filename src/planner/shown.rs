@@ -60,9 +60,10 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
     planning.plan.jobs.push(job);
 }
 
-/// Whether every run shows this warning completely, because strangers can use the key.
+/// Whether every run shows this warning completely, because strangers can use the key or it decides about data.
 pub fn is_always_shown(finding: &Finding) -> bool {
-    finding.code == "kuboard.public-agent-key"
+    ["kuboard.public-agent-key", "backup.restore", "backup.restored-before", "etcd.data-lost", "moving.done"]
+        .contains(&finding.code.as_str())
 }
 
 /// Whether a step changes a service. Unused archives do no harm, so they are no reason to record anything.

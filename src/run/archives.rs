@@ -1,6 +1,7 @@
 //! Provides the archives that are uploaded to hosts, from the cache of this machine or from their sources.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -19,7 +20,11 @@ pub struct Archives {
     cache: Cache,
     /// Each archive is fetched and checked once, even if several hosts need it.
     known: Mutex<BTreeMap<Sha256Digest, Arc<Known>>>,
+    open: OpenFiles,
 }
+
+/// Checked archives that this process has open, by digest. They may be unlinked.
+pub(crate) type OpenFiles = BTreeMap<Sha256Digest, Arc<File>>;
 
 /// Stored next to a checked archive. Another version of the program checks it again, because it may check more.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -37,7 +42,11 @@ impl Archives {
     }
 
     fn of(cache: Cache) -> Self {
-        Self { cache, known: Mutex::default() }
+        Self { cache, known: Mutex::default(), open: OpenFiles::new() }
+    }
+
+    pub(super) fn with_open(self, open: OpenFiles) -> Self {
+        Self { open, ..self }
     }
 
     async fn fetched(&self, artifact: &Artifact, sink: &dyn EventSink) -> Result<PathBuf, artifact::Error> {
@@ -73,6 +82,10 @@ impl Archives {
 }
 
 impl ArtifactSource for Archives {
+    fn file(&self, artifact: &Artifact) -> Option<&File> {
+        self.open.get(&artifact.sha256).map(AsRef::as_ref)
+    }
+
     fn path<'a>(
         &'a self,
         artifact: &'a Artifact,

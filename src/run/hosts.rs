@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 
 use super::Target;
 use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, lease};
-use super::archives::Archives;
+use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::history::OpenRecord;
 use super::network;
@@ -77,6 +77,8 @@ pub struct Hosts<'a> {
     is_new_inventory: bool,
     /// Warnings about changes that this run has undone, which later observations no longer show.
     undone: Vec<Finding>,
+    /// Archives of the plans that have no path.
+    pub(crate) files: OpenFiles,
 }
 
 impl<'a> Hosts<'a> {
@@ -109,7 +111,16 @@ impl<'a> Hosts<'a> {
             .emit(Event::RunStarted { run, hosts: target.inventory.hosts.keys().cloned().collect() });
         let fleet = Fleet::new(members, options.parallel).with(options.connect);
         let sessions = BTreeMap::new();
-        Self { target, options, fleet, sessions, record: None, is_new_inventory: false, undone: Vec::new() }
+        Self {
+            target,
+            options,
+            fleet,
+            sessions,
+            record: None,
+            is_new_inventory: false,
+            undone: Vec::new(),
+            files: OpenFiles::new(),
+        }
     }
 
     /// Ends the record of the run, if it changed something or applied another inventory. Returns the hosts without a complete record,
@@ -324,7 +335,7 @@ impl Cluster for Hosts<'_> {
         let context = ApplyContext {
             fleet: &self.fleet,
             inventory: self.target.inventory,
-            artifacts: &Archives::here()?,
+            artifacts: &Archives::here()?.with_open(self.files.clone()),
             secrets: &self.target.secrets.supplied,
             uploads: &Semaphore::new(UPLOADS),
             sink: events,

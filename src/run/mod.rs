@@ -4,10 +4,12 @@
 pub mod apply;
 mod archives;
 mod converge;
+pub mod files;
 mod history;
 mod hosts;
 mod network;
 mod observe;
+pub mod operations;
 mod outcome;
 
 use std::collections::BTreeMap;

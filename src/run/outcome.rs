@@ -28,6 +28,27 @@ pub struct Outcome {
     pub facts: Facts,
 }
 
+impl Outcome {
+    /// A run that a finding ends before it applies anything.
+    pub(crate) fn blocked(planning: Planning, facts: Facts) -> Self {
+        let result = RunResult::Blocked;
+        Self {
+            result,
+            changed: 0,
+            rounds: 1,
+            failed: Vec::new(),
+            replan_reasons: Vec::new(),
+            planning,
+            facts,
+        }
+    }
+
+    /// Whether the run reached its goal.
+    pub fn is_success(&self) -> bool {
+        matches!(self.result, RunResult::Converged | RunResult::Unchanged)
+    }
+}
+
 /// The result of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunResult {

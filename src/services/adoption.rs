@@ -3,14 +3,14 @@
 //! The first plan takes a backup, keeps a copy of every file, and records the files, data and containers as those of kuboard-ha. Nothing
 //! restarts. The next plan then sees ordinary differences and rolls them out. If a run is interrupted, the next `up` continues.
 
-use crate::plan::builder::PlanBuilder;
+use crate::facts::model::HostFacts;
+use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
-use crate::plan::model::{Finding, JobId, Reason, Severity};
+use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
 use crate::services::{Service, backup, etcd, kuboard, questdb};
 
-/// Manifest entry on the first host of etcd while an adoption is not finished.
-const ENTRY: &str = "adoption begun";
 const STAGE: &str = "adoption";
 
 /// Whether an installation is being taken over.
@@ -20,7 +20,7 @@ pub fn is_pending(builder: &PlanBuilder<'_>) -> bool {
 
 fn is_begun(builder: &PlanBuilder<'_>) -> bool {
     let mut hosts = builder.inventory.hosts.keys().filter_map(|host| builder.observed.host(host));
-    hosts.any(|observed| observed.manifest.contains_key(ENTRY))
+    hosts.any(HostFacts::is_adopting)
 }
 
 /// Adds the jobs of an adoption that was requested or interrupted. Everything else is planned afterwards.
@@ -37,7 +37,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if members.is_empty() && audit_log.is_none() && replicas.is_empty() {
         return finish(builder);
     }
-    builder.is_first_part = true;
+    builder.end_part(Rest::CheckedNow);
     if builder.is_blocked() {
         return;
     }
@@ -47,7 +47,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let first = &builder.inventory.etcd.hosts[0];
     let mut job = builder.job("adoption.begin", STAGE, first);
     job.after([&saved]);
-    job.record(ENTRY, "yes");
+    job.operation(&record());
     let begun = [job.done()];
     let mut adopted: Vec<JobId> = Vec::new();
     for host in &members {
@@ -71,19 +71,23 @@ fn finish(builder: &mut PlanBuilder<'_>) {
         let message = "There is nothing to take over: no host has an etcd from Kuboard's manual.";
         let hint = "check etcd.hosts. To build a new cluster:\n  kuboard-ha up";
         builder.find(Finding::cluster(Severity::Blocked, "etcd.nothing-to-adopt", message).hint(hint));
-        builder.is_first_part = true;
+        builder.end_part(Rest::CheckedNow);
     }
 }
 
-/// Adds the job that removes the record of the adoption.
+/// The record on the first host of etcd. Adopting again is harmless, so adoptions need no order.
+fn record() -> OperationRecord {
+    OperationRecord::new(OperationKind::Adoption, "services", "adopt", 1)
+}
+
+/// Adds the job that records the end of the adoption.
 fn end(builder: &mut PlanBuilder<'_>, after: &[JobId]) {
     let hosts = builder.inventory.hosts.keys();
-    let begun =
-        hosts.filter(|host| builder.facts.host(host).is_some_and(|host| host.manifest.contains_key(ENTRY)));
+    let begun = hosts.filter(|host| builder.facts.host(host).is_some_and(HostFacts::is_adopting));
     for host in begun.collect::<Vec<_>>() {
         let mut job = builder.job("adoption.end", STAGE, host);
         job.after(after);
-        job.forget(ENTRY, Reason::Needed("everything is taken over".to_owned()));
+        job.operation(&record().with_state(OperationState::Done));
         job.done();
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::diagnosis::{self, Evidence};
 use crate::event::Cause;
+use crate::facts::lineage::DataHistory;
 use crate::facts::model::Facts;
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
@@ -52,6 +53,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     load_balancer::effects(step, host, inventory, facts);
     backup::effects(step, host, inventory, facts);
     clusters::effects(step, host, inventory, facts);
+    moving::effects(step, host, facts);
 }
 
 /// Observed hosts with a replica that has worked, so its data is in etcd.
@@ -65,6 +67,16 @@ pub fn hosts_that_served<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i
 /// Whether Kuboard stores its users in etcd. With other login types, there may be none.
 pub fn stores_users(inventory: &Inventory) -> bool {
     kuboard::login_type(inventory) == "default"
+}
+
+/// The keys that a backup counts as users: all objects, if Kuboard does not store its users.
+pub fn users_prefix(inventory: &Inventory) -> &'static str {
+    if stores_users(inventory) { "/kind/KuboardAuthUser/" } else { "/kind/" }
+}
+
+/// What happened to the data of the cluster.
+pub(crate) fn data_history<'f>(inventory: &'f Inventory, facts: &'f Facts) -> DataHistory<'f> {
+    DataHistory::of(inventory, facts, users_prefix(inventory))
 }
 
 /// Whether etcd must contain users: Kuboard has worked, and its login type does not change.

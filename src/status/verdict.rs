@@ -10,8 +10,11 @@ use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
+use crate::services::backup::DATA_LOST;
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
 use crate::status::{ClusterState, FurtherBackups, KuboardStatus, PortStatus, Status, Verdict};
+
+const EMPTIED: &str = "etcd has no user of Kuboard any more: its data was deleted, so logins fail";
 
 /// The verdict and its reasons, the most serious first.
 pub fn assess(status: &Status, inventory: &Inventory, facts: &Facts) -> (Verdict, Vec<String>) {
@@ -52,6 +55,16 @@ impl Reasons {
 }
 
 fn backups(status: &Status, reasons: &mut Reasons) {
+    let has_finding = |code: &str| status.findings.iter().any(|finding| finding.code == code);
+    if has_finding(DATA_LOST) {
+        reasons.add(Verdict::Degraded, "Kuboard lost its data: etcd has none of the earlier users");
+    }
+    if has_finding("etcd.emptied") && status.external_etcd.is_some() {
+        reasons.add(Verdict::Down, EMPTIED);
+    }
+    if has_finding("backup.restore") {
+        reasons.add(Verdict::Degraded, "a restore is unfinished: `kuboard-ha up` continues it");
+    }
     let Some(backups) = &status.backups else { return };
     let further = backups.further().filter_map(FurtherBackups::problem);
     for problem in backups.problem().into_iter().chain(further) {
@@ -91,10 +104,7 @@ fn etcd(status: &Status, reasons: &mut Reasons) {
     );
     let (verdict, reason) = match etcd.verdict {
         ClusterState::Formed => (Verdict::Healthy, String::new()),
-        ClusterState::Emptied => (
-            Verdict::Down,
-            "etcd has no user of Kuboard any more: its data was deleted, so logins fail".to_owned(),
-        ),
+        ClusterState::Emptied => (Verdict::Down, EMPTIED.to_owned()),
         ClusterState::Fresh => (Verdict::Down, "nothing is built yet: no etcd member has data".to_owned()),
         ClusterState::InterruptedBootstrap => (
             Verdict::Down,

@@ -10,7 +10,6 @@ use crate::cli::command::{PlannedSite, SavedFacts, observe};
 use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::login::NamedHost;
 use crate::cli::output::console::Console;
 use crate::cli::site::Site;
 use crate::facts::HostState;
@@ -18,6 +17,7 @@ use crate::facts::model::HostFacts;
 use crate::inventory::text::quoted;
 use crate::plan::goal::Goal;
 use crate::resource::HostName;
+use crate::run::operations::NamedHost;
 use crate::run::{Secrets, started_by};
 use crate::services::moving::{ObservedMachine, inventory};
 

@@ -32,17 +32,22 @@ pub(super) struct Terminal<'a> {
     screen: Screen<'a>,
     /// Findings that are already on the screen.
     pub printed: Vec<Finding>,
+    /// Whether it prints the findings and the progress of plans.
+    pub shows_plans: bool,
 }
 
 impl<'a> Terminal<'a> {
     /// Nothing is printed yet.
     pub fn new(site: &'a Site, screen: Screen<'a>) -> Self {
-        Self { site, screen, printed: Vec::new() }
+        Self { site, screen, printed: Vec::new(), shows_plans: true }
     }
 }
 
 impl Operator for Terminal<'_> {
     fn planned(&mut self, round: u32, planning: &Planning, facts: &Facts) {
+        if !self.shows_plans {
+            return;
+        }
         let plan = &planning.plan;
         self.screen.feed.plan(plan);
         self.screen.feed.emit(Event::Planned { round, jobs: plan.jobs.len(), steps: plan.step_count() });

@@ -9,25 +9,24 @@ use std::time::{Instant, SystemTime};
 use clap::Args;
 
 use crate::cli::Global;
-use crate::cli::command::terminal::{Screen, Terminal};
-use crate::cli::command::{SavedFacts, base_exit, moving, observe, options, plan};
-use crate::cli::engine::Cancel;
+use crate::cli::command::platform::SshPlatform;
+use crate::cli::command::{PlannedSite, SavedFacts, base_exit, observe, plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
 use crate::cli::output::json::JsonLine;
 use crate::cli::output::outcome_event::{OutcomeEvent, exit};
 use crate::cli::output::outcome_view::outcome_view;
-use crate::cli::output::text::{clean_line, elapsed};
+use crate::cli::output::text::elapsed;
 use crate::cli::output::timings::Timings;
 use crate::cli::output::timings_view::{timings_view, trace};
-use crate::cli::restore_source;
 use crate::cli::run_error::other_run;
-use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
-use crate::event::EventSink;
 use crate::plan::goal::{Goal, Rotation};
-use crate::run::{HostOptions, Hosts, Outcome, converge, random_name};
+use crate::resource::HostName;
+use crate::run::operations::Phase;
+use crate::run::operations::restore::{self, RestoreOptions};
+use crate::run::{HostOptions, Outcome, random_name};
 
 /// Make the hosts match the inventory
 ///
@@ -60,13 +59,22 @@ pub struct UpArgs {
     /// Generate a new SSO secret and a new password for QuestDB; with =agent-key also a new key for the agents
     #[arg(long, value_name = "WHAT", num_args = 0..=1, require_equals = true, default_missing_value = "login")]
     rotate_secrets: Option<RotationScope>,
-    /// Restore `newest`, a backup from `kuboard-ha backup --list`, a file, or the data of one etcd host. Or move in from a Kuboard in one
+    /// Restore `newest`, a backup from `kuboard-ha backup --list`, a file, or the data of one etcd host. Or migrate from a Kuboard in one
     /// container, on [USER@]HOST
     #[arg(long, value_name = "BACKUP", conflicts_with = "rotate_secrets")]
     restore: Option<String>,
     /// The file with the private key for an encrypted backup
     #[arg(long, value_name = "FILE", requires = "restore")]
     identity: Option<PathBuf>,
+    /// With --restore: replace the data although this source was restored or migrated before
+    #[arg(long, requires = "restore")]
+    again: bool,
+    /// End an unfinished restore, and keep the data that etcd has now
+    #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "adopt"])]
+    abandon_restore: bool,
+    /// Continue without the data that Kuboard has lost. Its last backup is kept
+    #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "adopt", "abandon_restore"])]
+    accept_data_loss: bool,
     /// Take over an installation that follows Kuboard's manual, with its data
     #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "without"])]
     adopt: bool,
@@ -104,94 +112,49 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     result
 }
 
-/// Refuses what works only with an etcd that kuboard-ha manages.
-fn require_managed_etcd(site: &Site) -> Result<(), CliError> {
-    if site.inventory.external_etcd.is_none() {
-        return Ok(());
+impl UpArgs {
+    fn restore_options(&self) -> Option<RestoreOptions<'_>> {
+        let source = self.restore.as_deref()?;
+        Some(RestoreOptions { source, identity: self.identity.as_deref(), yes: self.yes, again: self.again })
     }
-    let error = "this needs an etcd that kuboard-ha manages, but the inventory has `etcd.external`";
-    Err(CliError::new(Exit::Blocked, error).hint(
-        "with an external etcd, `up --restore` accepts `newest`, the name of a backup, or its file. To list the backups:\n  \
-         kuboard-ha backup --list",
-    ))
+
+    /// The goal without `--restore`.
+    fn goal(&self) -> Goal {
+        match self.rotate_secrets {
+            Some(scope) => Goal::RotateSecrets(Rotation {
+                id: random_name(),
+                agent_key: scope == RotationScope::AgentKey,
+            }),
+            None if self.adopt => Goal::Adopt,
+            None if self.abandon_restore => Goal::AbandonRestore,
+            None if self.accept_data_loss => Goal::AcceptDataLoss,
+            None => Goal::Converge,
+        }
+    }
 }
 
 async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -> Result<Exit, CliError> {
-    let mut site = Site::load(&args.inventory, console)?;
-    if let Some(scope) = args.rotate_secrets {
-        let agent_key = scope == RotationScope::AgentKey;
-        site.goal = Goal::RotateSecrets(Rotation { id: random_name(), agent_key });
-    }
+    let site = Site { goal: args.goal(), ..Site::load(&args.inventory, console)? };
     if args.adopt {
-        require_managed_etcd(&site)?;
-        site.goal = Goal::Adopt;
-    }
-    let (mut old, mut _file) = (None, None);
-    if let Some(source) = &args.restore {
-        let machine = restore_source::machine(&site, source)?;
-        if machine.is_some() {
-            require_managed_etcd(&site)?;
-        }
-        if let Some((login, is_certain)) = machine
-            && args.saved.facts.is_none()
-        {
-            old = moving::find(&site, &login, is_certain, global, console).await?;
-        }
-        if old.is_none() {
-            (site.goal, _file) = restore_source::goal(&site, source, args.identity.as_deref())?;
-        }
+        restore::require_managed_etcd(&site.inventory)?;
     }
     let without = args.without.iter().map(|name| site.host(name)).collect::<Result<Vec<_>, _>>()?;
     if args.dry_run || args.saved.facts.is_some() {
-        let planned = match old {
-            Some(looked) => looked,
-            None => observe(site, &args.saved, without, None, global, console).await?,
-        };
+        let planned = dry_run(args, site, without, global, console).await?;
         plan::print(&planned, false, console)?;
         return Ok(base_exit(&planned));
     }
     let trace_file = args.timings.iter().flatten().next().map(|path| trace_file(path)).transpose()?;
-    let mut site = site.with_secrets()?;
-    let feed = console.run_feed();
-    let timings = Arc::new(Timings::new(Arc::clone(&feed) as Arc<dyn EventSink>));
-    let cancel = Cancel::new();
-    signals::listen(&cancel, &feed);
-    let events = Arc::clone(&timings) as Arc<dyn EventSink>;
-    let options = HostOptions { without, test_network: true, ..options(global, &cancel, events) };
-    let mut screen = Screen { console, feed: &feed, cancel: &cancel, yes: args.yes };
-    let (mut taken, mut printed) = (None, Vec::new());
-    if let Some(old) = old {
-        match moving::take(&old, &site, &options, screen).await {
-            Ok(Ok(found)) => {
-                site.goal = found.goal.clone();
-                printed.clone_from(&found.printed);
-                taken = Some(found);
-            }
-            ended => {
-                feed.finish();
-                return ended?.map_or_else(
-                    |early| report(&early.site, &early.outcome, console, start),
-                    |_| Ok(Exit::Ok),
-                );
-            }
-        }
-    }
-    let mut hosts = Hosts::new(site.target(), options);
-    // The user has confirmed the move when the old Kuboard was stopped.
-    screen.yes |= taken.is_some();
-    let mut operator = Terminal::new(&site, screen);
-    operator.printed = printed;
-    let outcome = converge(&mut hosts, &mut operator, &cancel).await.map_err(CliError::from);
-    let (code, changed) = match &outcome {
-        Ok(outcome) => (exit(outcome), outcome.changed),
-        Err(error) => (error.kind, error.changed),
+    let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::run_feed)?;
+    let timings = Arc::new(Timings::new(Arc::clone(&platform.options.events)));
+    platform.options =
+        HostOptions { without, test_network: true, events: timings.clone(), ..platform.options };
+    platform.yes = args.yes;
+    let ending = match args.restore_options() {
+        Some(options) => restore::run(&mut platform, &site.inventory, &options).await,
+        None => Phase::new(&site.inventory, site.goal.clone()).finish(&mut platform).await,
     };
-    let unrecorded = hosts.record_result(code.code(), changed).await;
-    feed.finish();
-    for (host, why) in unrecorded {
-        let text = format!("{host}: cannot write the record of this run: {}", clean_line(&why));
-        console.say(&console.stderr_canvas().wrapped(&text));
-    }
+    let ending = platform.end(ending);
     match (&args.timings, trace_file) {
         (None, _) => {}
         (Some(_), None) => console.say(&timings_view(&timings.report(), console.stderr_canvas())),
@@ -201,12 +164,29 @@ async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -
             }
         }
     }
-    let outcome = outcome?;
-    let exit = report(&site, &outcome, console, start)?;
-    if let Some(taken) = taken.filter(|_| exit == Exit::Ok) {
-        console.say(&taken.moved.render(&site.inventory, console.stderr_canvas()));
+    let ending = ending?;
+    let exit = report(&site.of_phase(&ending.phase), &ending.outcome, console, start)?;
+    if let Some(moved) = ending.moved {
+        console.say(&moved.render(&site.inventory, console.stderr_canvas()));
     }
     Ok(exit)
+}
+
+async fn dry_run(
+    args: &UpArgs,
+    site: Site,
+    without: Vec<HostName>,
+    global: &Global,
+    console: &Console,
+) -> Result<PlannedSite, CliError> {
+    let Some(options) = args.restore_options() else {
+        return observe(site, &args.saved, without, None, global, console).await;
+    };
+    let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::observation_feed)?;
+    platform.options = HostOptions { without, test_network: true, ..platform.options };
+    let planned = restore::dry_run(&mut platform, &site.inventory, &options).await;
+    let (facts, planning) = platform.end(planned)?;
+    Ok(PlannedSite { site, facts, planning })
 }
 
 /// Prints how a run ended.

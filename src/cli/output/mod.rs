@@ -1,5 +1,6 @@
 //! Screens and documents: views of results, and renderers of events.
 
+pub(crate) mod backups_view;
 pub mod console;
 pub mod diff_view;
 pub mod document;

@@ -4,24 +4,8 @@ use crate::cli::output::outcome_view::hang;
 use crate::cli::output::text::{Canvas, Tone, clean_line, count};
 use crate::facts::service::Backup;
 use crate::inventory::Inventory;
-use crate::resource::HostName;
+pub use crate::run::operations::Moved;
 use crate::services::kuboard::agent_command;
-
-/// What moved, and from where.
-pub struct Moved {
-    /// The old host.
-    pub host: HostName,
-    /// The data.
-    pub backup: Backup,
-    /// The clusters that Kuboard may reach through an agent.
-    pub agent_clusters: Vec<String>,
-    /// The old URL.
-    pub old_url: Option<String>,
-    /// Commands that return to the old container.
-    pub way_back: Vec<String>,
-    /// Whether the audit log was copied.
-    pub has_audit_log: bool,
-}
 
 impl Moved {
     /// The text, ending with a line end.

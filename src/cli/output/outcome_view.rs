@@ -12,7 +12,6 @@ use crate::cli::output::text::{
 use crate::cli::site::Site;
 use crate::facts::Facts;
 use crate::inventory::model::EnvValue;
-use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::Finding;
 use crate::plan::title::step_title;
@@ -20,6 +19,7 @@ use crate::resource::HostName;
 use crate::run::apply::FailedStep;
 use crate::run::{Outcome, RunResult, losses};
 use crate::secret::SecretId;
+use crate::services::backup::undo;
 use crate::services::kuboard::login_type;
 
 /// The most remaining steps that are listed.
@@ -205,6 +205,10 @@ fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
     for (installer, line) in &installers {
         row(installer, line);
     }
+    if let Some(backup) = site.goal.restore().and_then(|request| undo(&site.inventory, facts, &request.id)) {
+        let command = format!("{} --restore {}", site.command("up"), backup.name);
+        row("undo", &format!("to return to the replaced data ({}):\n  {command}", backup.content()));
+    }
     row("next", &site.command("status"));
     text
 }
@@ -221,7 +225,7 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
     if kind != "default" {
         return format!("as {user}, with the password of the {kind} login");
     }
-    if matches!(site.goal, Goal::Restore { .. }) {
+    if site.goal.restore().is_some() {
         return format!("as {user}, with the password from the restored data");
     }
     if inventory.kuboard.admin_password.is_some() {

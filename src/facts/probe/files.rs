@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::facts::manifest::file_entry;
 use crate::facts::model::{DirectoryFact, FileFact, FileState, InstallFact, Observed};
 use crate::resource::{ContentKey, Sha256Digest};
 use crate::secret::{Fingerprint, SecretId};
@@ -67,7 +68,7 @@ pub fn files<'p>(
                 let seconds = entry.changed.split('.').next().unwrap_or_default();
                 changed.insert(path.clone(), seconds.parse().unwrap_or(f64::MAX));
                 let sum = sums.get(path.as_str()).copied().unwrap_or_default();
-                file(entry.mode, entry.owner, sum, manifest.get(&format!("file {path}")))
+                file(entry.mode, entry.owner, sum, manifest.get(&file_entry(path)))
             }
             "l" => {
                 let state = FileState::Foreign(Sha256Digest::of(entry.target.as_bytes()));

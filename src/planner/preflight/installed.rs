@@ -13,7 +13,7 @@ pub(super) struct Placed {
 impl Placed {
     /// Whether kuboard-ha has installed the service on the host.
     pub fn is_installed(&self, observed: &HostFacts) -> bool {
-        let recorded = observed.manifest.contains_key(&format!("file {}", self.profile.configuration))
+        let recorded = observed.has_written(self.profile.configuration)
             || observed.manifest.contains_key(&self.service.adopted());
         let has_container = || match &observed.docker {
             Observed::Known(Some(docker)) => {

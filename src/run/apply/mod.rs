@@ -146,4 +146,9 @@ pub trait ArtifactSource: Send + Sync {
         artifact: &'a Artifact,
         sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<PathBuf, artifact::Error>>;
+
+    /// The archive as an open file, if it has no path.
+    fn file(&self, _artifact: &Artifact) -> Option<&std::fs::File> {
+        None
+    }
 }

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use tokio::io::AsyncSeekExt as _;
+
 use super::run::ApplyContext;
 use super::{ArtifactSource, FailureKind};
 use crate::event::{Event, EventSink, Silent};
@@ -52,14 +54,7 @@ async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) 
             _ => FailureKind::Host(error),
         },
     };
-    let path = fetch(context.artifacts, artifact, context.sink).await?;
-    let unreadable = |error: std::io::Error| StageFailure {
-        error: format!("cannot read {}: {error}", path.display()),
-        output: String::new(),
-        kind: FailureKind::Artifact(None),
-    };
-    let mut file = tokio::fs::File::open(&path).await.map_err(unreadable)?;
-    let size = file.metadata().await.map_err(unreadable)?.len();
+    let (mut file, size) = open(artifact, context).await?;
     // All uploads share the line of this machine: with fewer at a time, the first hosts can continue earlier.
     let _permit = context.uploads.acquire().await;
     let mut session = context.fleet.open(host, &Silent).await.map_err(host_failure)?;
@@ -73,6 +68,28 @@ async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) 
     let target = staged_path(&session, &artifact.sha256);
     session.receive(&target, size, &artifact.sha256, &mut file, &mut progress).await.map_err(host_failure)?;
     session.close().await.map_err(host_failure)
+}
+
+/// The archive from its start, and its size.
+async fn open(
+    artifact: &Artifact,
+    context: &ApplyContext<'_>,
+) -> Result<(tokio::fs::File, u64), StageFailure> {
+    let (name, opened) = if let Some(file) = context.artifacts.file(artifact) {
+        (artifact.title(), file.try_clone().map(tokio::fs::File::from_std))
+    } else {
+        let path = fetch(context.artifacts, artifact, context.sink).await?;
+        (path.display().to_string(), tokio::fs::File::open(&path).await)
+    };
+    let unreadable = |error: std::io::Error| StageFailure {
+        error: format!("cannot read {name}: {error}"),
+        output: String::new(),
+        kind: FailureKind::Artifact(None),
+    };
+    let mut file = opened.map_err(unreadable)?;
+    file.rewind().await.map_err(unreadable)?;
+    let size = file.metadata().await.map_err(unreadable)?.len();
+    Ok((file, size))
 }
 
 async fn pull(

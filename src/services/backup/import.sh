@@ -1,4 +1,5 @@
-# Puts an uploaded backup beside those of this host, and its secrets in place of the copies on this host. Arguments: sha256, name.
+# Puts an uploaded backup beside those of this host, with copies of its secrets. Only those in `taken` replace copies that the host has.
+# Arguments: sha256, name, taken.
 is_unchanged "$sha256"
 folder=$STATE/backups
 rm -rf "$folder/imported"
@@ -12,6 +13,7 @@ rmdir "$folder/imported"
 for secret in "$folder/$name"/secrets/*; do
 	id=copy.${secret##*/}
 	if [ ! -f "$secret" ] || [ "$id" = copy.etcd-token ]; then continue; fi
+	case " $taken " in *" ${secret##*/} "*) ;; *) [ ! -f "$STATE/secrets/$id" ] || continue ;; esac
 	cat "$secret" >"$STATE/secrets/.$id.new"
 	secret_store "$id"
 done

@@ -2,8 +2,12 @@
 //! restores one. If kuboard-ha does not manage etcd, the hosts of the replicas save the objects of Kuboard.
 
 mod audit_log;
+mod identity;
+mod list;
+mod loss;
 mod objects;
 mod off_site;
+mod present;
 mod probe;
 mod restore;
 
@@ -11,25 +15,31 @@ use std::time::Duration;
 
 use minijinja::context;
 
-use crate::facts::model::Active;
+use crate::facts::backup::BackupReason;
+use crate::facts::model::{Active, Facts};
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::goal::Goal;
 use crate::plan::manual;
-use crate::plan::model::{BEFORE_CHANGE, Check, Finding, JobId, Reason, Risk, UnitChange};
+use crate::plan::model::{BEFORE_CHANGE, Check, Finding, JobId, Reason, Risk, Step, UnitChange};
 use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::{Service, etcd, kuboard, stores_users};
+use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
 
-pub use off_site::{effects, newest_copy};
+pub use crate::facts::backup::age;
+pub use crate::facts::lineage::NEWEST;
+pub use crate::services::users_prefix;
+pub use list::{all, find, folder};
+pub(crate) use loss::{DATA_LOST, check_data};
+pub use off_site::newest_copy;
 pub use probe::{described, is_name, probe};
-pub use restore::{NEWEST, age, all, find, folder, has_begun, restore};
+pub use restore::{has_begun, restore};
+pub(crate) use restore::{returned_members, undo};
 
 const STAGE: &str = "backup";
 const SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";
@@ -50,6 +60,7 @@ const BACKUP: Duration = Duration::from_mins(30);
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     let is_member = members(inventory).contains(host);
     if is_member {
+        present::requests(inventory, requests);
         for path in leftovers(inventory).1 {
             requests.files.insert(path, FileRequest::default());
         }
@@ -61,17 +72,25 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     }
 }
 
+/// Applies the effects of a step.
+pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
+    off_site::effects(step, host, inventory, facts);
+    identity::effects(step, host, facts);
+}
+
 /// Adds the jobs that schedule backups on the etcd hosts. The timers start last, so that the first backup contains users.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    if let Goal::Restore { archive: Some(archive), .. } = builder.goal
-        && let Some(agents) = &archive.agents
+    if let Some(request) = builder.goal.restore()
+        && let Some(agents) = request.source.archive().and_then(|archive| archive.agents.as_ref())
     {
         kuboard::lost_agents(builder, agents);
     }
     builder.stage(STAGE, "Backups");
+    let identity = identity::DataIdentity::of(builder);
+    identity.share(builder);
     for host in hosts(builder) {
         match files(builder.inventory, &host) {
-            Ok(files) => schedule(builder, &host, files),
+            Ok(files) => schedule(builder, &host, files, &identity),
             Err(error) => builder.find(Finding::defect(Some(&host), "backup.template", &error)),
         }
     }
@@ -85,22 +104,14 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
     let copying = off_site::copying_host(builder);
     for host in hosts(builder) {
         let mut job = builder.job("backup.take", STAGE, &host);
-        run(&mut job, "", "it was requested");
+        write_script(&mut job);
+        run(&mut job, BackupReason::Manual, "it was requested");
         if copying.as_ref() == Some(&host) {
             off_site::copy_now(&mut job, off_site::DATA);
         }
         job.done();
     }
     audit_log::take(builder);
-}
-
-/// Adds the job that saves what a member has as the backup `name`, also if it has no quorum.
-fn save_member(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str) {
-    builder.stage(STAGE, "Backups");
-    let mut job = builder.job("backup.save-member", STAGE, host);
-    write_script(&mut job);
-    run(&mut job, name, "to restore the data of this member");
-    job.done();
 }
 
 /// Adds the job that takes a backup before the first risky change of a plan. If it fails, the change does not begin. Returns the jobs to wait
@@ -121,7 +132,7 @@ pub fn before_change(builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobI
         job.guard("the cluster has quorum", has_quorum);
     }
     write_script(&mut job);
-    run(&mut job, "", "before a member is replaced or a version changes");
+    run(&mut job, BackupReason::BeforeChange, "before a member is replaced or a version changes");
     before.push(job.done());
     before
 }
@@ -132,7 +143,7 @@ pub fn before_adoption(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[
     let mut job = builder.job(BEFORE_CHANGE, STAGE, host);
     job.after(after);
     write_script(&mut job);
-    run(&mut job, "", "before anything is taken over");
+    run(&mut job, BackupReason::BeforeChange, "before anything is taken over");
     job.done()
 }
 
@@ -144,18 +155,22 @@ fn write_script(job: &mut JobBuilder<'_, '_>) {
     }
 }
 
-/// Takes a backup. If it has a `name`, the member needs no quorum.
-fn run(job: &mut JobBuilder<'_, '_>, name: &str, why: &str) {
-    run_script(job, SCRIPT, name, why);
+/// Takes a backup of the data.
+fn run(job: &mut JobBuilder<'_, '_>, reason: BackupReason, why: &str) {
+    run_script(job, SCRIPT, &format!("take {}", reason.as_str()), why);
 }
 
-fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, name: &str, why: &str) {
-    let title = "take a backup and prove it".to_owned();
-    let args = [("script", script.to_owned()), ("name", name.to_owned()), (TITLE, title)];
-    let procedure = Procedure::new("backup.take", include_str!("take.sh"), args);
+fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: &str) {
+    let procedure = script_call("backup.take", script, arguments, "take a backup and prove it");
     let reason = Reason::Needed(why.to_owned());
     let service = if script == SCRIPT { "etcd" } else { "questdb" };
     job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, BACKUP);
+}
+
+/// Runs a script on a host. `arguments` are words of this program and names of backups, which contain no spaces.
+fn script_call(name: &'static str, script: &str, arguments: &str, title: &str) -> Procedure {
+    let args = [("script", script), ("arguments", arguments), (TITLE, title)];
+    Procedure::new(name, include_str!("take.sh"), args.map(|(name, value)| (name, value.to_owned())))
 }
 
 /// The hosts that save the data of Kuboard: those of etcd, or of the replicas if kuboard-ha does not manage etcd.
@@ -166,10 +181,9 @@ pub fn members(inventory: &Inventory) -> &[HostName] {
 /// Those of them that are set up, or will be with this plan.
 fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     let is_external = builder.inventory.external_etcd.is_some();
-    let entry = format!("file {}", if is_external { kuboard::ENV_FILE } else { etcd::ENV_FILE });
-    let is_set_up = |host: &&HostName| {
-        builder.facts.host(host).is_some_and(|observed| observed.manifest.contains_key(&entry))
-    };
+    let file = if is_external { kuboard::ENV_FILE } else { etcd::ENV_FILE };
+    let is_set_up =
+        |host: &&HostName| builder.facts.host(host).is_some_and(|observed| observed.has_written(file));
     members(builder.inventory).iter().filter(is_set_up).cloned().collect()
 }
 
@@ -182,7 +196,12 @@ fn healthy_host(builder: &PlanBuilder<'_>) -> Option<HostName> {
     etcd::healthy_member(builder)
 }
 
-fn schedule(builder: &mut PlanBuilder<'_>, host: &HostName, files: [FileWanted; 3]) {
+fn schedule(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+    files: [FileWanted; 3],
+    identity: &identity::DataIdentity,
+) {
     let mut job = builder.job("backup.install", STAGE, host);
     job.after_milestone(Milestone::StoreReady);
     let inventory = job.inventory();
@@ -194,10 +213,16 @@ fn schedule(builder: &mut PlanBuilder<'_>, host: &HostName, files: [FileWanted; 
         }
         None => job.no_file(&certificate(inventory), "the inventory has no certificate"),
     };
+    let has_curl = job.host().is_some_and(|observed| observed.system.tools.contains("curl"));
+    if inventory.external_etcd.is_some() && !has_curl {
+        job.packages(&["curl"], "it reads the objects of Kuboard from etcd");
+    }
     install(&mut job, files, [SERVICE, TIMER]);
+    identity.record_installation(&mut job);
     let installed = job.done();
     let mut job = builder.job("backup.schedule", STAGE, host);
     job.after([&installed]).after_milestone(Milestone::ReplicaReady);
+    identity.record_baseline(&mut job);
     start(&mut job, TIMER, &format!("to take a backup every {} h", inventory.backup.every));
     job.done();
 }
@@ -266,11 +291,6 @@ fn script_file(path: &str, content: Content) -> FileWanted {
     FileWanted { check, ..FileWanted::new(path, 0o755, content) }
 }
 
-/// The keys that a backup counts as users: all objects, if Kuboard does not store its users.
-pub fn users_prefix(inventory: &Inventory) -> &'static str {
-    if stores_users(inventory) { "/kind/KuboardAuthUser/" } else { "/kind/" }
-}
-
 /// When the host takes backups, in the form of systemd: `02,08,14,20:05`. The hosts take turns.
 fn time(inventory: &Inventory, host: &HostName) -> String {
     let (hosts, every) = (members(inventory), inventory.backup.every);
@@ -280,13 +300,13 @@ fn time(inventory: &Inventory, host: &HostName) -> String {
     format!("{}:{:02}", hours.join(","), minutes % 60)
 }
 
-/// Adds the jobs that end the backups on former Kuboard hosts. Those on former etcd hosts end with their member.
+/// Adds the jobs that end the backups on hosts that lost the role. Call it after etcd has retired its members.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     let (timer, files) = leftovers(builder.inventory);
     let (name, units) = ("the backups", &[timer][..]);
     let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
     builder.retire(&role, members(builder.inventory), |_, observed| {
-        let has = |path| observed.manifest.contains_key(&format!("file {path}"));
+        let has = |path| observed.has_written(path);
         let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts();
         let secrets = || observed.secrets.keys().filter(is_left).cloned().collect();
         (has(SCRIPT) && !has(etcd::ENV_FILE)).then(secrets)

@@ -11,9 +11,8 @@ use crate::plan::manual;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
-use crate::services::backup::{BUNDLE, FUNCTIONS, SCRIPT, STORE, users_prefix, write_script};
+use crate::services::backup::{BUNDLE, FUNCTIONS, SCRIPT, STORE, script_call, users_prefix, write_script};
 use crate::services::etcd_proxy;
-use crate::shell::{Procedure, TITLE};
 use crate::template;
 
 const LIMIT: Duration = Duration::from_mins(30);
@@ -36,14 +35,24 @@ pub fn script(inventory: &Inventory, etcd: &ExternalEtcd, host: &HostName) -> Re
     render(template!("backup/objects"), &values)
 }
 
+/// Adds the job that checks a backup on `host`, and that etcd can take it.
+pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: &JobId) -> JobId {
+    let mut job = builder.job("restore.check", "restore", host);
+    job.after([after]);
+    write_script(&mut job);
+    let check =
+        script_call("backup.check", SCRIPT, &format!("check {name}"), &format!("check {name} and etcd"));
+    let reason = Reason::Needed("Kuboard keeps running if the restore cannot work".to_owned());
+    job.call(ResourceId::new("etcd", "backup"), check, reason, Risk::None, LIMIT);
+    job.done()
+}
+
 /// Adds the job that replaces the objects in etcd with those of a backup on `host`.
 pub fn replace(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: &[JobId]) -> JobId {
     let mut job = builder.job("restore.objects", "restore", host);
     job.after(after);
-    write_script(&mut job);
     let title = format!("replace the objects of Kuboard with those of {name}");
-    let args = [("script", SCRIPT.to_owned()), ("name", name.to_owned()), (TITLE, title)];
-    let replace = Procedure::new("backup.replace-objects", include_str!("take.sh"), args);
+    let replace = script_call("backup.replace-objects", SCRIPT, &format!("restore {name}"), &title);
     let reason = Reason::Needed("the backup replaces them".to_owned());
     job.call(ResourceId::new("etcd", "data"), replace, reason, Risk::Replace, LIMIT);
     job.done()

@@ -11,7 +11,7 @@ use super::{PENDING, credentials, entry, findings, has_clusters};
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
-use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
@@ -40,7 +40,9 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "Kubernetes clusters");
     let Some(imported) = imported(builder) else {
         // etcd does not answer yet, so its clusters are unknown.
-        builder.is_first_part |= has_clusters(inventory);
+        if has_clusters(inventory) {
+            builder.end_part(Rest::CheckedLater);
+        }
         return;
     };
     let mut missing: BTreeMap<HostName, Vec<&String>> = BTreeMap::new();

@@ -12,6 +12,8 @@ pub use probe::requests;
 
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
+use crate::plan::builder::JobBuilder;
+use crate::plan::model::Reason;
 use crate::secret::SecretId;
 
 /// The credentials of these clusters, as [`crate::shell::SUPPLIED`] lists them.
@@ -32,6 +34,15 @@ const PENDING: &str = "pending";
 /// Whether the container on this host may have the import file.
 pub fn is_importing(observed: &HostFacts) -> bool {
     observed.manifest.iter().any(|(entry, value)| entry.starts_with(ENTRY) && value == PENDING)
+}
+
+/// Removes the records of finished imports. They describe data that was replaced, so `up` must import missing clusters again.
+pub(crate) fn forget_imports(job: &mut JobBuilder<'_, '_>) {
+    let entries = job.host().into_iter().flat_map(|observed| &observed.manifest);
+    let finished = entries.filter(|(entry, value)| entry.starts_with(ENTRY) && *value != PENDING);
+    for entry in finished.map(|(entry, _)| entry.clone()).collect::<Vec<_>>() {
+        job.forget(&entry, Reason::Needed("the new data may lack this cluster".to_owned()));
+    }
 }
 
 /// Whether the inventory has clusters that Kuboard can import.

@@ -170,7 +170,7 @@ pub fn install_beside(builder: &mut PlanBuilder<'_>) -> Option<(HostName, JobId)
     };
     let artifact = release_for(builder, &host)?;
     let directory = directory(&artifact);
-    let mut job = builder.job("etcd.install", "etcd", &host);
+    let mut job = builder.installation("etcd.install", "etcd", &host);
     job.directory(HOME, 0o755, "root:root");
     if !job.is_installed(&directory) {
         job.stage_artifact(&artifact);

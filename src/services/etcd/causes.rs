@@ -79,7 +79,8 @@ fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
 
 fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
     let replace = format!(
-        "if the other members have quorum, move the damaged data aside:\n  {}\nthen run up again: it replaces the member",
+        "if the other members have quorum, move the damaged data aside:\n  {}\nthen run up again: it replaces the member. \
+         Without quorum, restore a backup:\n  kuboard-ha up --restore newest",
         recovery_commands::move_member_aside(dir)
     );
     if evidence.says(&[

@@ -229,6 +229,9 @@ impl<'a> ClusterView<'a> {
         if view.disk() == Disk::Other {
             return MemberState::DiskChanged;
         }
+        if let Some(damage) = view.damage() {
+            return MemberState::Unhealthy { why: damage.to_owned() };
+        }
         if !view.is_started() {
             return MemberState::Stopped;
         }

@@ -5,6 +5,7 @@ use super::install::version_of;
 use super::jobs::FORMED;
 use super::membership::{ADDED, HEALTHY, PROMOTED, REMOVE};
 use super::quota::MAKE_ROOM;
+use super::restore::PLACE;
 use super::rolling_update::RECORD_CLUSTER;
 use super::{CLUSTER_ID, CURRENT, UNIT, config, peer_url};
 use crate::facts::model::{Facts, HostFacts, HostState, Observed};
@@ -55,6 +56,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
         Action::Call(call) if call.name == REMOVE => change_list(facts, |list| {
             list.retain(|member| member.peer_urls.first() != call.args.get("url"));
         }),
+        Action::Call(call) if call.name == PLACE => place_snapshot(host, inventory, facts),
         Action::Call(call) if call.name == MAKE_ROOM => {
             for member in &inventory.etcd.hosts {
                 if let Some(etcd) = facts.host_mut(member).and_then(|observed| observed.etcd.as_mut()) {
@@ -70,6 +72,24 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             }
         }
         _ => {}
+    }
+}
+
+/// The host has the data of a new cluster with only its member. Nothing that was known about the old data holds any more.
+fn place_snapshot(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
+    for member in &inventory.etcd.hosts {
+        let Some(etcd) = facts.host_mut(member).and_then(|observed| observed.etcd.as_mut()) else { continue };
+        etcd.alarms.clear();
+        etcd.complaints.clear();
+        etcd.answering.clear();
+        etcd.users = Observed::default();
+        etcd.stored = Observed::default();
+        if member == host {
+            let peer_urls = vec![peer_url(inventory, host)];
+            let own =
+                Member { id: format!("member-{host}"), name: host.to_string(), peer_urls, learner: false };
+            etcd.members = Observed::Known(vec![own]);
+        }
     }
 }
 

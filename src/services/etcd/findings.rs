@@ -15,16 +15,11 @@ use crate::inventory::Inventory;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
-use crate::services::{self, backup};
+use crate::services;
 
 /// Adds the findings; returns whether jobs can be planned.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
-    let left_out = &builder.observed.without;
-    let views = MemberView::all(builder.inventory, builder.observed);
-    let replicas = services::hosts_that_served(builder.inventory, builder.observed);
-    let backup = backup::find(builder.observed, backup::NEWEST).map(|(_, backup)| backup);
-    let context =
-        FindingContext { inventory: builder.inventory, views, assessment, left_out, replicas, backup };
+    let context = FindingContext::new(builder, assessment);
     let mut all = context.cluster();
     let can_plan = assessment.verdict.has_plan() && context.can_reach_quorum();
     if assessment.verdict == ClusterState::Unknown {
@@ -67,7 +62,17 @@ pub(super) struct FindingContext<'a> {
     pub backup: Option<Backup>,
 }
 
-impl FindingContext<'_> {
+impl<'a> FindingContext<'a> {
+    pub(super) fn new<'b: 'a>(builder: &PlanBuilder<'b>, assessment: &'a Assessment) -> Self {
+        let left_out = &builder.observed.without;
+        let views = MemberView::all(builder.inventory, builder.observed);
+        let replicas = services::hosts_that_served(builder.inventory, builder.observed);
+        let backup = services::data_history(builder.inventory, builder.observed)
+            .newest()
+            .map(|(_, backup)| backup.clone());
+        Self { inventory: builder.inventory, views, assessment, left_out, replicas, backup }
+    }
+
     fn cluster(&self) -> Vec<Finding> {
         match self.assessment.verdict {
             ClusterState::LostQuorum => vec![self.lost_quorum()],
@@ -80,7 +85,7 @@ impl FindingContext<'_> {
     }
 
     /// Reports that fewer members than a quorum are observed: they must not decide for the whole cluster.
-    fn quorum_left_out(&self) -> Option<Finding> {
+    pub(super) fn quorum_left_out(&self) -> Option<Finding> {
         let members = &self.inventory.etcd.hosts;
         let without: Vec<&str> =
             members.iter().filter(|host| self.left_out.contains(*host)).map(HostName::as_str).collect();
@@ -95,7 +100,10 @@ impl FindingContext<'_> {
             members.len() - without.len(),
             members.len()
         );
-        let hint = format!("leave out only members that are down, {} at most", members.len() - quorum);
+        let hint = format!(
+            "leave out only members that are down, {} at most. If more are lost, replace them in the inventory or remove them from it",
+            members.len() - quorum
+        );
         Some(Finding::cluster(Severity::Blocked, "etcd.quorum-left-out", message).hint(hint))
     }
 
@@ -204,7 +212,8 @@ impl FindingContext<'_> {
              cluster, so no member has it and all logins fail.",
             join(&self.replicas)
         );
-        let hint = "restore the newest backup with users:\n  kuboard-ha up --restore newest";
+        let hint = "restore the newest backup with users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
+                    kuboard-ha up --accept-data-loss";
         Finding::cluster(Severity::Blocked, "etcd.emptied", message).hint(hint)
     }
 

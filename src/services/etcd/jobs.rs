@@ -117,13 +117,13 @@ impl EtcdPlanner<'_, '_> {
             all_admitted.push(admitted.clone());
             let Some(artifact) = self.artifacts.get(host).cloned() else { continue };
             let directory = directory(&artifact);
-            let mut stage = self.builder.job("etcd.stage", "etcd", host);
+            let mut stage = self.builder.installation("etcd.stage", "etcd", host);
             if !stage.is_installed(&directory) {
                 stage.stage_artifact(&artifact);
             }
             let staged = stage.done();
             let data_dir = self.builder.inventory.etcd.data_dir.clone();
-            let mut job = self.builder.job("etcd.install", "etcd", host);
+            let mut job = self.builder.installation("etcd.install", "etcd", host);
             job.after([&staged]);
             job.user(USER, &data_dir);
             job.directory(HOME, 0o755, "root:root");

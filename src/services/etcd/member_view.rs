@@ -114,6 +114,15 @@ impl<'a> MemberView<'a> {
         self.etcd.filter(|_| self.is_healthy())?.users.known().copied()
     }
 
+    /// The damage that keeps the member from starting, according to its journal.
+    pub fn damage(&self) -> Option<&'static str> {
+        self.etcd?.complaints.iter().find_map(|complaint| match complaint.as_str() {
+            "corrupt-database" => Some("its database is damaged"),
+            "corrupt-wal" => Some("its write-ahead log is damaged"),
+            _ => None,
+        })
+    }
+
     /// Whether systemd has started the unit or is starting it.
     pub fn is_started(&self) -> bool {
         self.unit().is_some_and(|unit| {

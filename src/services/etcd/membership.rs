@@ -14,7 +14,6 @@ use crate::facts::service::Member;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{HostName, ResourceId};
-use crate::services::backup;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -32,7 +31,7 @@ const CATCHING_UP: Duration = Duration::from_mins(10);
 impl EtcdPlanner<'_, '_> {
     /// Removes a member that is not in the inventory.
     pub(super) fn remove(&mut self, member: &Member, quorum: &VotingMembers, after: &[JobId]) -> JobId {
-        let before = backup::before_change(self.builder, after);
+        let before = self.builder.before_risky_change(after);
         let host = &quorum.healthy[0];
         let (listed, safe) = (self.listed_guard(quorum), healthy_guard(self.builder, &quorum.healthy));
         let call = self.removal(member, quorum);
@@ -53,7 +52,7 @@ impl EtcdPlanner<'_, '_> {
         quorum: &VotingMembers,
         after: &[JobId],
     ) -> JobId {
-        let before = backup::before_change(self.builder, after);
+        let before = self.builder.before_risky_change(after);
         let ready = self.ready.get(host).cloned().unwrap_or_default();
         let (listed, safe) = (self.listed_guard(quorum), healthy_guard(self.builder, &quorum.healthy));
         let call = quorum.entry(host).map(|member| self.removal(member, quorum));

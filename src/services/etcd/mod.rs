@@ -40,6 +40,7 @@ mod recovery_commands;
 mod repair;
 mod requests;
 mod restore;
+mod restore_checks;
 mod rolling_update;
 #[cfg(test)]
 mod testing;
@@ -50,11 +51,10 @@ use std::net::IpAddr;
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
-use crate::plan::builder::PlanBuilder;
+use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::backup;
 
 use member_view::MemberView;
 
@@ -67,7 +67,9 @@ pub use effects::effects;
 pub use install::directory;
 pub use profile::profile;
 pub use requests::requests;
+pub(crate) use restore::{record_restored_cluster, set_aside};
 pub use restore::{restore, unpack};
+pub(crate) use restore_checks::{check_restore, member_to_save, replaced_members};
 pub use rolling_update::healthy_guard;
 
 /// The systemd unit.
@@ -88,7 +90,7 @@ pub const PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 /// Manifest entry: the `ETCD_INITIAL_CLUSTER` of the first start on this host.
 pub const BOOTSTRAP: &str = "etcd bootstrap";
 /// Manifest entry: the id of the formed cluster, hexadecimal.
-pub const CLUSTER_ID: &str = "etcd cluster-id";
+pub const CLUSTER_ID: &str = crate::facts::manifest::CLUSTER_ID;
 /// Manifest entry: the file system of the data directory as `MOUNT-POINT UUID`, or `none` for the root file system.
 pub const DISK: &str = "etcd disk";
 
@@ -99,7 +101,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
     builder.stage("etcd", "etcd");
     let assessment = assess(builder.inventory, builder.observed);
-    if immutable_settings::report_changes(builder) {
+    if immutable_settings::report_changes(builder, &immutable_settings::FIXED) {
         return;
     }
     let can_plan = findings::report(builder, &assessment);
@@ -107,7 +109,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         return;
     }
     if quota::make_room(builder) {
-        builder.is_first_part = true;
+        builder.end_part(Rest::CheckedLater);
     } else {
         jobs::add(builder, &assessment);
     }
@@ -126,18 +128,11 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     if !hosts.iter().any(is_member) {
         return;
     }
-    let (timer, mut files) = backup::leftovers(builder.inventory);
-    files.push(ENV_FILE.to_owned());
-    let role = Role {
-        name: "etcd",
-        stage: "etcd",
-        units: &[UNIT, timer],
-        container: None,
-        files: &files,
-        entry: None,
-    };
+    let files = [ENV_FILE.to_owned()];
+    let role =
+        Role { name: "etcd", stage: "etcd", units: &[UNIT], container: None, files: &files, entry: None };
     builder.retire(&role, hosts, |_, observed| {
-        let is_set_up = observed.manifest.contains_key(&format!("file {ENV_FILE}"));
+        let is_set_up = observed.has_written(ENV_FILE);
         let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts();
         is_set_up.then(|| observed.secrets.keys().filter(is_left).cloned().collect())
     });

@@ -7,9 +7,10 @@ use super::findings::{FindingContext, join};
 use super::member_view::MemberView;
 use super::membership::replacement_reason;
 use super::repair::needs_replacement;
+use crate::facts::backup::age;
+use crate::facts::lineage::NEWEST;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
-use crate::services::backup::{NEWEST, age};
 
 impl FindingContext<'_> {
     /// Whether enough members for a quorum can start.
@@ -19,9 +20,11 @@ impl FindingContext<'_> {
     }
 
     fn startable(&self) -> Vec<HostName> {
-        self.assessment.hosts(|state| {
+        let mut hosts = self.assessment.hosts(|state| {
             matches!(state, MemberState::Healthy | MemberState::Stopped | MemberState::Unhealthy { .. })
-        })
+        });
+        hosts.retain(|host| self.view(host).and_then(MemberView::damage).is_none());
+        hosts
     }
 
     /// Reports that too few members can start. Members that only lack their disk count as startable: they have another finding.
@@ -123,13 +126,14 @@ impl FindingContext<'_> {
             let state = self.assessment.members.get(view.host);
             !matches!(state, Some(MemberState::LostRaftLog | MemberState::Removed))
         };
-        self.views.iter().filter(|view| view.has_wal()).filter(is_trusted)
+        self.views.iter().filter(|view| view.has_wal() && view.damage().is_none()).filter(is_trusted)
     }
 }
 
 fn start_obstacle(state: &MemberState) -> String {
     match state {
         MemberState::Unreachable { why } => format!("not reachable ({why})"),
+        MemberState::Unhealthy { why } => why.clone(),
         MemberState::NotObserved => "not observed".to_owned(),
         state if needs_replacement(state) => replacement_reason(state),
         _ => "does not vote yet".to_owned(),

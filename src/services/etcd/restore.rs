@@ -14,6 +14,9 @@ use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::shell::{Procedure, TITLE};
 
+/// The name of the procedure, which `effects` uses.
+pub(super) const PLACE: &str = "etcd.place-snapshot";
+
 const UNPACK: Duration = Duration::from_mins(10);
 
 /// Adds the job that unpacks the snapshot at this path on `source`, beside the present data. If it fails, nothing has changed yet. `None` if
@@ -72,7 +75,7 @@ pub fn restore(
     job.after(&stopped);
     set_aside(&mut job);
     let args = [("data_dir", data_dir.clone()), (TITLE, "put the unpacked backup in place".to_owned())];
-    let place = Procedure::new("etcd.place-snapshot", include_str!("sh/place_snapshot.sh"), args);
+    let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);
     let reason = Reason::Needed("a restore was requested".to_owned());
     job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, FORMING);
     links(&mut job, &unpacked.artifact);
@@ -86,13 +89,21 @@ pub fn restore(
     let healthy = Procedure::new(HEALTHY, with_health!("sh/await_healthy.sh"), args);
     let reason = Reason::Needed("the other members copy the data from this one".to_owned());
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, FORMING);
-    let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
-    job.call(resource, record_cluster(inventory, source), Reason::Missing, Risk::None, FORMING);
+    record_restored_cluster(&mut job);
     job.done()
 }
 
+/// Records the new cluster on the host of the job, unless it has a record.
+pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
+    if job.host().is_some_and(|observed| observed.recorded_cluster().is_none()) {
+        let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
+        let record = record_cluster(job.inventory(), job.host_name());
+        job.call(resource, record, Reason::Missing, Risk::None, FORMING);
+    }
+}
+
 /// Stops the member, sets its data aside, and removes the records of its old cluster.
-fn set_aside(job: &mut JobBuilder<'_, '_>) {
+pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
     let path = job.inventory().etcd.data_dir.clone();
     let Some(observed) = job.host() else { return };
     let has_unit = matches!(observed.units.get(UNIT), Some(Some(_)));

@@ -16,7 +16,7 @@ use crate::inventory::Inventory;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
-use crate::services::{Service, backup};
+use crate::services::Service;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -48,7 +48,7 @@ impl EtcdPlanner<'_, '_> {
         rolling.sort_by_key(|(host, _)| Some(host) == self.assessment.leader.as_ref());
         let mut last: Vec<JobId> = repaired.to_vec();
         if rolling.iter().any(|(host, _)| self.changes_version(host)) {
-            last = backup::before_change(self.builder, repaired);
+            last = self.builder.before_risky_change(repaired);
         }
         let voters = assess(self.builder.inventory, &self.builder.facts).voters;
         for (host, why) in &rolling {

@@ -196,7 +196,8 @@ impl Fixture {
             &self.facts,
             crate::services::effects,
             &crate::plan::goal::Goal::Converge,
-        );
+        )
+        .with_safeguard(crate::services::backup::before_change);
         super::plan(&mut builder);
         let (stages, jobs, findings) = builder.into_parts();
         (order(stages, jobs), findings)

@@ -163,7 +163,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     };
     let hosts = Service::EtcdProxy.hosts(builder.inventory);
     builder.retire(&role, hosts, |_, observed| {
-        let is_set_up = observed.manifest.contains_key(&format!("file {}", files::UNIT_FILE));
+        let is_set_up = observed.has_written(files::UNIT_FILE);
         is_set_up.then(|| vec![SecretId::new(SecretId::ETCD_CLIENT_KEY)])
     });
 }

@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
+use crate::inventory::model::EnvValue;
 use crate::plan::adoption::ADOPTED;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -97,6 +99,11 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
     if let Some(name) = replica.environment.keys().find(|name| !is_known(name)) {
         return Some(format!("it has the setting {name}. Add it to kuboard.env"));
     }
+    for (name, found) in &replica.environment {
+        if matches!(kuboard.env.get(name), Some(EnvValue::Text(wanted)) if wanted != found) {
+            return Some(format!("its {name} has another value than in kuboard.env"));
+        }
+    }
     replica.agent_key.is_none().then(|| "its agent key is not 32 letters and digits".to_owned())
 }
 
@@ -124,7 +131,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     let reason = Reason::Needed("a user created it".to_owned());
     job.call(ResourceId::new("container", CONTAINER), adopt, reason, Risk::Replace, LIMIT);
     if has_key_file {
-        job.record(&format!("file {key_file}"), ADOPTED);
+        job.record(&file_entry(&key_file), ADOPTED);
     }
     job.record(SERVED, if works { "yes" } else { REPLACED });
     job.record(&Service::Kuboard.adopted(), "yes");

@@ -12,13 +12,13 @@ use crate::plan::model::{Finding, Severity};
 use crate::plan::retire::Role;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
+use crate::services::Service;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
 use crate::services::kuboard::docker;
 use crate::services::kuboard::names::{
     BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
 };
 use crate::services::kuboard::plan::STAGE;
-use crate::services::{Service, etcd_proxy};
 
 /// Reports a container named `kuboard` that kuboard-ha did not create.
 pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
@@ -121,7 +121,7 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let path = folder_key(builder.inventory);
     let Some(observed) = builder.observed.host(host) else { return };
     let found = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.folder_key);
-    if !found || observed.manifest.contains_key(&format!("file {path}")) {
+    if !found || observed.has_written(&path) {
         return;
     }
     let secrets = format!("{}/secrets", manual::state(builder.inventory));
@@ -134,24 +134,6 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
          {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}"
     );
     builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-agent-key", message).hint(hint));
-}
-
-/// Reports a change between a managed and an external etcd, because nothing copies the data.
-pub fn store(builder: &mut PlanBuilder<'_>) {
-    let inventory = builder.inventory;
-    let served = inventory.kuboard.hosts.iter().filter_map(|host| builder.observed.host(host));
-    let mut used = served.filter_map(|observed| observed.own_text(ENV_FILE)).filter_map(|text| {
-        text.lines().find_map(|line| line.strip_prefix("KUBOARD_ETCD_ENDPOINTS=")).map(str::to_owned)
-    });
-    let is_external = inventory.external_etcd.is_some();
-    let Some(used) = used.find(|used| (*used == etcd_proxy::endpoint()) != is_external) else { return };
-    let message = format!(
-        "The replicas change to another etcd (so far {used}). kuboard-ha does not copy users and clusters, so Kuboard starts empty unless \
-         the new etcd already has them."
-    );
-    let hint =
-        "to keep them, copy them before you run up. How to do this:\n  kuboard-ha explain etcd.exchanged";
-    builder.find(Finding::cluster(Severity::Warning, "etcd.exchanged", message).hint(hint));
 }
 
 /// Reports ports of etcd and QuestDB that are open on their hosts but blocked for this Kuboard host.

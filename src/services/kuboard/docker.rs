@@ -95,7 +95,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
 
 /// Adds the job that installs, enables and starts Docker.
 pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
-    let mut job = builder.job("kuboard.docker", STAGE, host);
+    let mut job = builder.installation("kuboard.docker", STAGE, host);
     if job.host().is_some_and(|host| host.docker == Observed::Known(None)) {
         job.packages(&[DOCKER_PACKAGE], "Kuboard runs in a container");
     }
@@ -120,7 +120,7 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     let served = builder.observed.host(host).is_some_and(|observed| observed.manifest.contains_key(SERVED));
     let digest =
         digest_in_use(builder, builder.observed.host(host).and_then(|observed| observed.system.arch));
-    let mut job = builder.job("kuboard.image", STAGE, host);
+    let mut job = builder.installation("kuboard.image", STAGE, host);
     job.after(before);
     let here = job
         .host()

@@ -15,6 +15,7 @@ mod profile;
 mod read;
 mod replica;
 mod requests;
+mod store;
 
 pub use adoption::{adopt, by_hand};
 pub use agents::{agent_addresses, agent_command, has_agent, lost_agents};
@@ -25,5 +26,7 @@ pub use missing_agents::{MISSING as MISSING_AGENTS, is_settled};
 pub use names::{CONTAINER, ENV_FILE, SERVED};
 pub use plan::plan;
 pub use profile::profile;
+pub(crate) use replica::runs;
 pub use replica::{renew, serves_on_other_ports, stop};
 pub use requests::{changes_login_type, login_type, ready, requests};
+pub(crate) use store::other_store;

@@ -14,7 +14,7 @@ use crate::services::kuboard::replica::{
 };
 use crate::services::kuboard::requests::env_secrets;
 use crate::services::kuboard::{adoption, agents, audit_log, check, content, docker, missing_agents};
-use crate::services::{backup, etcd, etcd_proxy};
+use crate::services::{etcd, etcd_proxy};
 
 /// The stage of Kuboard's jobs.
 pub const STAGE: &str = "kuboard";
@@ -28,7 +28,6 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "Kuboard");
     agents::changed_addresses(builder);
     missing_agents::report(builder);
-    check::store(builder);
     let hosts: Vec<HostName> = inventory
         .kuboard
         .hosts
@@ -120,7 +119,7 @@ fn roll(
         done.push(deployed.ready);
     }
     if serving.iter().any(|host| changes_image(builder, host)) {
-        all_prepared = backup::before_change(builder, &all_prepared);
+        all_prepared = builder.before_risky_change(&all_prepared);
     }
     for host in serving {
         if let Some(log) = audit_log::unreachable(builder, host)
@@ -171,7 +170,11 @@ fn secrets(
     }
     let mut distribute = |builder: &mut PlanBuilder<'_>, id: SecretId, length: u8| {
         let wanted = SecretWanted { id, hosts, length, consumed: served, generated_before };
-        for (host, job) in builder.secret(&wanted) {
+        let placed = builder.secret(&wanted);
+        if wanted.id.as_str() == SecretId::REGISTRY_PASSWORD {
+            builder.needed_to_install(placed.values().cloned());
+        }
+        for (host, job) in placed {
             jobs.entry(host).or_default().push(job);
         }
     };

@@ -1,5 +1,5 @@
-# Prints the settings of a container that a user created, without secret values. Arguments: container, key (the secret's id). After `up`
-# there is an environment file, and Docker is not asked.
+# Prints the settings of a container that a user created, without secret values. Arguments: container, key (the secret's id), plain
+# (names of variables). After `up` there is an environment file, and Docker is not asked.
 command -v docker >/dev/null 2>&1 && is_active docker.service || exit 0
 found=$(timeout 9 docker inspect --type container --format '{{println .Image}}{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}{{println}}{{range .Config.Env}}{{println .}}{{end}}' "$container" 2>/dev/null) || exit 0
 image=${found%%
@@ -28,6 +28,9 @@ $line
 	case $name in
 	KUBOARD_ENDPOINT | KUBOARD_AGENT_ENDPOINT | KUBOARD_AGENT_SERVER_TCP_PORT | KUBOARD_ETCD_ENDPOINTS) printf 'env %s\n' "$line" ;;
 	'' | *[!A-Z0-9_]*) ;;
-	*) printf 'env %s=***\n' "$name" ;;
+	*)
+		# The inventory has these in plain text, so their values are no secrets.
+		case " $plain " in *" $name "*) printf 'env %s\n' "$line" ;; *) printf 'env %s=***\n' "$name" ;; esac
+		;;
 	esac
 done

@@ -47,7 +47,8 @@ pub fn state(inventory: &Inventory, observed: Option<&HostFacts>) -> ReplicaStat
     if observed.is_some_and(serves) { ReplicaState::Serving } else { ReplicaState::Down }
 }
 
-fn runs(observed: &HostFacts) -> bool {
+/// Whether the container of the replica runs.
+pub(crate) fn runs(observed: &HostFacts) -> bool {
     let docker = observed.docker.known().and_then(Option::as_ref);
     docker.and_then(|docker| docker.containers.get(CONTAINER)).is_some_and(|container| container.running)
 }

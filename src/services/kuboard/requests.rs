@@ -46,7 +46,9 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
     requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read });
     let manual = concat!(include_str!("manual_key.sh"), include_str!("probe_manual.sh"));
+    let plain = kuboard.env.iter().filter(|(_, value)| matches!(value, EnvValue::Text(_)));
     let args = [
+        ("plain", plain.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ")),
         (UNLESS, ENV_FILE.to_owned()),
         ("container", CONTAINER.to_owned()),
         ("key", SecretId::AGENT_KEY.to_owned()),

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use crate::facts::manifest::file_entry;
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
@@ -20,7 +21,7 @@ use super::{HAPROXY, KEEPALIVED};
 /// Hosts in the inventory that are no longer balancers, but may still run HAProxy and Keepalived.
 pub(super) fn former(inventory: &Inventory, facts: &Facts) -> Vec<HostName> {
     let balancers = inventory.load_balancer.as_ref().map(|balancer| &balancer.hosts);
-    let set_up = [KEEPALIVED_CONF, HAPROXY_CFG].map(|path| format!("file {path}"));
+    let set_up = [KEEPALIVED_CONF, HAPROXY_CFG].map(file_entry);
     let is_former = |host: &&HostName| {
         !balancers.is_some_and(|balancers| balancers.contains(host))
             && facts

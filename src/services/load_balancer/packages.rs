@@ -9,7 +9,7 @@ use crate::resource::HostName;
 
 /// Adds the job that installs what this host needs of HAProxy and Keepalived, or reports what is missing.
 pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> JobId {
-    let mut job = builder.job("balancer.packages", STAGE, host);
+    let mut job = builder.installation("balancer.packages", STAGE, host);
     let inventory = job.inventory();
     let needed: Vec<(&str, &str)> =
         [("haproxy", HAPROXY, inventory.uses_haproxy()), ("keepalived", KEEPALIVED, !balancer.is_local())]

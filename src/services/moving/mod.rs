@@ -1,6 +1,7 @@
 //! Moving in from a Kuboard that kuboard-ha did not install: one container with its own etcd and QuestDB. It is stopped but kept, its folder
 //! is only read, and its data becomes a backup, which `up --restore` restores like any other.
 
+mod decision;
 mod inventory;
 mod read;
 #[cfg(test)]
@@ -9,24 +10,25 @@ mod tests;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::event::utc;
+use crate::facts::backup::Backup;
 use crate::facts::existing::{ExistingContainer, ExistingKuboard};
-use crate::facts::model::HostFacts;
+use crate::facts::manifest::MIGRATED_CONTAINER;
+use crate::facts::model::{Facts, HostFacts};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::release::etcd_artifact;
-use crate::plan::builder::PlanBuilder;
-use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
+use crate::plan::builder::{PlanBuilder, Rest};
+use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::resource::{Arch, HostName, ResourceId};
 use crate::services::{backup, etcd};
 use crate::shell::{Procedure, TITLE};
 
+pub(crate) use decision::{MigrationDecision, decide};
 pub use inventory::{ObservedMachine, inventory};
 
 /// The name that the old container gets.
 pub const KEPT: &str = "kuboard-before-ha";
-/// Manifest entry: the former name and restart policy of the old container.
-const ENTRY: &str = "moving container";
+const STOP_CONTAINER: &str = "moving.stop";
 
 const STAGE: &str = "moving";
 const STOP: Duration = Duration::from_mins(1);
@@ -71,10 +73,26 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
 }
 
+/// Applies the effects of a step.
+pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
+    if matches!(&step.action, Action::Call(call) if call.name == STOP_CONTAINER)
+        && let Some(existing) = facts.host_mut(host).and_then(|observed| observed.existing.as_mut())
+        && let Some(container) = &mut existing.container
+    {
+        existing.running = false;
+        KEPT.clone_into(&mut container.name);
+    }
+}
+
+/// The backup with the data of the existing Kuboard, if that is stopped and has not written since.
+pub(crate) fn saved<'o>(host: &HostName, observed: &'o HostFacts) -> Option<&'o Backup> {
+    let name = backup_name(host, observed.existing.as_ref().filter(|existing| !existing.running)?);
+    observed.backups.backups.iter().find(|backup| backup.name == name)
+}
+
 /// The name of the backup with the data of an existing Kuboard. A later change gives it another name.
 pub fn backup_name(host: &HostName, existing: &ExistingKuboard) -> String {
-    let time = utc(Duration::from_secs(existing.written)).replace(['-', ':'], "");
-    format!("{time}Z-{host}")
+    crate::facts::backup::backup_name(existing.written, host)
 }
 
 /// Whether `host` has a Kuboard whose data can be moved, and is no member of the new cluster yet.
@@ -96,7 +114,7 @@ pub fn way_back(inventory: &Inventory, host: &HostName, observed: &HostFacts) ->
         commands.push("docker rename kuboard kuboard-ha".to_owned());
     }
     let is_safe = |(name, policy): &(&str, &str)| read::is_plain(name) && read::is_plain(policy);
-    match observed.manifest.get(ENTRY).and_then(|entry| entry.split_once(' ')).filter(is_safe) {
+    match observed.manifest.get(MIGRATED_CONTAINER).and_then(|entry| entry.split_once(' ')).filter(is_safe) {
         Some((name, policy)) => commands.extend([
             format!("docker rename {KEPT} {name}"),
             format!("docker update --restart={policy} {name}"),
@@ -199,17 +217,17 @@ fn old_version(found: &ExistingKuboard) -> Option<&str> {
 fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts, found: &ExistingKuboard) {
     let name = backup_name(host, found);
     let container = found.container.as_ref().filter(|container| found.running || container.name != KEPT);
-    if container.is_none() && observed.backups.backups.iter().any(|backup| backup.name == name) {
+    if container.is_none() && saved(host, observed).is_some() {
         return;
     }
     // A user who confirmed that the container stops has seen this.
-    if container.is_some() || !observed.manifest.contains_key(ENTRY) {
+    if container.is_some() || !observed.manifest.contains_key(MIGRATED_CONTAINER) {
         builder.find(announcement(host, found));
     }
     let Some((programs, installed)) = install_etcd(builder, host) else { return };
     if let Some(container) = container {
         // The last writes of the running Kuboard are saved after it has stopped.
-        builder.is_first_part = true;
+        builder.end_part(Rest::CheckedLater);
         return stop(builder, host, container, &installed);
     }
     let users = backup::users_prefix(builder.inventory).to_owned();
@@ -255,11 +273,14 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
     job.after([after]);
     let ExistingContainer { name, restart, .. } = container;
     if name != KEPT {
-        job.record(ENTRY, &format!("{name} {}", if restart.is_empty() { "no" } else { restart }));
+        job.record(
+            MIGRATED_CONTAINER,
+            &format!("{name} {}", if restart.is_empty() { "no" } else { restart }),
+        );
     }
     let title = format!("stop the container {name}, and keep it as {KEPT}");
     let args = [("container", name.clone()), ("kept", KEPT.to_owned()), (TITLE, title)];
-    let stop = Procedure::new("moving.stop", include_str!("stop.sh"), args);
+    let stop = Procedure::new(STOP_CONTAINER, include_str!("stop.sh"), args);
     let reason = Reason::Needed("the new cluster takes its place".to_owned());
     job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, STOP);
     job.done();

@@ -44,7 +44,8 @@ pid=
 tar -cf - -C "$folder" kuboard_agent_key 2>/dev/null | tar -xf - --no-same-owner 2>/dev/null || true
 if [ -f kuboard_agent_key ] && [ ! -L kuboard_agent_key ]; then tr -d '\r\n' <kuboard_agent_key >secrets/agent-key; fi
 rm -rf etcd-data log kuboard_agent_key copy:*
-printf '%s\n' "taken $taken" "revision $revision" "size $(stat -c %s etcd.db)" "users $count_users" "clusters $count_clusters" >info
+printf '%s\n' "taken $taken" "revision $revision" "size $(stat -c %s etcd.db)" "users $count_users" "clusters $count_clusters" \
+	"reason migration" >info
 sync_tree . || sync
 cd /
 rm -rf "${backups:?}/$name"

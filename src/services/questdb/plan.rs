@@ -126,7 +126,7 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
 
 /// Adds the job that prepares Java, the user and the data directory, in parallel to the download of the release.
 pub(super) fn prepare(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> JobId {
-    let mut job = builder.job("questdb.prepare", STAGE, &questdb.host);
+    let mut job = builder.installation("questdb.prepare", STAGE, &questdb.host);
     let java = job.host().and_then(|host| host.questdb.as_ref()).and_then(|questdb| questdb.java);
     if questdb.flavour == QuestdbFlavour::NoJre && java.is_none_or(|java| java < JAVA_NEEDED) {
         job.packages(&[JAVA_PACKAGE], "QuestDB needs Java");
@@ -137,7 +137,7 @@ pub(super) fn prepare(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> JobId
 }
 
 fn install(builder: &mut PlanBuilder<'_>, questdb: &Questdb, artifact: &Artifact, directory: &str) -> JobId {
-    let mut job = builder.job("questdb.install", STAGE, &questdb.host);
+    let mut job = builder.installation("questdb.install", STAGE, &questdb.host);
     if !job.is_installed(directory) {
         job.stage_artifact(artifact);
         job.install(artifact, directory, &[], None);

@@ -51,7 +51,9 @@ if [ "$load" = loaded ] && [ "$active/$sub" != active/running ] && [ "$active" !
 		-e 's/.*bind: address already in use.*/complaint port-taken/p' \
 		-e 's/.*[Pp]ermission denied.*/complaint permission-denied/p' \
 		-e 's/.*no space left on device.*/complaint disk-full/p' \
-		-e 's/.*crc mismatch.*/complaint corrupt-wal/p' \
+		-e 's/.*\(snap: crc mismatch\|failed to recover v3 backend\|failed to find database snapshot\).*/complaint corrupt-database/p' \
+		-e 's/.*\(freepages: failed to get\|panic: .*[Pp]age \|invalid database\|file size too small\).*/complaint corrupt-database/p' \
+		-e 's/.*\(crc mismatch\|wal: max entry size\|wal: file not found\|wal: slice bounds\).*/complaint corrupt-wal/p' \
 		-e 's/.*[Ee]xec format error.*/complaint wrong-architecture/p' | sort -u
 fi
 echo end

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _, Write};
-use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use age::stream::StreamWriter;
@@ -15,16 +15,15 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::artifact::{ArchiveProblem, Limits, digest_file, read_tar};
-use crate::cli::error::CliError;
-use crate::cli::exit::Exit;
-use crate::cli::files;
+use super::{OperationError, RefusalKind};
+use crate::artifact::{ArchiveProblem, Limits, digest_reader, read_tar};
 use crate::digest::Sha256Digest;
-use crate::facts::service::Backup;
+use crate::facts::backup::{Backup, BackupFormat};
 use crate::inventory::{Context, LARGEST, load};
 use crate::plan::goal::BackupArchive;
 use crate::resource::Artifact;
-use crate::run::BACKUP;
+use crate::run::archives::OpenFiles;
+use crate::run::{BACKUP, files};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::backup::described;
 use crate::services::kuboard::agent_addresses;
@@ -38,26 +37,29 @@ const ENCRYPTED: &str = "age-encryption.org/v1";
 /// A snapshot ends with the SHA-256 digest of all bytes before.
 const DIGEST: usize = 32;
 
-/// A backup in a file. An encrypted one also exists as a decrypted file without a name, which disappears with this process.
-pub struct BackupFile {
+/// A checked backup in an open file. An encrypted one is decrypted into an unlinked temporary file.
+pub(crate) struct BackupFile {
+    pub content: BackupContent,
+    file: File,
+}
+
+/// What a file with a backup contains.
+pub(crate) struct BackupContent {
     /// The description of the backup.
     pub backup: Backup,
     /// The inventory with which the cluster was built.
     pub inventory: Option<String>,
     /// The clusters that Kuboard may reach through an agent. Only known if the data comes from another Kuboard.
     pub agent_clusters: Vec<String>,
-    /// Whether it contains only the objects of Kuboard, and not a whole etcd.
-    pub has_only_objects: bool,
     secrets: BTreeMap<SecretId, Sha256Digest>,
-    path: PathBuf,
-    _decrypted: Option<File>,
 }
 
 impl BackupFile {
     /// Reads and checks a whole file. `identity` is the file with the private key for an encrypted one.
-    pub fn open(path: &Path, identity: Option<&Path>) -> Result<Self, CliError> {
+    pub fn open(path: &Path, identity: Option<&Path>) -> Result<Self, OperationError> {
         let failed = |error: &dyn Error| {
-            CliError::new(Exit::Usage, format!("cannot use the backup {}", path.display())).because(error)
+            OperationError::new(RefusalKind::Usage, format!("cannot use the backup {}", path.display()))
+                .because(error)
         };
         let mut input = File::open(path).map_err(|error| failed(&error))?;
         let mut start = Vec::new();
@@ -65,11 +67,14 @@ impl BackupFile {
             (&mut input).take(ENCRYPTED.len() as u64).read_to_end(&mut start).and_then(|_| input.rewind());
         read.map_err(|error| failed(&error))?;
         if start != ENCRYPTED.as_bytes() {
-            let content = check(BufReader::new(input)).map_err(|problem| failed(&problem))?;
-            return Ok(Self { path: path.to_owned(), ..content });
+            let content = check(BufReader::new(&input)).map_err(|problem| failed(&problem))?;
+            return Ok(Self { content, file: input });
         }
         let Some(identity) = identity else {
-            let error = CliError::new(Exit::Usage, format!("the backup {} is encrypted", path.display()));
+            let error = OperationError::new(
+                RefusalKind::Usage,
+                format!("the backup {} is encrypted", path.display()),
+            );
             return Err(error.hint("pass the file with your private key: --identity FILE"));
         };
         let identities = identities(identity)?;
@@ -78,32 +83,54 @@ impl BackupFile {
             .and_then(|input| input.decrypt(identities.iter().map(|identity| &**identity as _)));
         let input = opened.map_err(|error| failed(&error))?;
         let content = copy(input, &mut decrypted).map_err(|error| failed(&*error))?;
-        let path = PathBuf::from(format!("/proc/self/fd/{}", decrypted.as_raw_fd()));
-        Ok(Self { path, _decrypted: Some(decrypted), ..content })
+        Ok(Self { content, file: decrypted })
     }
 
-    /// Reads and checks a file without a name, which disappears with this process.
-    pub fn received(file: File) -> Result<Self, CliError> {
-        let path = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
-        Ok(Self { _decrypted: Some(file), ..Self::open(&path, None)? })
+    /// Reads and checks a file that a host has sent.
+    pub(super) fn received(mut file: File) -> Result<Self, OperationError> {
+        let failed = |error: &dyn Error| {
+            OperationError::new(RefusalKind::Usage, "cannot use the received backup").because(error)
+        };
+        file.rewind().map_err(|error| failed(&error))?;
+        let content = check(BufReader::new(&file)).map_err(|problem| failed(&problem))?;
+        Ok(Self { content, file })
     }
 
-    /// The backup as an archive that a plan can put on a host.
-    pub fn archive(&self, cluster: &str) -> Result<BackupArchive, CliError> {
-        let sha256 = digest_file(&self.path).map_err(|error| {
-            CliError::new(Exit::Unexpected, "cannot read the backup again").because(&error)
-        })?;
-        let source = self.path.to_string_lossy().into_owned();
-        let (product, version) = (BACKUP.to_owned(), self.backup.name.clone());
+    /// The backup as an archive that a plan can put on a host. Its file is added to `open`.
+    pub(super) fn into_archive(
+        self,
+        cluster: &str,
+        open: &mut OpenFiles,
+    ) -> Result<BackupArchive, OperationError> {
+        let BackupContent { backup, inventory, secrets, .. } = self.content;
         let print = |(id, digest): (&SecretId, _)| (id.clone(), Fingerprint::of_digest(cluster, id, digest));
         Ok(BackupArchive {
-            artifact: Artifact { product, version, source, sha256 },
-            backup: self.backup.clone(),
-            secrets: self.secrets.iter().map(print).collect(),
-            agents: self.inventory.as_deref().and_then(agents),
+            artifact: keep_open(self.file, &backup.name, open)?,
+            backup,
+            secrets: secrets.iter().map(print).collect(),
+            agents: inventory.as_deref().and_then(agents),
             audit_log: None,
         })
     }
+}
+
+/// Adds a file to `open`, and returns the artifact by which plans name it.
+pub(super) fn keep_open(
+    mut file: File,
+    name: &str,
+    open: &mut OpenFiles,
+) -> Result<Artifact, OperationError> {
+    let sha256 = file.rewind().and_then(|()| digest_reader(&file));
+    let sha256 = sha256.map_err(|error| {
+        OperationError::new(RefusalKind::Local, "cannot read the backup again").because(&error)
+    })?;
+    open.insert(sha256.clone(), Arc::new(file));
+    Ok(artifact(name, sha256))
+}
+
+/// The artifact of a file that has no path.
+pub(super) fn artifact(name: &str, sha256: Sha256Digest) -> Artifact {
+    Artifact { product: BACKUP.to_owned(), version: name.to_owned(), source: format!("{name}.tar"), sha256 }
 }
 
 /// Where agents connected with this inventory; `None` if it cannot be read. Its certificates may be lost, and are not needed.
@@ -113,15 +140,15 @@ fn agents(inventory: &str) -> Option<BTreeSet<String>> {
 }
 
 /// Saves the backup that `input` contains as `name` in `folder`. Only this user can read the file, and it gets its name when it is complete.
-pub fn save(
+pub(super) fn save(
     input: impl Read,
     folder: &Path,
     name: &str,
     recipient: Option<&(dyn age::Recipient + Send)>,
-) -> Result<PathBuf, CliError> {
+) -> Result<PathBuf, OperationError> {
     let path = folder.join(name);
     let failed = |error: &dyn Error| {
-        CliError::new(Exit::Unexpected, format!("cannot save the backup as {}", path.display()))
+        OperationError::new(RefusalKind::Local, format!("cannot save the backup as {}", path.display()))
             .because(error)
     };
     let part = tempfile::Builder::new().prefix(&format!(".{name}.")).tempfile_in(folder);
@@ -148,8 +175,10 @@ fn encrypted<W: Write>(
 }
 
 /// The private keys in a file.
-fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, CliError> {
-    let failed = || CliError::new(Exit::Usage, format!("cannot use the private key in {}", path.display()));
+fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, OperationError> {
+    let failed = || {
+        OperationError::new(RefusalKind::Usage, format!("cannot use the private key in {}", path.display()))
+    };
     let text = files::read(path, LARGEST).and_then(files::text).map_err(|error| failed().because(&error))?;
     let identities =
         IdentityFile::from_buffer(text.as_bytes()).ok().and_then(|file| file.into_identities().ok());
@@ -159,7 +188,7 @@ fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, 
 }
 
 /// Checks the backup in `input` and writes it to `output`.
-fn copy(input: impl Read, output: impl Write) -> Result<BackupFile, Box<dyn Error>> {
+fn copy(input: impl Read, output: impl Write) -> Result<BackupContent, Box<dyn Error>> {
     let mut tee = Tee { input, output, error: None };
     let checked = check(BufReader::with_capacity(1 << 18, &mut tee));
     match tee.error {
@@ -169,7 +198,7 @@ fn copy(input: impl Read, output: impl Write) -> Result<BackupFile, Box<dyn Erro
 }
 
 /// Reads a backup to its end.
-fn check(input: impl Read) -> Result<BackupFile, ArchiveProblem> {
+fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
     let (mut info, mut inventory, mut secrets, mut has_data) = (String::new(), None, BTreeMap::new(), false);
     let (mut agent_clusters, mut has_only_objects) = (Vec::new(), false);
     let listing = read_tar(input, LIMITS, |member, content| {
@@ -196,8 +225,8 @@ fn check(input: impl Read) -> Result<BackupFile, ArchiveProblem> {
     let Some(backup) = backup.filter(|_| has_data || has_only_objects) else {
         return Err(ArchiveProblem::Missing { members: ["info", "etcd.db"].map(str::to_owned).into() });
     };
-    let path = PathBuf::new();
-    Ok(BackupFile { backup, inventory, agent_clusters, has_only_objects, secrets, path, _decrypted: None })
+    let format = Some(if has_only_objects { BackupFormat::Objects } else { BackupFormat::Snapshot });
+    Ok(BackupContent { backup: Backup { format, ..backup }, inventory, agent_clusters, secrets })
 }
 
 /// The clusters without a kubeconfig or token, from etcd's answer with all clusters.

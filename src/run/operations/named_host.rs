@@ -6,7 +6,7 @@ use crate::resource::HostName;
 
 /// A machine that may not be in the inventory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NamedHost {
+pub(crate) struct NamedHost {
     /// The user; `~/.ssh/config` or the inventory decides without one.
     pub user: Option<String>,
     /// The name or address given to `ssh`.

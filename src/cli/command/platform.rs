@@ -1,0 +1,149 @@
+//! Gives operations the real hosts and the user at the terminal.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::sync::Arc;
+
+use crate::cli::command::terminal::{Screen, Terminal};
+use crate::cli::command::{SavedFacts, load_facts, options, save_facts};
+use crate::cli::engine::Cancel;
+use crate::cli::error::CliError;
+use crate::cli::output::console::Console;
+use crate::cli::output::feed::Feed;
+use crate::cli::output::outcome_event::exit;
+use crate::cli::output::text::clean_line;
+use crate::cli::site::Site;
+use crate::cli::{Global, signals};
+use crate::facts::Facts;
+use crate::host::fleet::ConnectLimits;
+use crate::plan::goal::Goal;
+use crate::plan::model::{Finding, Planning};
+use crate::resource::HostName;
+use crate::run::operations::{ErrorCause, OperationError, Phase, Platform};
+use crate::run::{Cluster as _, HostOptions, Hosts, Outcome, RunError};
+
+pub(super) struct SshPlatform<'a> {
+    site: Site,
+    console: &'a Console,
+    feed: Arc<Feed>,
+    saved: &'a SavedFacts,
+    /// The facts of `--facts`, or else those of the last observation.
+    facts: Option<Facts>,
+    /// Findings that are already on the screen.
+    printed: Vec<Finding>,
+    /// Hosts without a complete record of the run, and why.
+    unrecorded: BTreeMap<HostName, String>,
+    pub options: HostOptions,
+    /// Whether the user has confirmed everything in advance.
+    pub yes: bool,
+}
+
+impl<'a> SshPlatform<'a> {
+    /// Reads the secrets of the inventory, or the saved facts.
+    pub fn new(
+        site: &Site,
+        saved: &'a SavedFacts,
+        global: &Global,
+        console: &'a Console,
+        feed: fn(&Console) -> Arc<Feed>,
+    ) -> Result<Self, CliError> {
+        let facts = saved.facts.as_deref().map(load_facts).transpose()?;
+        let site = if facts.is_some() { site.clone() } else { site.clone().with_secrets()? };
+        let feed = feed(console);
+        let cancel = Cancel::new();
+        signals::listen(&cancel, &feed);
+        let options = options(global, &cancel, feed.clone());
+        Ok(Self {
+            site,
+            console,
+            feed,
+            saved,
+            facts,
+            printed: Vec::new(),
+            unrecorded: BTreeMap::new(),
+            options,
+            yes: false,
+        })
+    }
+
+    /// Ends the display of progress, and passes on the result of the operation.
+    pub fn end<T>(self, result: Result<T, OperationError>) -> Result<T, CliError> {
+        self.feed.finish();
+        for (host, why) in self.unrecorded {
+            let text = format!("{host}: cannot write the record of this run: {}", clean_line(&why));
+            self.console.say(&self.console.stderr_canvas().wrapped(&text));
+        }
+        if let (Some(path), Some(facts)) = (&self.saved.save_facts, &self.facts) {
+            save_facts(path, facts)?;
+        }
+        Ok(result?)
+    }
+
+    fn options(&self, phase: &Phase) -> HostOptions {
+        let options = self.options.clone();
+        if phase.is_on_old_host() {
+            HostOptions { without: Vec::new(), test_network: false, ..options }
+        } else {
+            options
+        }
+    }
+}
+
+impl Platform for SshPlatform<'_> {
+    async fn observe(&mut self, phase: &Phase) -> Result<Facts, OperationError> {
+        if let Some(mut facts) = self.facts.clone().filter(|_| self.saved.facts.is_some()) {
+            facts.leave_out(&self.options.without);
+            return Ok(facts);
+        }
+        let site = self.site.of_phase(phase);
+        let mut hosts = Hosts::new(site.target(), self.options(phase));
+        tokio::select! {
+            facts = hosts.observe() => Ok(self.facts.insert(facts).clone()),
+            () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
+        }
+    }
+
+    fn plan(&self, phase: &Phase, facts: &Facts) -> Planning {
+        self.site.of_phase(phase).target().plan(facts)
+    }
+
+    async fn run(&mut self, phase: &Phase) -> Result<Outcome, RunError> {
+        let site = self.site.of_phase(phase);
+        let mut hosts = Hosts::new(site.target(), self.options(phase));
+        hosts.files.clone_from(&phase.files);
+        let cancel = &self.options.cancel;
+        let screen =
+            Screen { console: self.console, feed: &self.feed, cancel, yes: self.yes || phase.is_confirmed };
+        let mut operator = Terminal::new(&site, screen);
+        operator.printed = std::mem::take(&mut self.printed);
+        operator.shows_plans = phase.goal != Goal::BackUp;
+        let outcome = phase.converge(&mut hosts, &mut operator, cancel).await;
+        self.printed = operator.printed;
+        let (code, changed) = match &outcome {
+            Ok(outcome) => (exit(outcome), outcome.changed),
+            Err(error) => (CliError::from(error.clone()).kind, error.changed),
+        };
+        self.unrecorded.extend(hosts.record_result(code.code(), changed).await);
+        outcome
+    }
+
+    async fn download(
+        &mut self,
+        phase: &Phase,
+        host: &HostName,
+        folder: &str,
+        into: File,
+    ) -> Result<(), OperationError> {
+        let site = self.site.of_phase(phase);
+        // This host has answered before, so it gets the full time.
+        let mut hosts = Hosts::new(
+            site.target(),
+            HostOptions { connect: ConnectLimits::default(), ..self.options(phase) },
+        );
+        let mut into = tokio::fs::File::from_std(into);
+        tokio::select! {
+            sent = hosts.download(host, folder, &mut into) => sent.map_err(|error| ErrorCause::Host(host.clone(), error).into()),
+            () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! The list of backups, for people and for programs.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use indicatif::HumanBytes;
+use serde::Serialize;
+
+use crate::cli::error::CliError;
+use crate::cli::exit::Exit;
+use crate::cli::output::console::Console;
+use crate::cli::output::text::{Canvas, columns};
+use crate::cli::site::Site;
+use crate::event::count;
+use crate::facts::Facts;
+use crate::facts::backup::{AuditLogBackup, Backup};
+use crate::resource::HostName;
+use crate::run::operations::backup::FetchedBackup;
+use crate::services::backup::{age, all, members};
+use crate::services::data_history;
+use crate::status::{FurtherBackups, backup_status};
+
+const SCHEMA: &str = "kuboard-ha.backups/1";
+
+/// The backups for programs.
+#[derive(Default, Serialize)]
+struct Document<'a> {
+    schema: &'static str,
+    cluster: &'a str,
+    backups: Vec<Row<'a>>,
+    /// The backup that `up --restore newest` takes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    newest: Option<&'a str>,
+    /// Hosts that may have further backups.
+    unreachable: Vec<&'a HostName>,
+    /// The copy on this machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<&'a Path>,
+    /// The copies in another place, if the inventory asks for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    off_site: Option<&'a FurtherBackups>,
+    /// The backups of the audit log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    audit_log: Vec<&'a AuditLogBackup>,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    host: &'a HostName,
+    #[serde(flatten)]
+    backup: &'a Backup,
+}
+
+/// Prints which backup was copied, and where.
+pub(crate) fn print_copy(site: &Site, fetched: &FetchedBackup, console: &Console) -> Result<Exit, CliError> {
+    let FetchedBackup { host, backup, path } = fetched;
+    if console.is_json() {
+        console.document(&Document {
+            schema: SCHEMA,
+            cluster: &site.inventory.cluster,
+            backups: vec![Row { host, backup }],
+            file: Some(path),
+            ..Document::default()
+        })?;
+    } else {
+        console.result(&format!("copied {} ({}) to {}\n", backup.name, backup.content(), path.display()))?;
+    }
+    Ok(Exit::Ok)
+}
+
+/// Prints all backups.
+pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exit, CliError> {
+    let backups = all(facts);
+    let newest = data_history(&site.inventory, facts).newest().map(|(_, backup)| backup.name.as_str());
+    let hosts = members(&site.inventory).iter();
+    let unreachable: Vec<&HostName> = hosts.filter(|host| facts.host(host).is_none()).collect();
+    let observed = facts.hosts.keys().filter_map(|host| facts.host(host));
+    let mut audit_log: Vec<&AuditLogBackup> =
+        observed.flat_map(|observed| &observed.backups.audit_log).collect();
+    audit_log.sort_by_key(|backup| backup.age);
+    let status = backup_status(&site.inventory, facts);
+    if console.is_json() {
+        let rows = backups.iter().map(|(host, backup)| Row { host, backup }).collect();
+        let (schema, cluster) = (SCHEMA, &site.inventory.cluster);
+        let (file, off_site) = (None, status.off_site.as_ref());
+        console.document(&Document {
+            schema,
+            cluster,
+            backups: rows,
+            newest,
+            unreachable,
+            file,
+            off_site,
+            audit_log,
+        })?;
+        return Ok(Exit::Ok);
+    }
+    let mut text = table(&backups, &future(facts), console.canvas());
+    if let Some(name) = newest {
+        let _ = writeln!(text, "`up --restore newest` takes {name}");
+    }
+    for further in status.further() {
+        let _ = writeln!(text, "{}", further.summary());
+    }
+    for AuditLogBackup { name, age: seconds, bytes, rows } in audit_log {
+        let (bytes, rows) = (HumanBytes(*bytes), count(rows, "record"));
+        let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", age(*seconds));
+    }
+    console.result(&text)?;
+    for host in unreachable {
+        console.say(&format!("{host} is unreachable and may have other backups\n"));
+    }
+    Ok(Exit::Ok)
+}
+
+/// The names of backups with a date in the future.
+fn future(facts: &Facts) -> Vec<&String> {
+    facts
+        .hosts
+        .keys()
+        .filter_map(|host| facts.host(host))
+        .flat_map(|observed| &observed.backups.future)
+        .collect()
+}
+
+/// One line for each backup, the newest first.
+fn table(backups: &[(HostName, Backup)], future: &[&String], canvas: &Canvas) -> String {
+    if backups.is_empty() {
+        return "There is no backup yet. To take one: kuboard-ha backup\n".to_owned();
+    }
+    let wide = backups.iter().map(|(_, backup)| columns(&backup.name)).max().unwrap_or(0);
+    let counted = if backups.iter().any(|(_, backup)| backup.keys.is_some()) { "keys " } else { "users" };
+    let mut text =
+        format!("{}  age      size        {counted}  clusters  reason\n", canvas.cell(None, "name", wide));
+    for (_, backup) in backups {
+        let age = if future.contains(&&backup.name) { "future".to_owned() } else { age(backup.age) };
+        let row = [
+            canvas.cell(None, &backup.name, wide),
+            canvas.cell(None, &age, 7),
+            canvas.cell(None, &HumanBytes(backup.bytes).to_string(), 10),
+            canvas.cell(None, &backup.keys.unwrap_or(backup.users).to_string(), 5),
+            canvas.cell(None, &backup.clusters.to_string(), 8),
+            backup.identity.as_ref().map_or("-", |identity| identity.reason.as_str()).to_owned(),
+        ];
+        let _ = writeln!(text, "{}", row.join("  "));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backups_are_a_table() {
+        let backup = |name: &str, age, bytes, users| Backup {
+            name: name.to_owned(),
+            age,
+            revision: 7,
+            bytes,
+            users,
+            clusters: 2,
+            ..Backup::default()
+        };
+        let backups = [
+            (HostName::new("etcd2"), backup("20261217T055600Z-etcd2", 180, 18_000_000, 3)),
+            (HostName::new("etcd1"), backup("20261210T055600Z-etcd1", 604_800, 2_048, 12)),
+        ];
+        expect_test::expect![[r#"
+            name                    age      size        users  clusters
+            20261217T055600Z-etcd2  3 min    17.17 MiB   3      2
+            20261210T055600Z-etcd1  7 days   2.00 KiB    12     2
+        "#]]
+        .assert_eq(&table(&backups, &[], &Canvas::PLAIN));
+    }
+}

@@ -1,0 +1,92 @@
+//! The manifest: one file on each host, with lines of `KIND NAME VALUE`. This module names its keys.
+//!
+//! | key | value |
+//! |---|---|
+//! | `file PATH`, `install DIRECTORY` | the digest of what kuboard-ha wrote there |
+//! | `operation KIND:SUBJECT` | an [`OperationRecord`](super::operations::OperationRecord) |
+//! | `backup installation` | the id that backups and off-site copies carry |
+//! | `backup source` | the backup that a restore is about to use, so that pruning keeps it |
+//! | `data baseline` | a [`Baseline`] |
+//! | `etcd bootstrap`, `etcd cluster-id`, `etcd disk` | the cluster of the member, and its disk |
+//! | `kuboard served`, `questdb …`, `adopted SERVICE` | that a service has worked, or was adopted |
+//! | `imported CLUSTER` | the import of a Kubernetes cluster |
+//! | `moving container` | the former name and restart policy of a migrated container |
+//! | `shown CODE` | the digest of a finding that `up` has shown |
+//! | `backup restore`, `rotation SECRET`, `adoption begun` | operations in format 2; they are read and then removed |
+
+use std::fmt;
+
+use crate::facts::model::HostFacts;
+
+pub(crate) const OPERATION: &str = "operation ";
+pub(crate) const INSTALLATION: &str = "backup installation";
+pub(crate) const RESTORE_SOURCE: &str = "backup source";
+pub(crate) const BASELINE: &str = "data baseline";
+pub(crate) const CLUSTER_ID: &str = "etcd cluster-id";
+pub(crate) const MIGRATED_CONTAINER: &str = "moving container";
+pub(super) const FORMAT_2_RESTORE: &str = "backup restore";
+pub(super) const FORMAT_2_ROTATION: &str = "rotation ";
+pub(super) const FORMAT_2_ADOPTION: &str = "adoption begun";
+
+/// The key of a file that kuboard-ha wrote.
+pub(crate) fn file_entry(path: &str) -> String {
+    format!("file {path}")
+}
+
+/// Whether a value from a host is safe in a path and in a command that a user copies.
+pub(crate) fn is_word(text: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    !text.is_empty() && !text.starts_with(['.', '-']) && text.bytes().all(is_plain)
+}
+
+impl HostFacts {
+    /// Whether the manifest lists this file as written by kuboard-ha.
+    pub(crate) fn has_written(&self, path: &str) -> bool {
+        self.manifest.contains_key(&file_entry(path))
+    }
+
+    /// The etcd cluster that the member on this host belongs to.
+    pub(crate) fn recorded_cluster(&self) -> Option<&str> {
+        self.manifest.get(CLUSTER_ID).map(String::as_str)
+    }
+
+    pub(crate) fn installation(&self) -> Option<&str> {
+        self.manifest.get(INSTALLATION).map(String::as_str).filter(|id| is_word(id))
+    }
+
+    pub(crate) fn baseline(&self) -> Option<Baseline> {
+        let mut words = self.manifest.get(BASELINE)?.split(' ');
+        Some(Baseline {
+            generation: words.next()?.parse().ok()?,
+            prefix: words.next()?.to_owned(),
+            lineage: words.next()?.parse().ok()?,
+            revision: words.next()?.parse().ok()?,
+        })
+    }
+}
+
+/// The data that etcd had when Kuboard first worked with it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Baseline {
+    /// The sequence number of the operation that brought this data; 0 for the first build.
+    pub generation: u64,
+    /// The keys that count as users.
+    pub prefix: String,
+    /// The revision at which the oldest user was created.
+    pub lineage: u64,
+    /// The revision of etcd at that time.
+    pub revision: u64,
+}
+
+impl Baseline {
+    /// Whether data of this lineage still has a user of the baseline.
+    pub(crate) fn covers(&self, lineage: u64) -> bool {
+        (self.lineage..=self.revision).contains(&lineage)
+    }
+}
+
+impl fmt::Display for Baseline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} {}", self.generation, self.prefix, self.lineage, self.revision)
+    }
+}

@@ -1,0 +1,49 @@
+//! Steps that record operations on the hosts.
+
+use crate::facts::operations::{Journal, OperationRecord};
+use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::model::{Action, JobId, Reason, Risk};
+use crate::plan::secrets::MOMENT;
+use crate::resource::ResourceId;
+
+impl JobBuilder<'_, '_> {
+    /// Records an operation in place of its entry of format 2.
+    pub(crate) fn operation(&mut self, record: &OperationRecord) {
+        self.confirmed_operation(record, "later runs must know it", Risk::None);
+    }
+
+    /// The same for a decision that the user may have to confirm.
+    pub(crate) fn confirmed_operation(&mut self, record: &OperationRecord, why: &str, risk: Risk) {
+        let entry = record.entry();
+        let value = record.value();
+        if self.host().and_then(|observed| observed.manifest.get(&entry)) != Some(&value) {
+            let resource = ResourceId::new("manifest", format!("operation/{}", record.kind.as_str()));
+            let action = Action::Record { entries: [(entry, value)].into() };
+            self.step(resource, action, Reason::Needed(why.to_owned()), risk, MOMENT);
+        }
+        self.forget(&record.format_2_entry(), Reason::Needed("the new record replaces it".to_owned()));
+    }
+}
+
+impl PlanBuilder<'_> {
+    /// Adds a job for each host that keeps the journal, which records the operations there.
+    pub(crate) fn journal(
+        &mut self,
+        what: &str,
+        stage: &'static str,
+        records: &[OperationRecord],
+        after: &[JobId],
+    ) -> Vec<JobId> {
+        let mut jobs = Vec::new();
+        for host in Journal::hosts(self.inventory) {
+            let mut job = self.job(what, stage, host);
+            job.after(after);
+            // The newest first: a host that is interrupted must not keep a start without the operation that ended it.
+            for record in records.iter().rev() {
+                job.operation(record);
+            }
+            jobs.push(job.done());
+        }
+        jobs
+    }
+}

@@ -1,0 +1,85 @@
+//! `backup`: takes a backup now, or copies one to this machine.
+
+use std::fs::File;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+
+use super::backup_file::save;
+use super::{Ending, ErrorCause, OperationError, Phase, Platform, RefusalKind};
+use crate::facts::backup::Backup;
+use crate::host::HostErrorKind;
+use crate::inventory::Inventory;
+use crate::plan::goal::Goal;
+use crate::resource::HostName;
+use crate::services::backup::{NEWEST, folder};
+use crate::services::data_history;
+
+/// Takes a backup on every reachable host that takes backups.
+pub async fn take(platform: &mut impl Platform, inventory: &Inventory) -> Result<Ending, OperationError> {
+    Phase::new(inventory, Goal::BackUp).finish(platform).await
+}
+
+/// A backup that was copied to this machine.
+#[non_exhaustive]
+pub struct FetchedBackup {
+    /// The host that has it.
+    pub host: HostName,
+    /// Its description.
+    pub backup: Backup,
+    /// The copy.
+    pub path: PathBuf,
+}
+
+/// Copies the backup `name`, or the newest one, to the folder `to`. It is encrypted unless `plain` is set.
+pub async fn fetch(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    name: &str,
+    to: &Path,
+    plain: bool,
+) -> Result<FetchedBackup, OperationError> {
+    let recipient = if plain { None } else { Some(recipient(inventory)?) };
+    if !to.is_dir() {
+        return Err(OperationError::new(RefusalKind::Usage, format!("there is no folder {}", to.display())));
+    }
+    let phase = Phase::new(inventory, Goal::Converge);
+    let facts = platform.observe(&phase).await?;
+    let Some((host, backup)) = data_history(inventory, &facts).find(name) else {
+        let wanted = if name == NEWEST { "a backup that contains users" } else { name };
+        let error = OperationError::new(RefusalKind::Blocked, format!("no reachable host has {wanted}"));
+        return Err(error.hint("to list all backups, run the same command with --list instead of --to"));
+    };
+    let ending = if plain { ".tar" } else { ".tar.age" };
+    let file_name = format!("{}-{}{ending}", inventory.cluster, backup.name);
+    let (reader, writer) = std::io::pipe().map_err(|error| not_copied(&error))?;
+    let to = to.to_owned();
+    let saving = tokio::task::spawn_blocking(move || save(reader, &to, &file_name, recipient.as_deref()));
+    let source = format!("{}/{}", folder(inventory), backup.name);
+    let sent = platform.download(&phase, host, &source, File::from(OwnedFd::from(writer))).await;
+    let saved = saving.await.map_err(|error| not_copied(&error))?;
+    match (sent, saved) {
+        // Saving ended first, for example because the disk is full.
+        (Err(error), Err(reason)) if is_closed_pipe(&error) => Err(reason),
+        (Err(error), _) | (_, Err(error)) => Err(error),
+        (Ok(()), Ok(path)) => Ok(FetchedBackup { host: host.clone(), backup: backup.clone(), path }),
+    }
+}
+
+fn is_closed_pipe(error: &OperationError) -> bool {
+    matches!(&*error.0, ErrorCause::Host(_, error) if error.kind == HostErrorKind::Local)
+}
+
+fn not_copied(error: &dyn std::error::Error) -> OperationError {
+    OperationError::new(RefusalKind::Local, "cannot copy the backup").because(error)
+}
+
+/// The key for which copies are encrypted.
+fn recipient(inventory: &Inventory) -> Result<Box<dyn age::Recipient + Send>, OperationError> {
+    inventory.backup.recipient().ok_or_else(|| {
+        let error = "the inventory has no key for which the backup can be encrypted";
+        OperationError::new(RefusalKind::Blocked, error).hint(
+            "create one with `age-keygen -o key.txt`, keep that file in a safe place, and write the public key to the inventory:\n  \
+             backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters",
+        )
+    })
+}

@@ -1,0 +1,70 @@
+//! Why an operation ends without an outcome.
+
+use std::error::Error;
+
+use crate::event::causes;
+use crate::host::HostError;
+use crate::resource::HostName;
+use crate::run::RunError;
+
+/// Why an operation ends without an outcome.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct OperationError(pub(crate) Box<ErrorCause>);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ErrorCause {
+    #[error("{message}")]
+    Refused { kind: RefusalKind, message: String, causes: Vec<String>, hints: Vec<String> },
+    #[error("cannot use {0}")]
+    Host(HostName, #[source] HostError),
+    #[error(transparent)]
+    Run(RunError),
+    #[error("interrupted")]
+    Interrupted,
+}
+
+/// Decides the exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RefusalKind {
+    /// An argument or its file is wrong.
+    Usage,
+    /// The request does not fit the cluster.
+    Blocked,
+    /// Something failed on this machine.
+    Local,
+}
+
+impl OperationError {
+    pub(crate) fn new(kind: RefusalKind, message: impl Into<String>) -> Self {
+        ErrorCause::Refused { kind, message: message.into(), causes: Vec::new(), hints: Vec::new() }.into()
+    }
+
+    /// Adds the messages of `source` and its sources to a refusal.
+    pub(crate) fn because(mut self, source: &dyn Error) -> Self {
+        if let ErrorCause::Refused { causes: known, .. } = &mut *self.0 {
+            known.extend(causes(source));
+        }
+        self
+    }
+
+    /// Adds what to do next to a refusal.
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
+        if let ErrorCause::Refused { hints, .. } = &mut *self.0 {
+            hints.push(hint.into());
+        }
+        self
+    }
+}
+
+impl From<ErrorCause> for OperationError {
+    fn from(cause: ErrorCause) -> Self {
+        Self(Box::new(cause))
+    }
+}
+
+impl From<RunError> for OperationError {
+    fn from(error: RunError) -> Self {
+        ErrorCause::Run(error).into()
+    }
+}

@@ -1,0 +1,129 @@
+//! Operations: backup, restore and migration. Each is a short list of phases, and each phase is one goal for [`converge()`].
+//!
+//! They reach hosts and the user only through [`Platform`], so the same code runs on simulated hosts.
+
+pub mod backup;
+mod backup_file;
+mod error;
+mod migrate;
+mod named_host;
+mod old_host;
+mod preview;
+pub mod restore;
+
+use std::fs::File;
+
+use super::apply::ApplyOutcome;
+use super::archives::OpenFiles;
+use super::{Cluster, Operator, Outcome, RunError, converge};
+use crate::facts::Facts;
+use crate::host::cancel::Cancel;
+use crate::inventory::Inventory;
+use crate::plan::goal::Goal;
+use crate::plan::model::{Finding, Plan, Planning};
+use crate::resource::HostName;
+
+pub(crate) use backup_file::BackupFile;
+pub use error::OperationError;
+pub(crate) use error::{ErrorCause, RefusalKind};
+pub use migrate::Moved;
+pub(crate) use named_host::NamedHost;
+
+/// The hosts and the user of an operation.
+#[expect(async_fn_in_trait, reason = "used as a bound only, on one thread's stack")]
+pub trait Platform {
+    /// Observes the hosts of a phase.
+    async fn observe(&mut self, phase: &Phase) -> Result<Facts, OperationError>;
+    /// Plans a phase from observed or predicted facts.
+    fn plan(&self, phase: &Phase, facts: &Facts) -> Planning;
+    /// Calls [`Phase::converge`] with its hosts and the user.
+    async fn run(&mut self, phase: &Phase) -> Result<Outcome, RunError>;
+    /// Writes a folder of a host to `into`, as a tar archive.
+    async fn download(
+        &mut self,
+        phase: &Phase,
+        host: &HostName,
+        folder: &str,
+        into: File,
+    ) -> Result<(), OperationError>;
+}
+
+/// One goal for some hosts.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Phase {
+    /// The hosts.
+    pub inventory: Inventory,
+    /// What it is for.
+    pub goal: Goal,
+    /// Whether the user has confirmed it with an earlier phase.
+    pub is_confirmed: bool,
+    /// Findings of the operation, which every plan of this phase gets.
+    pub findings: Vec<Finding>,
+    /// The archives that its plans upload.
+    pub(crate) files: OpenFiles,
+}
+
+impl Phase {
+    /// A phase that the user has not confirmed.
+    pub fn new(inventory: &Inventory, goal: Goal) -> Self {
+        let inventory = inventory.clone();
+        Self { inventory, goal, is_confirmed: false, findings: Vec::new(), files: OpenFiles::new() }
+    }
+
+    /// Whether it runs on the host of the old Kuboard instead of the cluster.
+    pub fn is_on_old_host(&self) -> bool {
+        self.goal == Goal::MoveOut
+    }
+
+    /// Runs the loop of `up` until the goal is reached.
+    pub async fn converge(
+        &self,
+        cluster: &mut impl Cluster,
+        operator: &mut impl Operator,
+        cancel: &Cancel,
+    ) -> Result<Outcome, RunError> {
+        let mut hosts = PhaseHosts { cluster, applies_once: self.goal == Goal::BackUp, is_applied: false };
+        converge(&mut hosts, operator, cancel).await
+    }
+
+    /// Runs this phase, and ends the operation with it.
+    pub async fn finish(self, platform: &mut impl Platform) -> Result<Ending, OperationError> {
+        let outcome = platform.run(&self).await?;
+        Ok(Ending { phase: self, outcome, moved: None })
+    }
+}
+
+/// How an operation ended.
+#[non_exhaustive]
+pub struct Ending {
+    /// Its last phase. That is an earlier one if the operation did not succeed.
+    pub phase: Phase,
+    /// The outcome of that phase.
+    pub outcome: Outcome,
+    /// What a successful migration has moved.
+    pub moved: Option<Moved>,
+}
+
+/// Hosts that may get only one plan: no fact shows that a backup was taken for this run, so it would be planned again and again.
+struct PhaseHosts<'c, C> {
+    cluster: &'c mut C,
+    applies_once: bool,
+    is_applied: bool,
+}
+
+impl<C: Cluster> Cluster for PhaseHosts<'_, C> {
+    async fn observe(&mut self) -> Facts {
+        self.cluster.observe().await
+    }
+
+    fn plan(&self, facts: &Facts) -> Planning {
+        if self.applies_once && self.is_applied { Planning::default() } else { self.cluster.plan(facts) }
+    }
+
+    async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
+        let outcome = self.cluster.apply(plan).await?;
+        self.is_applied = outcome.is_complete();
+        Ok(outcome)
+    }
+}

@@ -1,0 +1,155 @@
+//! `up --restore`: restores a backup, a file or the data of a member, or migrates another Kuboard.
+
+use std::path::Path;
+
+use super::migrate;
+use super::old_host::OldHost;
+use super::{BackupFile, Ending, NamedHost, OperationError, Phase, Platform, RefusalKind};
+use crate::facts::Facts;
+use crate::facts::backup::BackupFormat;
+use crate::inventory::Inventory;
+use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
+use crate::plan::model::Planning;
+use crate::resource::HostName;
+use crate::run::random_name;
+use crate::services::backup::{NEWEST, is_name};
+
+/// The options of `up --restore`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RestoreOptions<'a> {
+    /// The source as the user wrote it.
+    pub source: &'a str,
+    /// The file with the private key for an encrypted backup.
+    pub identity: Option<&'a Path>,
+    /// Whether the user has confirmed everything in advance.
+    pub yes: bool,
+    /// Whether a source that was restored before replaces the data again.
+    pub again: bool,
+}
+
+impl RestoreOptions<'_> {
+    pub(super) fn goal(&self, source: RestoreSource) -> Goal {
+        Goal::ReplaceData(Box::new(RestoreRequest { id: random_name(), source, again: self.again }))
+    }
+}
+
+/// Restores the source, and makes the hosts match the inventory.
+pub async fn run(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    options: &RestoreOptions<'_>,
+) -> Result<Ending, OperationError> {
+    match old_kuboard(platform, inventory, options.source).await? {
+        Some(old) => migrate::run(platform, inventory, old, options).await,
+        None => phase(inventory, options)?.finish(platform).await,
+    }
+}
+
+/// The facts, and what [`run`] would do. Changes nothing.
+pub async fn dry_run(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    options: &RestoreOptions<'_>,
+) -> Result<(Facts, Planning), OperationError> {
+    if let Some(old) = old_kuboard(platform, inventory, options.source).await? {
+        let migration = migrate::check(platform, inventory, &old, options).await?;
+        return Ok((migration.facts, migration.planning));
+    }
+    let phase = phase(inventory, options)?;
+    let facts = platform.observe(&phase).await?;
+    let planning = platform.plan(&phase, &facts);
+    Ok((facts, planning))
+}
+
+/// Refuses what works only with an etcd that kuboard-ha manages.
+pub(crate) fn require_managed_etcd(inventory: &Inventory) -> Result<(), OperationError> {
+    if inventory.external_etcd.is_none() {
+        return Ok(());
+    }
+    let error = "this needs an etcd that kuboard-ha manages, but the inventory has `etcd.external`";
+    Err(OperationError::new(RefusalKind::Blocked, error).hint(
+        "with an external etcd, `up --restore` accepts `newest`, the name of a backup, or its file. To list the backups:\n  \
+         kuboard-ha backup --list",
+    ))
+}
+
+enum Source<'a> {
+    Backup,
+    File(&'a Path),
+    Member(HostName),
+    Machine(NamedHost),
+}
+
+/// The host of another Kuboard, if the source means one. A host of the inventory without one means the data of its member.
+async fn old_kuboard(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    source: &str,
+) -> Result<Option<OldHost>, OperationError> {
+    let (login, is_certain) = match find(inventory, source)? {
+        Source::Machine(login) => (login, true),
+        Source::Member(host) => (NamedHost { user: None, host: host.to_string() }, false),
+        Source::Backup | Source::File(_) => return Ok(None),
+    };
+    require_managed_etcd(inventory)?;
+    let old = OldHost::observe(platform, inventory, &login).await?;
+    Ok((is_certain || old.is_movable()).then_some(old))
+}
+
+/// The only phase of a restore.
+fn phase(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phase, OperationError> {
+    let mut phase = Phase::new(inventory, Goal::Converge);
+    let source = match find(inventory, options.source)? {
+        Source::Backup | Source::Machine(_) => RestoreSource::Backup(options.source.to_owned()),
+        Source::Member(host) => RestoreSource::Member { host, backup: None },
+        Source::File(path) => {
+            let file = BackupFile::open(path, options.identity)?;
+            require_same_format(inventory, &file, path)?;
+            RestoreSource::File(file.into_archive(&inventory.cluster, &mut phase.files)?)
+        }
+    };
+    Ok(Phase { goal: options.goal(source), ..phase })
+}
+
+fn require_same_format(inventory: &Inventory, file: &BackupFile, path: &Path) -> Result<(), OperationError> {
+    let content = match (file.content.backup.format, &inventory.external_etcd) {
+        (Some(BackupFormat::Objects), None) => "only Kuboard's objects from an external etcd",
+        (Some(BackupFormat::Snapshot), Some(_)) => {
+            "the data of a whole etcd, but the inventory has `etcd.external`"
+        }
+        _ => return Ok(()),
+    };
+    let path = path.display();
+    Err(OperationError::new(RefusalKind::Blocked, format!("{path} contains {content}")).hint(format!(
+        "restore it with an inventory like the one that it contains:\n  kuboard-ha backup --inventory {path}"
+    )))
+}
+
+fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, OperationError> {
+    let (path, is_name) = (Path::new(text), is_name(text));
+    let has_ending = path.extension().is_some_and(|ending| ending == "tar" || ending == "age");
+    let is_path = text.contains('/') || has_ending;
+    let host = HostName::new(text);
+    let mut fitting = Vec::new();
+    if is_path && (path.exists() || !is_name) {
+        fitting.push((Source::File(path), "a file in this folder"));
+    }
+    if inventory.hosts.contains_key(&host) {
+        fitting.push((Source::Member(host), "a host of the inventory"));
+    }
+    if is_name || text == NEWEST {
+        fitting.push((Source::Backup, "the name of a backup"));
+    }
+    if let [(source, first), (_, second), ..] = &fitting[..] {
+        let hint = match source {
+            Source::File(_) => {
+                format!("for the file, write ./{text}. Otherwise run the command in another folder")
+            }
+            _ => "give the host another name in the inventory".to_owned(),
+        };
+        return Err(OperationError::new(RefusalKind::Usage, format!("{text} is both {first} and {second}"))
+            .hint(hint));
+    }
+    let other = || NamedHost::parse(text).map_or(Source::Backup, Source::Machine);
+    Ok(fitting.pop().map_or_else(other, |(source, _)| source))
+}

@@ -1,0 +1,118 @@
+//! Records on the hosts what gives backups their identity: the installation, the journal, and the baseline of the data.
+
+use std::time::Duration;
+
+use crate::facts::{Facts, HostFacts};
+use crate::facts::backup::PresentData;
+use crate::facts::manifest::{BASELINE, Baseline, INSTALLATION};
+use crate::facts::operations::Journal;
+use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::model::{Action, Reason, Risk, Step};
+use crate::resource::{HostName, ResourceId};
+use crate::services::backup::{MOMENT, SCRIPT, STAGE, audit_log, members};
+use crate::services::{data_history, users_prefix};
+use crate::shell::{Procedure, TITLE};
+
+const NAME_INSTALLATION: &str = "backup.installation";
+const READ_BASELINE: &str = "backup.baseline";
+/// Enough for an election.
+const READ: Duration = Duration::from_mins(1);
+
+/// What all hosts with backups must have recorded.
+pub(super) struct DataIdentity {
+    installation: Option<String>,
+    journal: Journal,
+    baseline: Option<Baseline>,
+    has_users: bool,
+}
+
+impl DataIdentity {
+    pub(super) fn of(builder: &PlanBuilder<'_>) -> Self {
+        let history = data_history(builder.inventory, &builder.facts);
+        Self {
+            installation: history.installation().map(str::to_owned),
+            has_users: history.present().is_some_and(|present| present.lineage > 0),
+            journal: history.journal,
+            baseline: history.baseline,
+        }
+    }
+
+    /// Adds the jobs that give the journal to hosts that are new or were unreachable, and the installation to the host of the audit log.
+    pub(super) fn share(&self, builder: &mut PlanBuilder<'_>) {
+        builder.journal("backup.journal", STAGE, self.journal.records(), &[]);
+        let inventory = builder.inventory;
+        if let Some(questdb) =
+            audit_log::wanted(inventory).filter(|questdb| !members(inventory).contains(&questdb.host))
+        {
+            let mut job = builder.job("backup.schedule", STAGE, &questdb.host);
+            self.record_installation(&mut job);
+            job.done();
+        }
+    }
+
+    /// A new installation takes the id of this run, which is random and the same on all hosts.
+    pub(super) fn record_installation(&self, job: &mut JobBuilder<'_, '_>) {
+        if let Some(id) = &self.installation {
+            job.record(INSTALLATION, id);
+            return;
+        }
+        let args =
+            [("entry", INSTALLATION.to_owned()), (TITLE, "record the id of this installation".to_owned())];
+        let procedure = Procedure::new(NAME_INSTALLATION, r#"record "$entry" "$RUN""#, args);
+        job.call(
+            ResourceId::new("manifest", "backup/installation"),
+            procedure,
+            Reason::Missing,
+            Risk::None,
+            MOMENT,
+        );
+    }
+
+    pub(super) fn record_baseline(&self, job: &mut JobBuilder<'_, '_>) {
+        let generation = self.journal.generation();
+        let prefix = users_prefix(job.inventory());
+        let own = job.host().and_then(HostFacts::baseline);
+        let own = own.filter(|own| own.generation == generation && own.prefix == prefix);
+        match (&self.baseline, own) {
+            // Hosts that read etcd at different moments have different revisions.
+            (Some(baseline), Some(own)) if own.lineage == baseline.lineage => {}
+            (Some(baseline), _) => drop(job.record(BASELINE, &baseline.to_string())),
+            (None, Some(_)) if !self.has_users => {}
+            (None, _) => read_baseline(job, generation),
+        }
+    }
+}
+
+/// Adds the step that records the data in etcd as the baseline of a generation. The host needs the backup script.
+pub(super) fn read_baseline(job: &mut JobBuilder<'_, '_>, generation: u64) {
+    let inventory = job.inventory();
+    if !inventory.kuboard.is_present() {
+        return;
+    }
+    let args = [
+        ("script", SCRIPT.to_owned()),
+        ("entry", BASELINE.to_owned()),
+        ("generation", generation.to_string()),
+        ("prefix", users_prefix(inventory).to_owned()),
+        (TITLE, "the lineage of the data is recorded".to_owned()),
+    ];
+    let procedure = Procedure::new(READ_BASELINE, include_str!("baseline.sh"), args);
+    let reason = Reason::Needed("a later loss of the data must be noticed".to_owned());
+    job.wait(ResourceId::new("manifest", "data/baseline"), procedure, reason, READ);
+}
+
+/// The effects of these steps. Their values are unknown until they run.
+pub(super) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
+    let Some(observed) = facts.host_mut(host) else { return };
+    match &step.action {
+        Action::Call(call) if call.name == NAME_INSTALLATION => {
+            observed.manifest.insert(INSTALLATION.to_owned(), "00000000".to_owned());
+        }
+        Action::Await(call) if call.name == READ_BASELINE => {
+            let PresentData { lineage, revision } = observed.backups.present.unwrap_or_default();
+            let value = format!("{} {} {lineage} {revision}", call.args["generation"], call.args["prefix"]);
+            observed.manifest.insert(BASELINE.to_owned(), value);
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,105 @@
+//! Data that changes without a restore: it was deleted, or the replicas get another etcd. That stays visible until the user decides.
+
+use crate::facts::lineage::DataHistory;
+use crate::facts::operations::{Journal, OperationKind, OperationRecord, OperationState};
+use crate::plan::builder::{PlanBuilder, Rest};
+use crate::plan::goal::Goal;
+use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
+use crate::services::backup::{STAGE, age};
+use crate::services::etcd::{self, ClusterState};
+use crate::services::{clusters, data_history, hosts_that_served, kuboard, users_are_expected};
+
+/// The code of the finding about lost data.
+pub(crate) const DATA_LOST: &str = "etcd.data-lost";
+
+/// Adds the findings about lost data, or the jobs that accept the loss.
+pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
+    let inventory = builder.inventory;
+    let history = data_history(inventory, builder.observed);
+    let is_intact = history.baseline.is_some() && history.present().is_some() && !history.is_lost();
+    // The same external etcd may have new addresses.
+    if let Some(used) = kuboard::other_store(inventory, builder.observed).filter(|_| !is_intact) {
+        builder.find(exchanged(&used));
+        return accept(builder, &history, "the replicas change to another etcd", Risk::Replace, &[]);
+    }
+    let state = inventory.etcd.is_present().then(|| etcd::assess(inventory, builder.observed).verdict);
+    let has_served = !hosts_that_served(inventory, builder.observed).is_empty();
+    if state == Some(ClusterState::Fresh) && history.baseline.is_some() && !has_served {
+        // The user has removed all records of the old cluster by hand, to start over.
+        return accept(builder, &history, "a new cluster is formed", Risk::None, &[]);
+    }
+    let is_emptied = state == Some(ClusterState::Emptied)
+        || history.is_lost()
+            && users_are_expected(inventory, builder.observed)
+            && history.present().is_some_and(|present| present.lineage == 0);
+    if !is_emptied && !history.is_lost() {
+        return;
+    }
+    if *builder.goal == Goal::AcceptDataLoss {
+        let reset = reset_replicas(builder, is_emptied);
+        accept(builder, &history, "Kuboard continues without the data that it lost", Risk::Replace, &reset);
+        builder.end_part(Rest::CheckedLater);
+    } else if state != Some(ClusterState::Emptied) {
+        builder.find(lost(&history, is_emptied));
+    }
+}
+
+/// Adds the jobs that start a new generation of the data.
+fn accept(builder: &mut PlanBuilder<'_>, history: &DataHistory<'_>, why: &str, risk: Risk, after: &[JobId]) {
+    let sequence = history.journal.next_sequence();
+    let record = OperationRecord::new(OperationKind::Acceptance, "data", "accept", sequence);
+    builder.stage(STAGE, "Backups");
+    for host in Journal::hosts(builder.inventory) {
+        let mut job = builder.job("backup.accept", STAGE, host);
+        job.after(after);
+        clusters::forget_imports(&mut job);
+        job.confirmed_operation(&record.with_state(OperationState::Done), why, risk);
+        job.done();
+    }
+}
+
+/// Kuboard writes its first keys only when it starts. So the replicas of an empty etcd stop, and the next plan starts them like new ones.
+fn reset_replicas(builder: &mut PlanBuilder<'_>, is_emptied: bool) -> Vec<JobId> {
+    let mut jobs = Vec::new();
+    if is_emptied {
+        builder.stage("kuboard", "Kuboard");
+        for host in hosts_that_served(builder.inventory, builder.observed) {
+            let stopped = kuboard::stop(builder, host, &[]);
+            let mut job = builder.job("kuboard.reset", "kuboard", host);
+            job.after([&stopped]);
+            job.forget(kuboard::SERVED, Reason::Needed("Kuboard starts empty".to_owned()));
+            jobs.push(job.done());
+        }
+    }
+    jobs
+}
+
+fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
+    let restore = match history.newest() {
+        Some((_, backup)) => format!(
+            "restore the last backup before the loss, taken {} ago ({}):\n  kuboard-ha up --restore newest",
+            age(backup.age),
+            backup.content()
+        ),
+        None => "no reachable host has a backup of that data. Restore an off-site copy:\n  kuboard-ha up --restore FILE".to_owned(),
+    };
+    let finding = if is_emptied {
+        let message = "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.";
+        Finding::cluster(Severity::Blocked, "etcd.emptied", message)
+    } else {
+        let message = "Kuboard lost its data: etcd has none of the earlier users any more. Kuboard starts empty after such a loss, so \
+                       it may look healthy.";
+        Finding::cluster(Severity::Warning, DATA_LOST, message)
+    };
+    finding.hint(format!("{restore}\nor continue without that data:\n  kuboard-ha up --accept-data-loss"))
+}
+
+fn exchanged(used: &str) -> Finding {
+    let message = format!(
+        "The replicas change to another etcd (so far {used}). kuboard-ha does not copy users and clusters, so Kuboard starts empty unless \
+         the new etcd already has them."
+    );
+    let hint =
+        "to keep them, copy them before you run up. How to do this:\n  kuboard-ha explain etcd.exchanged";
+    Finding::cluster(Severity::Warning, "etcd.exchanged", message).hint(hint)
+}

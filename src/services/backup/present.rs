@@ -1,0 +1,86 @@
+//! Observes which data etcd has now.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::facts::backup::PresentData;
+use crate::facts::model::HostFacts;
+use crate::facts::probe::http::{answer, number};
+use crate::facts::requests::{FactRequests, HttpRequest, Probe};
+use crate::inventory::Inventory;
+use crate::services::{etcd_proxy, stores_users};
+use crate::shell::Procedure;
+
+const NAME: &str = "backup.present";
+/// The oldest key below `/kind/KuboardAuthUser/`, without its value.
+const OLDEST_USER: &str = r#"{"key":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyLw==","range_end":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyMA==","sort_target":"CREATE","sort_order":"ASCEND","limit":"1","keys_only":true,"serializable":true}"#;
+/// The same below `/kind/`.
+const OLDEST_OBJECT: &str = r#"{"key":"L2tpbmQv","range_end":"L2tpbmQw","sort_target":"CREATE","sort_order":"ASCEND","limit":"1","keys_only":true,"serializable":true}"#;
+
+/// Adds the request for a host that takes backups.
+pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
+    if !inventory.kuboard.is_present() {
+        return;
+    }
+    let body = if stores_users(inventory) { OLDEST_USER } else { OLDEST_OBJECT };
+    let Some(etcd) = &inventory.external_etcd else {
+        return requests.http.push(HttpRequest {
+            name: NAME,
+            host: "127.0.0.1".to_owned(),
+            port: inventory.etcd.client_port,
+            path: "/v3/kv/range",
+            body,
+            parse: read_member,
+            next: None,
+        });
+    };
+    requests.packages.insert("curl".to_owned());
+    let scheme = if etcd.tls.is_some() { "https" } else { "http" };
+    let members: Vec<String> =
+        etcd.endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect();
+    let args = [
+        ("members", members.join(" ")),
+        ("options", etcd_proxy::curl_options(etcd)),
+        ("request", body.to_owned()),
+    ];
+    let procedure = Procedure::new(NAME, include_str!("present.sh"), args);
+    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read_external });
+}
+
+fn read_member(output: &str, facts: &mut HostFacts) {
+    facts.backups.present = answer(output).json("the client port").ok().flatten().as_ref().and_then(present);
+}
+
+fn read_external(output: &str, facts: &mut HostFacts) {
+    let answers = serde_json::Deserializer::from_str(output).into_iter::<Value>().map_while(Result::ok);
+    facts.backups.present = answers.filter_map(|answer| present(&answer)).max_by_key(|data| data.revision);
+}
+
+/// An answer without a revision is an error, not an empty etcd.
+fn present(answer: &Value) -> Option<PresentData> {
+    let revision = number(&answer["header"]["revision"]);
+    (revision > 0).then(|| PresentData { lineage: number(&answer["kvs"][0]["create_revision"]), revision })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreadable_answer_is_not_an_empty_etcd() {
+        let empty = r#"{"header":{"revision":"7"}}"#;
+        let later = r#"{"header": {"revision": "9"}, "kvs": [{"create_revision": "8"}]}"#;
+        for (output, expected) in [
+            (String::new(), None),
+            ("<html>".to_owned(), None),
+            (r#"{"error":"permission denied"}"#.to_owned(), None),
+            (empty.to_owned(), Some(PresentData { lineage: 0, revision: 7 })),
+            (format!("{later}\n{empty}\n"), Some(PresentData { lineage: 8, revision: 9 })),
+        ] {
+            let mut facts = HostFacts::default();
+            read_external(&output, &mut facts);
+            assert_eq!(facts.backups.present, expected, "{output}");
+        }
+    }
+}

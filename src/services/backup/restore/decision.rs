@@ -1,0 +1,260 @@
+//! Decides whether the data is replaced, and with which backup.
+
+use super::findings;
+use crate::facts::backup::Backup;
+use crate::facts::lineage::DataHistory;
+use crate::facts::operations::{OperationKind, OperationRecord};
+use crate::plan::builder::PlanBuilder;
+use crate::plan::goal::{BackupArchive, Goal, RestoreRequest, RestoreSource};
+use crate::plan::model::Finding;
+use crate::resource::HostName;
+use crate::services::backup::{hosts, members, objects};
+use crate::services::etcd::{self, ClusterState};
+use crate::services::{kuboard, users_are_expected};
+
+pub(super) enum RestoreDecision<'d> {
+    /// No restore is requested or unfinished.
+    Nothing,
+    /// This source was restored before, and etcd has not lost its data since.
+    Repeated(String),
+    Refuse(Finding),
+    /// The unfinished restore ends, and the present data stays.
+    Abandon(&'d OperationRecord),
+    /// The unfinished restore has replaced the data on this host. Only its last steps are missing.
+    Finish(&'d OperationRecord, &'d HostName),
+    Replace(Box<Replacement<'d>>),
+}
+
+/// A restore that is about to run.
+pub(super) struct Replacement<'d> {
+    pub record: OperationRecord,
+    /// The host that has or gets the backup.
+    pub host: &'d HostName,
+    pub data: NewData<'d>,
+}
+
+/// The data that replaces the present one.
+#[derive(Clone, Copy)]
+pub(super) enum NewData<'d> {
+    OnHost(&'d Backup),
+    InFile(&'d BackupArchive),
+    /// The member on the host has it. It is saved under this name first.
+    OfMember(&'d str),
+}
+
+impl<'d> NewData<'d> {
+    pub(super) fn name(self) -> &'d str {
+        match self {
+            Self::OnHost(backup) | Self::InFile(BackupArchive { backup, .. }) => &backup.name,
+            Self::OfMember(name) => name,
+        }
+    }
+
+    pub(super) fn backup(self) -> Option<&'d Backup> {
+        match self {
+            Self::OnHost(backup) | Self::InFile(BackupArchive { backup, .. }) => Some(backup),
+            Self::OfMember(_) => None,
+        }
+    }
+}
+
+pub(super) fn decide<'d, 'a: 'd>(
+    builder: &PlanBuilder<'a>,
+    history: &'d DataHistory<'a>,
+    request: Option<&'d RestoreRequest>,
+) -> RestoreDecision<'d> {
+    if matches!(builder.goal, Goal::BackUp | Goal::Prepare { .. } | Goal::MoveOut) {
+        return RestoreDecision::Nothing;
+    }
+    let journal = &history.journal;
+    let request = request.filter(|request| journal.done().all(|record| record.id != request.id));
+    let decision = match (journal.unfinished(), request) {
+        // Users have worked since the restore was interrupted. Continuing it would remove their changes.
+        (Some(record), _) if is_outdated(builder, history, record) => {
+            Ok(match restored_on(builder, record) {
+                Some(host) => RestoreDecision::Finish(record, host),
+                None => RestoreDecision::Abandon(record),
+            })
+        }
+        (Some(record), Some(request)) if is_same(history, record, request) => {
+            resume(builder, history, record, &request.id)
+        }
+        (_, Some(request)) => start(builder, history, request),
+        (Some(record), None) if *builder.goal == Goal::AbandonRestore => abandon(builder, history, record),
+        (Some(record), None) => resume(builder, history, record, &record.id),
+        (None, None) => Ok(RestoreDecision::Nothing),
+    };
+    decision.unwrap_or_else(RestoreDecision::Refuse)
+}
+
+/// Whether a request names the unfinished restore, and its backup is still there.
+fn is_same(history: &DataHistory<'_>, record: &OperationRecord, request: &RestoreRequest) -> bool {
+    let Some(backup) = record.backup.as_ref().filter(|name| history.find(name).is_some()) else {
+        return false;
+    };
+    match &request.source {
+        RestoreSource::Backup(source) => history.find(source).is_some_and(|(_, found)| found.name == *backup),
+        RestoreSource::File(archive) | RestoreSource::Kuboard { archive, .. } => {
+            archive.backup.name == *backup
+        }
+        RestoreSource::Member { host, .. } if record.is_format_2() => backup.ends_with(&format!("Z-{host}")),
+        RestoreSource::Member { host, .. } => record.subject == host.as_str(),
+    }
+}
+
+fn start<'d, 'a: 'd>(
+    builder: &PlanBuilder<'a>,
+    history: &'d DataHistory<'a>,
+    request: &'d RestoreRequest,
+) -> Result<RestoreDecision<'d>, Finding> {
+    let (kind, subject) = match &request.source {
+        RestoreSource::Backup(source) => {
+            (OperationKind::Restore, history.find(source).map_or(source.as_str(), |(_, backup)| &backup.name))
+        }
+        source @ RestoreSource::Kuboard { .. } => (OperationKind::Migration, source.name()),
+        source => (OperationKind::Restore, source.name()),
+    };
+    let journal = &history.journal;
+    let was_restored =
+        journal.done().any(|record| record.subject == subject || record.backup.as_deref() == Some(subject));
+    let is_intact = journal.unfinished().is_none() && has_data(builder, history) && !history.is_lost();
+    if was_restored && is_intact && !request.again {
+        return Ok(RestoreDecision::Repeated(subject.to_owned()));
+    }
+    let (host, data) = locate(builder, history, &request.source)?;
+    let record = OperationRecord::new(kind, subject, &request.id, journal.next_sequence());
+    checked(builder, history, Replacement { record, host, data })
+}
+
+fn locate<'d, 'a: 'd>(
+    builder: &PlanBuilder<'a>,
+    history: &'d DataHistory<'a>,
+    source: &'d RestoreSource,
+) -> Result<(&'d HostName, NewData<'d>), Finding> {
+    let inventory = builder.inventory;
+    let set_up = hosts(builder);
+    let is_external = inventory.external_etcd.is_some();
+    if is_external && set_up.is_empty() {
+        return Err(objects::not_set_up());
+    }
+    match source {
+        RestoreSource::Backup(name) => {
+            let (host, backup) = history.find(name).ok_or_else(|| findings::not_found(name))?;
+            Ok((host, NewData::OnHost(backup)))
+        }
+        RestoreSource::Member { host, backup } => {
+            if etcd::replaced_members(builder, &history.journal).contains(&host) {
+                return Err(findings::outdated_member(host));
+            }
+            let name = backup.as_ref().filter(|_| etcd::has_data(builder, host));
+            Ok((host, NewData::OfMember(name.ok_or_else(|| findings::empty_member(host))?)))
+        }
+        RestoreSource::File(archive) | RestoreSource::Kuboard { archive, .. } => {
+            let mut reachable =
+                members(inventory).iter().filter(|host| builder.observed.host(host).is_some());
+            let host = reachable.find(|host| !is_external || set_up.contains(host));
+            Ok((host.ok_or_else(|| findings::not_found(&archive.backup.name))?, NewData::InFile(archive)))
+        }
+    }
+}
+
+/// Runs an unfinished restore again. Each attempt has its own sequence number, because an unreachable host may have finished the last one.
+fn resume<'d, 'a: 'd>(
+    builder: &PlanBuilder<'a>,
+    history: &'d DataHistory<'a>,
+    record: &OperationRecord,
+    id: &str,
+) -> Result<RestoreDecision<'d>, Finding> {
+    let name = record.backup.as_deref().unwrap_or_default();
+    let found = history.find(name).ok_or_else(|| findings::not_found(name));
+    let decision = found.and_then(|(host, backup)| {
+        let sequence = history.journal.next_sequence();
+        let record = OperationRecord { id: id.to_owned(), sequence, ..record.clone() };
+        checked(builder, history, Replacement { record, host, data: NewData::OnHost(backup) })
+    });
+    decision.map_err(findings::cannot_continue)
+}
+
+fn checked<'d>(
+    builder: &PlanBuilder<'_>,
+    history: &DataHistory<'_>,
+    replacement: Replacement<'d>,
+) -> Result<RestoreDecision<'d>, Finding> {
+    let inventory = builder.inventory;
+    let Replacement { host, data, .. } = replacement;
+    let is_empty = match data.backup() {
+        Some(backup) => !history.has_data(backup),
+        None => {
+            builder.observed.host(host).and_then(|observed| observed.etcd.as_ref()?.users.known())
+                == Some(&false)
+        }
+    };
+    if data.backup().is_some_and(|backup| !history.fits(backup)) {
+        return Err(findings::other_format(inventory, data.name()));
+    }
+    if is_empty && users_are_expected(inventory, builder.observed) {
+        return Err(findings::without_users(&replacement.record.subject));
+    }
+    if !members(inventory).contains(host) {
+        return Err(findings::on_former_member(host, data.name()));
+    }
+    Ok(RestoreDecision::Replace(Box::new(replacement)))
+}
+
+fn abandon<'d>(
+    builder: &PlanBuilder<'_>,
+    history: &DataHistory<'_>,
+    record: &'d OperationRecord,
+) -> Result<RestoreDecision<'d>, Finding> {
+    let has_old_data = builder.inventory.external_etcd.is_some()
+        || match etcd::assess(builder.inventory, builder.observed).verdict {
+            ClusterState::Formed | ClusterState::Emptied | ClusterState::Stopped => true,
+            ClusterState::Fresh => record.replaced.is_empty(),
+            _ => false,
+        };
+    if has_old_data && restored_on(builder, record).is_none() {
+        return Ok(RestoreDecision::Abandon(record));
+    }
+    let undo = record.undo.as_ref().and_then(|name| history.find(name)).map(|(_, backup)| backup);
+    Err(findings::too_late(record, undo.filter(|backup| history.has_data(backup))))
+}
+
+/// Whether clients use etcd again, although the restore stopped them.
+fn is_outdated(builder: &PlanBuilder<'_>, history: &DataHistory<'_>, record: &OperationRecord) -> bool {
+    let inventory = builder.inventory;
+    // Format 2 recorded a restore while the replicas still ran. With an external etcd, it left the record when a later restore ended.
+    let may_be_superseded = inventory.external_etcd.is_some() && history.journal.done().next().is_some();
+    (!record.is_format_2() || may_be_superseded) && has_clients(builder) && has_data(builder, history)
+}
+
+/// Whether something can write to etcd. Without Kuboard, kuboard-ha cannot stop the clients.
+pub(super) fn has_clients(builder: &PlanBuilder<'_>) -> bool {
+    let replicas = &builder.inventory.kuboard.hosts;
+    replicas.is_empty() || replicas.iter().filter_map(|host| builder.observed.host(host)).any(kuboard::runs)
+}
+
+/// Whether etcd works and has users or, without Kuboard, any key.
+fn has_data(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> bool {
+    let inventory = builder.inventory;
+    if inventory.external_etcd.is_some() {
+        return history.present().is_some_and(|present| present.lineage > 0);
+    }
+    let healthy = etcd::member_to_save(builder).filter(|(_, has_quorum)| *has_quorum);
+    let member = healthy.and_then(|(host, _)| builder.observed.host(host)?.etcd.as_ref());
+    member.is_some_and(|etcd| {
+        let found = if inventory.kuboard.is_present() { &etcd.users } else { &etcd.stored };
+        found.known() == Some(&true)
+    })
+}
+
+/// The host of the restore, if etcd has the data of the backup already.
+fn restored_on<'d>(builder: &PlanBuilder<'_>, record: &'d OperationRecord) -> Option<&'d HostName> {
+    let host = record.host.as_ref().filter(|_| !record.is_format_2())?;
+    let observed = builder.observed.host(host)?;
+    let is_restored = if builder.inventory.external_etcd.is_some() {
+        observed.baseline().is_some_and(|baseline| baseline.generation == record.sequence)
+    } else {
+        !record.replaced.contains(&observed.etcd.as_ref()?.data.as_ref()?.cluster_id)
+    };
+    is_restored.then_some(host)
+}

@@ -1,0 +1,84 @@
+//! `up --restore`: replaces the data of etcd with a backup.
+//!
+//! The order is: check everything, save the present data, stop the replicas, record the start, replace the data, record the end. A run
+//! that ends before the record has replaced nothing. After it, the next `up` continues.
+
+mod decision;
+mod findings;
+mod jobs;
+mod secrets;
+
+use crate::facts::Facts;
+use crate::facts::backup::Backup;
+use crate::facts::operations::{Journal, OperationState};
+use crate::inventory::Inventory;
+use crate::plan::builder::{PlanBuilder, Rest};
+use crate::plan::goal::{RestoreRequest, RestoreSource};
+use crate::services::{data_history, etcd};
+
+use decision::{RestoreDecision, decide};
+
+const STAGE: &str = "restore";
+
+/// Adds the jobs of a restore that was requested or interrupted. Everything else is planned afterwards, because it depends on the restored
+/// data.
+pub fn restore(builder: &mut PlanBuilder<'_>) {
+    let history = data_history(builder.inventory, builder.observed);
+    let mut request = builder.goal.restore();
+    if let Some(RestoreRequest { source: RestoreSource::Member { host, backup: backup @ None }, .. }) =
+        &mut request
+    {
+        *backup = history.unused_names(host).next();
+    }
+    builder.stage(STAGE, "Restore");
+    match decide(builder, &history, request.as_ref()) {
+        RestoreDecision::Nothing => {}
+        RestoreDecision::Repeated(subject) => builder.find(findings::restored_before(&subject)),
+        RestoreDecision::Refuse(finding) => {
+            builder.find(finding);
+            builder.end_part(Rest::CheckedLater);
+        }
+        RestoreDecision::Abandon(record) => {
+            builder.find(findings::abandoned(record));
+            builder.journal("restore.abandon", STAGE, &[record.with_state(OperationState::Abandoned)], &[]);
+            builder.end_part(Rest::CheckedLater);
+        }
+        RestoreDecision::Finish(record, host) => {
+            jobs::finish(builder, record, host, &[]);
+            builder.end_part(Rest::CheckedLater);
+        }
+        RestoreDecision::Replace(replacement) => {
+            etcd::check_restore(builder, &history.journal);
+            if !builder.is_blocked() {
+                jobs::replace(builder, &history, *replacement);
+            }
+            builder.end_part(Rest::CheckedNow);
+        }
+    }
+}
+
+/// Adds the jobs that set aside the data of members which missed a restore. The next plan adds them to the restored cluster.
+pub(crate) fn returned_members(builder: &mut PlanBuilder<'_>) {
+    let journal = Journal::of(builder.inventory, builder.observed);
+    for host in etcd::replaced_members(builder, &journal) {
+        builder.find(findings::missed(host));
+        builder.stage("etcd", "etcd");
+        let mut job = builder.job("etcd.stop", "etcd", host);
+        etcd::set_aside(&mut job);
+        job.done();
+        builder.end_part(Rest::CheckedLater);
+    }
+}
+
+/// Whether a host has recorded the restore with this id, so that a plain `up` continues it.
+pub fn has_begun(facts: &Facts, id: &str) -> bool {
+    facts.hosts.keys().filter_map(|host| facts.host(host)).any(|observed| observed.has_begun(id))
+}
+
+/// The backup that undoes the restore with this id, if the replaced data had any content.
+pub(crate) fn undo<'f>(inventory: &'f Inventory, facts: &'f Facts, id: &str) -> Option<&'f Backup> {
+    let history = data_history(inventory, facts);
+    let record = history.journal.done().rfind(|record| record.id == id)?;
+    let (_, backup) = history.find(record.undo.as_ref()?)?;
+    history.has_data(backup).then_some(backup)
+}

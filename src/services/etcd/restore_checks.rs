@@ -1,0 +1,82 @@
+//! What a restore must know about the members: whether their data may be replaced, which one has the present data, and which ones missed
+//! an earlier restore.
+
+use std::cmp::Reverse;
+
+use super::assessment::MemberState;
+use super::findings::FindingContext;
+use super::member_view::MemberView;
+use super::{assess, immutable_settings};
+use crate::facts::operations::Journal;
+use crate::plan::builder::PlanBuilder;
+use crate::resource::HostName;
+
+/// Adds the findings that forbid to replace the data of the members.
+pub(crate) fn check_restore(builder: &mut PlanBuilder<'_>, journal: &Journal) {
+    immutable_settings::report_changes(builder, &[immutable_settings::DATA_DIR]);
+    let assessment = assess(builder.inventory, builder.observed);
+    let context = FindingContext::new(builder, &assessment);
+    let mut findings = Vec::from_iter(context.quorum_left_out());
+    for view in &context.views {
+        let Some(state) = assessment.members.get(view.host) else { continue };
+        let is_refused = match state {
+            MemberState::Foreign => !is_ours(view, journal),
+            state => matches!(state, MemberState::DiskMissing | MemberState::NotObserved),
+        };
+        findings.extend(context.member(view.host, state).filter(|_| is_refused));
+    }
+    for finding in findings {
+        builder.find(finding);
+    }
+}
+
+/// Whether kuboard-ha created the data. An interrupted restore puts it in place before it can record the new cluster.
+fn is_ours(view: &MemberView<'_>, journal: &Journal) -> bool {
+    let mut interrupted = journal.records().iter().filter(|record| !record.is_done());
+    view.is_ours()
+        || view.reached.is_some_and(|observed| {
+            interrupted.any(|record| {
+                record.host.as_ref() == Some(view.host) && (record.is_format_2() || observed.knows(record))
+            })
+        })
+}
+
+/// The member with the newest copy of the present data, and whether it has quorum.
+pub(crate) fn member_to_save<'a>(builder: &PlanBuilder<'a>) -> Option<(&'a HostName, bool)> {
+    let journal = Journal::of(builder.inventory, builder.observed);
+    let replaced = replaced_members(builder, &journal);
+    let views = MemberView::all(builder.inventory, builder.observed).into_iter();
+    let readable =
+        views.filter(|view| view.has_wal() && view.damage().is_none() && !replaced.contains(&view.host));
+    // All healthy members have the same data. Their indexes differ only by the moment of the observation.
+    let best = readable.min_by_key(|view| {
+        let index = view.status().filter(|_| !view.is_healthy()).map(|status| status.raft_index);
+        Reverse((view.is_healthy(), index))
+    })?;
+    Some((best.host, best.is_healthy()))
+}
+
+/// The members that still belong to a cluster that a restore has replaced.
+pub(crate) fn replaced_members<'a>(builder: &PlanBuilder<'a>, journal: &Journal) -> Vec<&'a HostName> {
+    let views = MemberView::all(builder.inventory, builder.observed);
+    let ours = views.iter().filter(|view| is_ours(view, journal) && (view.is_ours() || view.has_wal()));
+    let (replaced, current): (Vec<&MemberView<'_>>, Vec<_>) =
+        ours.partition(|view| was_replaced(view, journal));
+    // A majority may have served users since, and a user may have returned to the old data by hand. Then only the user can choose.
+    let has_successor = current.iter().any(|view| view.has_wal() && view.recorded_cluster().is_some());
+    if !has_successor || replaced.len() > views.len() / 2 {
+        return Vec::new();
+    }
+    let is_current = |view: &MemberView<'_>| {
+        current.iter().any(|other| other.recorded_cluster() == view.recorded_cluster())
+    };
+    replaced.into_iter().filter(|view| !is_current(view)).map(|view| view.host).collect()
+}
+
+fn was_replaced(view: &MemberView<'_>, journal: &Journal) -> bool {
+    journal.done().any(|record| {
+        let has_missed_it = record.left_out.contains(view.host.as_str())
+            && view.reached.is_some_and(|observed| !observed.knows(record));
+        has_missed_it || view.recorded_cluster().is_some_and(|id| record.replaced.contains(id))
+    })
+}
