@@ -7,7 +7,8 @@
 //! - `base`: `bare` machines, or ones that `up` left `running` with the inventory `was` (the same file unless said),
 //!   `was-with` a merge patch on it.
 //! - `events`: what happened since (see `world/events.rs`), in order.
-//! - `goal`: `rotate-secrets`, `rotate-agent-key`, `adopt`, `back-up`, `prepare` or `restore SOURCE`; otherwise the hosts match the inventory.
+//! - `goal`: `rotate-secrets`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`, `accept-data-loss`,
+//!   `prepare` or `restore SOURCE`; otherwise the hosts match the inventory.
 //! - `member`: the host whose data `restore` saves as SOURCE first.
 //! - `show`: only jobs with this in their name are listed, the others counted.
 //! - `patch`: a merge patch on the facts that a look gives then, for what no event says.

@@ -136,9 +136,9 @@ fn next_run_finishes_an_interrupted_rotation_of_secrets() {
         for id in rotated {
             assert_eq!(values(&last, id).len(), 1, "{id} differs after {} on {host}", step.resource);
         }
-        let is_recorded =
-            |host| last.host(host).unwrap().manifest.keys().any(|entry| entry.starts_with("rotation "));
-        assert!(!inventory.hosts.keys().any(is_recorded));
+        let is_started =
+            |host| last.host(host).unwrap().manifest.values().any(|value| value.ends_with(" started"));
+        assert!(!inventory.hosts.keys().any(is_started));
     }
     for id in rotated {
         assert_ne!(values(&last, id), values(&before, id), "{id} was not replaced");

@@ -6,5 +6,6 @@ mod fuzz;
 mod golden_app;
 mod golden_balancer;
 mod golden_etcd;
+mod histories;
 mod interleaving;
 mod plans_app;

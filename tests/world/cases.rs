@@ -56,7 +56,8 @@ pub fn world(path: &Path) -> World {
     world
 }
 
-/// What the plan of a case is for: `"goal": "rotate-secrets"`, `rotate-agent-key`, `adopt`, `back-up`, `prepare` or `restore SOURCE`.
+/// What the plan of a case is for: `"goal": "rotate-secrets"`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`,
+/// `accept-data-loss`, `prepare` or `restore SOURCE`.
 pub fn goal(path: &Path) -> Goal {
     let case = read(path);
     let id = "5eed".to_owned();
@@ -65,6 +66,8 @@ pub fn goal(path: &Path) -> Goal {
         Some("rotate-secrets") => Goal::RotateSecrets(Rotation { id, agent_key: false }),
         Some("rotate-agent-key") => Goal::RotateSecrets(Rotation { id, agent_key: true }),
         Some("adopt") => Goal::Adopt,
+        Some("abandon-restore") => Goal::AbandonRestore,
+        Some("accept-data-loss") => Goal::AcceptDataLoss,
         Some("back-up") => Goal::BackUp,
         Some("prepare") => Goal::Prepare { beside: case["beside"].as_str().map(HostName::new) },
         Some(goal) => match goal.strip_prefix("restore ") {

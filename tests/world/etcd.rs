@@ -64,6 +64,8 @@ pub struct Cluster {
     pub(super) stored: bool,
     /// How many members were added after the bootstrap.
     added: usize,
+    /// Whether a restore has formed its successor.
+    replaced: bool,
 }
 
 impl Cluster {
@@ -142,9 +144,10 @@ impl World {
     fn join(&self, host: &HostName, list: &str) -> Result<Log, &'static str> {
         let url = self.url(host);
         let is_running = |id: &String| {
-            self.etcd
-                .values()
-                .any(|etcd| etcd.process.is_some() && etcd.log.as_ref().is_some_and(|log| log.cluster == *id))
+            !self.clusters[id].replaced
+                && self.etcd.values().any(|etcd| {
+                    etcd.process.is_some() && etcd.log.as_ref().is_some_and(|log| log.cluster == *id)
+                })
         };
         let mut known = self.clusters.iter().filter(|(id, _)| is_running(id));
         let found = known.find_map(|(id, cluster)| Some((id, cluster, cluster.entry(&url)?)));
@@ -239,8 +242,12 @@ impl World {
             (etcd.process, etcd.complaint) = (None, Some("removed".to_owned()));
         }
         self.clusters.insert(id.to_owned(), cluster);
-        let served: Vec<&String> =
-            self.clusters.iter().filter(|(_, cluster)| cluster.index > 0).map(|(id, _)| id).collect();
+        let served: Vec<&String> = self
+            .clusters
+            .iter()
+            .filter(|(_, cluster)| cluster.index > 0 && !cluster.replaced)
+            .map(|(id, _)| id)
+            .collect();
         if served.len() > 1 {
             self.violations.push(format!("more than one cluster accepted writes: {served:?}"));
         }
@@ -346,6 +353,18 @@ impl World {
                 Ok(())
             }
         }
+    }
+
+    /// Gives a host the data of a new cluster with only its member, as `etcdutl snapshot restore` does. Later clusters have greater ids.
+    pub(super) fn place_snapshot(&mut self, host: &HostName) {
+        if self.etcd_mut(host).log.is_some() {
+            self.violations.push(format!("a snapshot was placed on the data of {host}"));
+        }
+        self.clusters.values_mut().for_each(|cluster| cluster.replaced = true);
+        let id = format!("ffffffff{:08x}", self.clusters.len());
+        let own = member((host.as_str(), &self.url(host)));
+        self.etcd_mut(host).log = Some(Log { cluster: id.clone(), member: own.id.clone(), ..Log::default() });
+        self.clusters.insert(id, Cluster { members: vec![own], stored: true, ..Cluster::default() });
     }
 
     /// Moves the data to `aside-*`. Nothing deletes it.

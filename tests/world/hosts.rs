@@ -181,6 +181,7 @@ impl World {
         }
         match &step.action {
             Action::Call(call) if call.name == "etcd.remove-member" => return self.remove_member(call),
+            Action::Call(call) if call.name == "etcd.place-snapshot" => self.place_snapshot(host),
             Action::SetAside { path } if *path == self.inventory.etcd.data_dir => self.set_aside(host),
             _ => {}
         }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::facts::{Facts, HostFacts};
 use crate::facts::backup::PresentData;
 use crate::facts::manifest::{BASELINE, Baseline, INSTALLATION};
 use crate::facts::operations::Journal;
+use crate::facts::{Facts, HostFacts};
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};

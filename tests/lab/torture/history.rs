@@ -109,20 +109,14 @@ impl History {
         }
     }
 
-    /// Reads the progress of the restore from the hosts. It has finished when a host records another cluster than the one in the entry
-    /// `ID NAME CLUSTER`.
+    /// Reads the progress of the restore from the hosts. Their records start with `ID SEQUENCE STATE`.
     fn follow_restore(&mut self, observations: &BTreeMap<String, Observation>) {
         let entries: Vec<(&str, &str)> = observations
             .values()
             .flat_map(|observation| observation.named("restore"))
             .filter(|(id, _)| !self.finished_restores.contains(*id))
             .collect();
-        let clusters: BTreeSet<&str> =
-            observations.values().flat_map(|observation| observation.all("cluster")).collect();
-        let is_finished = |(_, rest): &(&str, &str)| {
-            let (name, replaced) = rest.split_once(' ').unwrap_or_default();
-            name == "done" || clusters.iter().any(|cluster| *cluster != replaced)
-        };
+        let is_finished = |(_, rest): &(&str, &str)| rest.split(' ').nth(1) == Some("done");
         if entries.iter().any(is_finished) {
             self.restore = Restore::None;
         } else if !entries.is_empty() {

@@ -30,7 +30,7 @@ done
 done
 if [ -f "$state/manifest" ]; then
     sed -n 's/^file /recorded /p' "$state/manifest"
-    sed -n 's/^backup restore /restore /p; s/^etcd cluster-id /cluster /p' "$state/manifest"
+    sed -n 's/^operation restore:[^ ]* /restore /p; s/^etcd cluster-id /cluster /p' "$state/manifest"
     grep -vE '^(file|backup|install|etcd|questdb|kuboard|load_balancer|balancer|shown) [^ ]+ ' "$state/manifest" | sed 's/^/torn /'
 fi
 find /etc /opt/kuboard-ha /usr/local/bin /usr/libexec /var/lib/kuboard "$state" -xdev \

@@ -1,0 +1,149 @@
+//! Lets the real operations run on a [`Site`].
+
+use std::fmt::Write as _;
+use std::fs::File;
+
+use kuboard_ha::facts::Facts;
+use kuboard_ha::facts::backup::{Backup, BackupFormat};
+use kuboard_ha::host::cancel::Cancel;
+use kuboard_ha::plan::model::{Job, Plan, Planning, Risk};
+use kuboard_ha::planner::plan;
+use kuboard_ha::resource::HostName;
+use kuboard_ha::run::apply::{ApplyOutcome, FailedPrecondition};
+use kuboard_ha::run::operations::{OperationError, Phase, Platform};
+use kuboard_ha::run::{Cluster, Operator, Outcome, RunError};
+use sha2::{Digest as _, Sha256};
+
+use super::site::{OLD, Site};
+
+impl Site {
+    fn facts(&self, phase: &Phase) -> Facts {
+        if phase.inventory.hosts.contains_key(&HostName::new(OLD)) {
+            return self.observe_old();
+        }
+        let mut facts = self.observe_cluster();
+        facts.hosts.retain(|host, _| phase.inventory.hosts.contains_key(host));
+        facts
+    }
+}
+
+impl Platform for Site {
+    async fn observe(&mut self, phase: &Phase) -> Result<Facts, OperationError> {
+        Ok(self.facts(phase))
+    }
+
+    fn plan(&self, phase: &Phase, facts: &Facts) -> Planning {
+        let mut planning = plan(&phase.inventory, facts, &phase.goal);
+        planning.findings.extend(phase.findings.iter().cloned());
+        planning
+    }
+
+    async fn run(&mut self, phase: &Phase) -> Result<Outcome, RunError> {
+        let mut pipeline = Pipeline { yes: self.yes || phase.is_confirmed };
+        phase.converge(&mut Connected { site: self, phase }, &mut pipeline, &Cancel::new()).await
+    }
+
+    async fn download(
+        &mut self,
+        _: &Phase,
+        _: &HostName,
+        folder: &str,
+        into: File,
+    ) -> Result<(), OperationError> {
+        let saved = &self.saved[folder.rsplit('/').next().unwrap()];
+        let Backup { name, revision, users, keys, identity, format, .. } = &saved.backup;
+        let mut info =
+            format!("taken {}\nrevision {revision}\nsize 1\nusers {users}\nclusters 0\n", saved.taken);
+        let mut more = serde_json::to_value(identity).unwrap();
+        more["keys"] = (*keys).into();
+        for (key, value) in more.as_object().unwrap().iter().filter(|(_, value)| !value.is_null()) {
+            let _ = writeln!(info, "{key} {}", value.to_string().trim_matches('"'));
+        }
+        let data = if *format == Some(BackupFormat::Objects) { "objects" } else { "etcd.db" };
+        let mut files =
+            vec![("info".to_owned(), info.into_bytes()), (data.to_owned(), Sha256::digest([]).to_vec())];
+        files.extend(
+            saved
+                .secrets
+                .iter()
+                .map(|(id, print)| (format!("secrets/{id}"), self.secrets[print].clone().into())),
+        );
+        let mut archive = tar::Builder::new(into);
+        for (path, content) in files {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            header.set_mode(0o600);
+            archive.append_data(&mut header, format!("{name}/{path}"), &content[..]).unwrap();
+        }
+        archive.finish().unwrap();
+        Ok(())
+    }
+}
+
+/// Confirms like `up` without a terminal.
+struct Pipeline {
+    yes: bool,
+}
+
+impl Operator for Pipeline {
+    async fn confirm(&mut self, planning: &Planning, _: &Facts) -> bool {
+        self.yes || planning.plan.risk() < Risk::Replace
+    }
+}
+
+struct Connected<'a> {
+    site: &'a mut Site,
+    phase: &'a Phase,
+}
+
+impl Cluster for Connected<'_> {
+    async fn observe(&mut self) -> Facts {
+        self.site.settle();
+        self.site.facts(self.phase)
+    }
+
+    fn plan(&self, facts: &Facts) -> Planning {
+        self.site.plan(self.phase, facts)
+    }
+
+    async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
+        let mut outcome = ApplyOutcome::default();
+        for job in &plan.jobs {
+            if outcome.is_complete() {
+                self.job(job, &mut outcome);
+            }
+        }
+        Ok(outcome)
+    }
+}
+
+impl Connected<'_> {
+    fn job(&mut self, job: &Job, outcome: &mut ApplyOutcome) {
+        let site = &mut *self.site;
+        if let Some(guard) = job.guards.iter().find(|guard| !site.world.precondition_holds(guard, &job.host))
+        {
+            let failed = FailedPrecondition {
+                host: job.host.clone(),
+                job: job.id.clone(),
+                precondition: guard.title.clone(),
+            };
+            return outcome.failed_preconditions.push(failed);
+        }
+        if site.killed_at.is_some_and(|start| job.id.as_str().starts_with(start)) {
+            site.steps_left = 0;
+        }
+        for (index, step) in job.steps.iter().enumerate() {
+            if site.steps_left == 0 || site.failure.is_some() {
+                break;
+            }
+            if index == 0 {
+                site.jobs.push(job.id.to_string());
+            }
+            site.steps_left -= 1;
+            site.failure =
+                site.step(&job.host, step).err().map(|why| format!("{} {}: {why}", job.id, step.resource));
+            outcome.changed += 1;
+        }
+        outcome.interrupted = site.steps_left == 0 || site.failure.is_some();
+    }
+}
