@@ -2,6 +2,7 @@
 
 mod apply;
 mod artifact;
+mod backups;
 mod balancing;
 mod contract;
 mod interpreters;

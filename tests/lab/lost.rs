@@ -134,9 +134,9 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
         let files = std::fs::read_dir(s3.bucket.join("kuboard")).unwrap();
         files.filter(|file| file.as_ref().unwrap().file_name().to_string_lossy().ends_with(end)).count()
     };
-    assert_eq!((copies("Z-store.tar.age"), copies("")), (1, 1));
+    assert_eq!((copies(".snapshot.tar.age"), copies("")), (1, 1));
     lab.run(&["backup"]).exits(0).says("copies in s3:backups/kuboard: the newest is 0 min old");
-    assert_eq!((copies("Z-store.tar.age"), copies("Z-store.audit-log.tar.age"), copies("")), (2, 1, 3));
+    assert_eq!((copies(".snapshot.tar.age"), copies(".audit-log.tar.age"), copies("")), (2, 1, 3));
     for (password, files) in [(PASSWORD, 1), (WRONG_PASSWORD, 0)] {
         assert!(!lab.printed().contains(password));
         assert_eq!(private_files(lab, lab.hosts.keys(), password), files);

@@ -2,6 +2,7 @@
 //! restores one. If kuboard-ha does not manage etcd, the hosts of the replicas save the objects of Kuboard.
 
 mod audit_log;
+pub(crate) mod findings;
 mod objects;
 mod off_site;
 mod probe;
@@ -37,10 +38,18 @@ const SERVICE: &str = "kuboard-ha-backup.service";
 const TIMER: &str = "kuboard-ha-backup.timer";
 
 /// Functions that all scripts on the hosts share.
-const FUNCTIONS: &str = include_str!("retention.sh");
+const FUNCTIONS: &str = concat!(
+    include_str!("failure.sh"),
+    "\n",
+    include_str!("space.sh"),
+    "\n",
+    include_str!("catalog.sh"),
+    "\n",
+    include_str!("retention.sh")
+);
 /// Functions for the folders with backups.
 const STORE: &str = include_str!("store.sh");
-/// The function that adds what a restore needs besides the data.
+/// Functions that both formats of etcd backups share.
 const BUNDLE: &str = include_str!("bundle.sh");
 
 const MOMENT: Duration = Duration::from_secs(30);
@@ -77,6 +86,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
     off_site::plan(builder);
     audit_log::plan(builder);
+    findings::report(builder);
 }
 
 /// Adds the jobs that take a backup now on every etcd host. One host also copies it to another place, if the inventory says so.
@@ -238,6 +248,7 @@ fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 3], Rend
         state => manual::state(inventory),
         data_dir => quote(&inventory.etcd.data_dir),
         users => users_prefix(inventory),
+        has_kuboard => !inventory.kuboard.hosts.is_empty(),
         host => host.as_str(),
         script => SCRIPT,
         time => time(inventory, host),

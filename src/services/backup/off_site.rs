@@ -5,6 +5,7 @@ use std::time::Duration;
 use minijinja::context;
 
 use crate::facts::Facts;
+use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::facts::service::BackupCopy;
 use crate::inventory::{Inventory, OffSiteFolder};
@@ -27,6 +28,8 @@ pub const SCRIPT: &str = "/opt/kuboard-ha/etcd/copy-backup";
 pub const DATA: &str = "now";
 const PACKAGES: [&str; 2] = ["age", "rclone"];
 const COPY: &str = "backup.copy";
+/// The entry of the manifest that the script puts into the names of the copies.
+const INSTALLATION: &str = "backup installation";
 const MOMENT: Duration = Duration::from_secs(30);
 /// Longer than the limits in the script.
 const LIMIT: Duration = Duration::from_hours(1);
@@ -65,6 +68,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "Backups");
     let copying = copying_host(builder);
     let is_first = newest_copy(builder.inventory, builder.observed).is_none();
+    let installation =
+        members.iter().find_map(|host| builder.facts.host(host)?.manifest.get(INSTALLATION).cloned());
     for host in &hosts {
         let script = match script(builder.inventory, folder, host) {
             Ok(script) => script,
@@ -73,14 +78,26 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new("backup.schedule", host)]);
         job.packages(&PACKAGES, "they copy backups to another place");
+        if let Some(id) = installation.as_ref().filter(|_| !members.contains(host)) {
+            job.record(INSTALLATION, id);
+        }
         job.file(script);
         // So that a mistake in the configuration shows now.
-        let has_backups = job.host().is_some_and(|observed| !observed.backups.backups.is_empty());
+        let has_backups = job.host().is_some_and(has_backup_to_copy);
         if copying.as_ref() == Some(host) && has_backups && (is_first || changed.contains(host)) {
             copy_now(&mut job, DATA);
         }
         job.done();
     }
+}
+
+/// The script copies no backup of another installation, and none from the future.
+fn has_backup_to_copy(observed: &HostFacts) -> bool {
+    observed.backups.backups.iter().any(|backup| {
+        let owner = backup.identity.as_ref().and_then(|identity| identity.installation.as_ref());
+        let is_own = owner.is_none() || owner == observed.manifest.get(INSTALLATION);
+        is_own && !observed.backups.future.contains(&backup.name)
+    })
 }
 
 /// Adds the step that copies the newest backup of the host now, if the inventory asks for copies. `what` is [`DATA`] or `audit-log`.
@@ -115,10 +132,14 @@ pub fn copying_host(builder: &PlanBuilder<'_>) -> Option<HostName> {
 
 /// The newest copy that any host has seen.
 pub fn newest_copy<'f>(inventory: &Inventory, facts: &'f Facts) -> Option<&'f BackupCopy> {
-    let folder = format!("{}/", inventory.backup.copy_to.as_ref()?.rclone);
     let seen = facts.hosts.keys().filter_map(|host| facts.host(host)?.backups.newest_copy.as_ref());
-    // A host may have seen the folder of an earlier inventory.
-    seen.filter(|copy| copy.name.starts_with(&folder)).min_by_key(|copy| copy.age)
+    seen.filter(|copy| is_in_folder(inventory, &copy.name)).min_by_key(|copy| copy.age)
+}
+
+/// Whether a copy is in the folder of `backup.copy_to`. A host may have seen the folder of an earlier inventory.
+pub(super) fn is_in_folder(inventory: &Inventory, name: &str) -> bool {
+    let folder = inventory.backup.copy_to.as_ref();
+    folder.is_some_and(|folder| name.starts_with(&format!("{}/", folder.rclone)))
 }
 
 /// Removes the configuration, which contains passwords, and the script from all hosts except these.

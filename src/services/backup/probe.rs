@@ -2,10 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::facts::backup::{BackupFormat, BackupIdentity, BackupReason};
 use crate::facts::model::HostFacts;
 use crate::facts::requests::Probe;
 use crate::facts::service::{AuditLogBackup, Backup, BackupCopy, BackupFacts, BackupFailure};
 use crate::shell::Procedure;
+
+/// Clocks may differ by this many seconds, as in `retention.sh`. A later date is in the future.
+const SKEW: u64 = 900;
+/// For how many seconds an off-site copy of another installation is reported: twice the longest interval.
+const RECENT: u64 = 2 * 24 * 3600;
 
 /// The probe that lists the backups of the cluster.
 pub fn probe() -> Probe {
@@ -36,6 +42,8 @@ fn read(output: &str, facts: &mut HostFacts) {
         names.collect::<Vec<_>>()
     };
     let failure = |file: &str| failure(files.get(file)?, now);
+    let foreign =
+        ["copy-foreign", "audit-log/copy-foreign"].into_iter().filter_map(|file| copy(files.get(file)?, now));
     facts.backups = BackupFacts {
         backups: directories("").into_iter().filter_map(|(name, lines)| backup(name, lines, now)).collect(),
         failure: failure("failed"),
@@ -47,8 +55,23 @@ fn read(output: &str, facts: &mut HostFacts) {
             .collect(),
         audit_log_failure: failure("audit-log/failed"),
         present: facts.backups.present,
-        ..BackupFacts::default()
+        now,
+        future: files.iter().flat_map(|(file, lines)| future(file, lines, now)).map(str::to_owned).collect(),
+        foreign_copy: foreign.filter(|copy| copy.age < RECENT).min_by_key(|copy| copy.age),
     };
+}
+
+/// The names with a future date in one file: `NAME`, `audit-log/NAME` or `STORAGE:FOLDER/FILE`.
+fn future<'o>(file: &'o str, lines: &Lines<'o>, now: u64) -> Vec<&'o str> {
+    if file.ends_with("copy-dates") {
+        return lines.iter().filter(|(taken, _)| is_future(taken, now)).map(|(_, name)| *name).collect();
+    }
+    let folder = file.strip_suffix("/info").filter(|folder| is_name(folder.trim_start_matches("audit-log/")));
+    folder.filter(|_| lines.get("taken").is_some_and(|taken| is_future(taken, now))).into_iter().collect()
+}
+
+fn is_future(time: &str, now: u64) -> bool {
+    time.parse::<u64>().is_ok_and(|time| time.saturating_sub(now) > SKEW)
 }
 
 /// The time since a moment on the host, in seconds.
@@ -68,7 +91,7 @@ fn failure(lines: &Lines<'_>, now: u64) -> Option<BackupFailure> {
 
 /// `1797486950 s3:bucket/kuboard-20261217T055600Z-etcd2.tar.age`
 fn copy(lines: &Lines<'_>, now: u64) -> Option<BackupCopy> {
-    let (taken, name) = lines.first_key_value()?;
+    let (taken, name) = lines.first_key_value().filter(|(taken, _)| !is_future(taken, now))?;
     Some(BackupCopy { name: (*name).to_owned(), age: now.saturating_sub(taken.parse().ok()?) })
 }
 
@@ -81,7 +104,7 @@ pub fn is_name(text: &str) -> bool {
     is_time && !host.is_empty() && host.bytes().all(is_host)
 }
 
-/// The backup with this name and the text of its file `info`.
+/// The backup with this name and the text of its file `info`, which does not name the format.
 pub fn described(name: &str, info: &str, now: u64) -> Option<Backup> {
     backup(name, &info.lines().filter_map(|line| line.split_once(' ')).collect(), now)
         .filter(|_| is_name(name))
@@ -96,7 +119,24 @@ fn backup(name: &str, lines: &Lines<'_>, now: u64) -> Option<Backup> {
         bytes: number(lines, "size")?,
         users: number(lines, "users")?,
         clusters: number(lines, "clusters")?,
-        ..Backup::default()
+        keys: number(lines, "keys"),
+        format: match lines.get("file").copied() {
+            Some("etcd.db") => Some(BackupFormat::Snapshot),
+            Some("objects") => Some(BackupFormat::Objects),
+            _ => None,
+        },
+        identity: identity(lines),
+    })
+}
+
+/// `installation 1a2b3c4d`, `lineage 5`, `generation 2`, `reason manual`
+fn identity(lines: &Lines<'_>) -> Option<BackupIdentity> {
+    let word = *lines.get("reason")?;
+    Some(BackupIdentity {
+        installation: lines.get("installation").map(|id| (*id).to_owned()),
+        lineage: number(lines, "lineage").unwrap_or(0),
+        generation: number(lines, "generation").unwrap_or(0),
+        reason: BackupReason::ALL.into_iter().find(|reason| reason.as_str() == word).unwrap_or_default(),
     })
 }
 
@@ -137,7 +177,7 @@ mod tests {
             backups: vec![backup],
             failure: Some(BackupFailure { seconds: 90, reason: "no quorum: 1 of 3".to_owned() }),
             newest_copy: Some(BackupCopy { name: "k-20261217T055600Z-etcd2.tar.age".to_owned(), age: 50 }),
-            copy_failure: None,
+            now: 1100,
             ..BackupFacts::default()
         };
         assert_eq!(facts.backups, expected);

@@ -1,34 +1,72 @@
-# info KEY BACKUP: a number from the description of a backup.
-info() { sed -n "s/^$1 //p" "$2/info"; }
+# info KEY NAME: a value from the description of a backup.
+info() { sed -n "s/^$1 //p" "$backups/$2/info"; }
 
-# All backups, the newest first.
-all() { find "$backups" -maxdepth 1 -name '[0-9]*Z-*' | sort -r; }
-
-# newest_with KEY: the newest backup with users, or with rows. It is never deleted.
-newest_with() {
-	all | while read -r backup; do
-		if [ "$(info "$1" "$backup")" -gt 0 ]; then echo "$backup" && break; fi
+# Takes the lock, and cleans up after a run that was killed.
+open_store() {
+	lock "$backups/lock" 600
+	for backup in "$backups"/replaced/*; do
+		if [ -d "$backup" ] && [ ! -e "$backups/${backup##*/}" ]; then mv "$backup" "$backups/"; fi
 	done
+	rm -rf "$new" "$backups/replaced" "$backups/deleted"
 }
 
-# fits KIB FOLDER: whether 20 % of the disk stay free. Otherwise $missing says how much is missing, in MiB.
-fits() {
-	missing=$(df -k --output=used,avail "$2" | awk -v needed="$1" 'END { print int((needed + ($1 + $2) / 5 - $2) / 1024 + 1) }')
-	[ "$missing" -le 0 ]
+# delete NAME: renames the backup first, so that an interruption leaves no partial backup.
+delete() {
+	mv -T "$backups/$1" "$backups/deleted"
+	rm -r "$backups/deleted"
 }
 
-# make_room KIB KEPT: deletes old backups until a new one fits.
+# least_room KIB: the free space that a backup of this size needs. It may use the reserve if it takes at most a quarter of the free space.
+least_room() { echo $((3 * $1 < reserve ? 4 * $1 : $1 + reserve)); }
+
+# make_room KIB: deletes the oldest backups for a new one, but only if that frees enough space.
 make_room() {
-	until fits "$1" "$backups"; do
-		oldest=$(all | grep -vFx -e "${2:-none}" | tail -n 1)
-		[ -n "$oldest" ] || fail "not enough space in $backups: $missing MiB are missing"
-		rm -r "$oldest"
+	measure "$backups"
+	[ "$free" -lt $(($1 + reserve)) ] || return 0
+	read_catalog
+	least=$(least_room "$1")
+	candidates=$(cd "$backups" && deletable "$catalog" "$latest" | cut -d ' ' -f 2 | xargs -r du -sk)
+	for wanted in $(($1 + reserve)) "$least"; do
+		if chosen=$(echo "$candidates" | awk -v missing=$((wanted - free)) 'missing > 0 { print $2; missing -= $1 } END { exit (missing > 0) }'); then
+			for backup in $chosen; do delete "$backup"; done
+			return
+		fi
 	done
+	need_room "$least" "$backups"
 }
 
-# prune DAYS KEPT: deletes backups that are no longer needed.
-prune() {
-	for backup in $(all); do
-		echo "$(info taken "$backup") $backup"
-	done | expired "$1" "$2" | while read -r backup; do rm -r "$backup"; done
+# publish LINES...: turns $new into a backup with these lines in its description. It replaces the backup $name, if that is set. Otherwise
+# the backup gets a new name, and expired ones are deleted.
+publish() {
+	taken=$(date +%s)
+	printf '%s\n' "taken $taken" "$@" ${installation:+"installation $installation"} "reason $reason" >"$new/info"
+	find "$new" -exec sync {} +
+	if [ -n "$name" ]; then publish_as_named; else publish_as_latest; fi
+	# `status` also reads the result of the unit.
+	systemctl reset-failed "$unit" 2>/dev/null || :
+	rm -f "$backups/failed"
+}
+
+publish_as_named() {
+	mkdir "$backups/replaced"
+	if [ -e "$backups/$name" ]; then mv "$backups/$name" "$backups/replaced/"; fi
+	mv -T "$new" "$backups/$name"
+	sync "$backups"
+	rm -r "$backups/replaced"
+}
+
+publish_as_latest() {
+	while :; do
+		latest=$(date -u -d "@$taken" +%Y%m%dT%H%M%SZ)-$host
+		[ -e "$backups/$latest" ] || break
+		taken=$((taken + 1))
+	done
+	mv -T "$new" "$backups/$latest"
+	echo "$latest" >"$backups/latest"
+	sync "$backups"
+	read_catalog
+	for backup in $(expired "$catalog" "$latest"); do delete "$backup"; done
+	if ! "$is_copied"; then rm -f "$backups"/copy-*; fi
+	# After a manual backup, only one host lists the storage again. The others must not report copies that the user has deleted.
+	if [ "$reason" = manual ]; then rm -f "$backups/copy-dates" "$backups/copy-foreign"; fi
 }

@@ -79,7 +79,15 @@ fn a_running_container_is_stopped_before_its_data_is_saved() {
         stopped(existing);
         let name = backup_name(&HostName::new("etcd1"), existing);
         assert_eq!(name, "20261222T233929Z-etcd1");
-        observed.backups.backups.push(Backup { name, age: 0, revision: 1, bytes: 1, users: 3, clusters: 2 });
+        observed.backups.backups.push(Backup {
+            name,
+            age: 0,
+            revision: 1,
+            bytes: 1,
+            users: 3,
+            clusters: 2,
+            ..Backup::default()
+        });
     });
     assert_eq!(saved, "");
 }

@@ -5,7 +5,6 @@
 mod archives;
 mod members;
 mod observe;
-mod off_site;
 mod retention;
 mod symlinks;
 

@@ -1,0 +1,107 @@
+//! Findings about the existing backups and off-site copies.
+
+use std::collections::BTreeSet;
+
+use crate::facts::Facts;
+use crate::inventory::Inventory;
+use crate::plan::builder::PlanBuilder;
+use crate::plan::manual;
+use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
+use crate::services::backup::off_site::is_in_folder;
+use crate::shell::quote;
+
+/// Reports dates in the future, and off-site copies of another installation.
+pub(super) fn report(builder: &mut PlanBuilder<'_>) {
+    for finding in findings(builder.inventory, builder.observed) {
+        builder.find(finding);
+    }
+}
+
+fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
+    let future = future(inventory, facts);
+    let by_host = future.chunk_by(|a, b| a.0 == b.0);
+    by_host.filter_map(|names| future_date(inventory, names)).chain(foreign_copy(inventory, facts)).collect()
+}
+
+/// The backups and off-site copies with a date in the future, each with the first host that reports it.
+pub(crate) fn future<'f>(inventory: &Inventory, facts: &'f Facts) -> Vec<(&'f HostName, &'f str)> {
+    let mut copies = BTreeSet::new();
+    let mut found = Vec::new();
+    for host in facts.hosts.keys() {
+        for name in facts.host(host).into_iter().flat_map(|observed| &observed.backups.future) {
+            if !is_off_site(name) || (is_in_folder(inventory, name) && copies.insert(name)) {
+                found.push((host, name.as_str()));
+            }
+        }
+    }
+    found
+}
+
+fn is_off_site(name: &str) -> bool {
+    name.contains(':')
+}
+
+fn future_date(inventory: &Inventory, names: &[(&HostName, &str)]) -> Option<Finding> {
+    let ((host, first), others) = names.split_first()?;
+    let subject = match others.len() {
+        0 => format!("The backup {first} has"),
+        more => format!("The backup {first} and {more} more have"),
+    };
+    let message =
+        format!("{subject} a date in the future. A clock was wrong then, or that of {host} is wrong now.");
+    let commands: String =
+        names.iter().map(|(_, name)| format!("\n  {}", delete_command(inventory, name))).collect();
+    let hint = format!(
+        "check the clock of {host}. If it is right, run `kuboard-ha backup`, then these commands on {host}, then `kuboard-ha backup` \
+         again:{commands}"
+    );
+    Some(Finding::on(host, Severity::Warning, "backup.future-date", message).hint(hint))
+}
+
+fn delete_command(inventory: &Inventory, name: &str) -> String {
+    let state = manual::state(inventory);
+    if is_off_site(name) {
+        format!("rclone --config {state}/secrets/rclone-config deletefile {}", quote(name))
+    } else {
+        format!("rm -r {state}/backups/{name}")
+    }
+}
+
+fn foreign_copy(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
+    let copies = facts.hosts.keys().filter_map(|host| facts.host(host)?.backups.foreign_copy.as_ref());
+    let newest = copies.filter(|copy| is_in_folder(inventory, &copy.name)).min_by_key(|copy| copy.age)?;
+    let message = format!(
+        "Another installation wrote the off-site copy {}. The newest file in that folder may not hold the data of this cluster.",
+        newest.name
+    );
+    let hint =
+        "set another folder in backup.copy_to of the other installation, and run there:\n  kuboard-ha up";
+    Some(Finding::cluster(Severity::Warning, "backup.foreign-copy", message).hint(hint))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::backup::BackupCopy;
+    use crate::inventory::model::SecretSource;
+    use crate::inventory::{OffSiteFolder, sample};
+    use crate::status::sample::well;
+
+    #[test]
+    fn off_site_copies_are_reported_once_and_only_in_the_present_folder() {
+        let mut inventory = sample::manual();
+        let mut facts = well(&inventory);
+        for host in &inventory.etcd.hosts {
+            let backups = &mut facts.host_mut(host).unwrap().backups;
+            backups.future = vec!["s3:bucket/own".to_owned()];
+            backups.foreign_copy = Some(BackupCopy { name: "s3:bucket/other".to_owned(), age: 60 });
+        }
+        assert!(findings(&inventory, &facts).is_empty());
+        let config = SecretSource::File("rclone.conf".into());
+        inventory.backup.copy_to = Some(OffSiteFolder { rclone: "s3:bucket".to_owned(), config });
+        let found = findings(&inventory, &facts);
+        let codes: Vec<&str> = found.iter().map(|finding| finding.code.as_str()).collect();
+        assert_eq!(codes, ["backup.future-date", "backup.foreign-copy"]);
+    }
+}
