@@ -5,12 +5,23 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use crate::facts::Facts;
-use crate::facts::service::{BackupFacts, BackupFailure};
+use crate::facts::model::HostFacts;
+use crate::facts::service::BackupFailure;
 use crate::inventory::Inventory;
 use crate::resource::HostName;
-use crate::services::backup::{age, all, members, newest_copy};
+use crate::services::backup::findings::future;
+use crate::services::backup::{age, members, newest_copy};
 
 const DAY: u64 = 24 * 3600;
+/// Seconds for which the first backup may fail for a temporary reason. Both services retry within this time.
+const FIRST_RETRY: u64 = 20 * 60;
+/// The first words of the scripts' reasons for failures that end when the host and its services are back.
+const TEMPORARY: [&str; 4] = [
+    "etcd on this host is not healthy",
+    "etcd does not answer",
+    "QuestDB does not answer",
+    "the backup was interrupted",
+];
 
 /// The backups of etcd.
 #[derive(Clone, Debug, Serialize)]
@@ -23,12 +34,8 @@ pub struct BackupStatus {
     pub hosts: Vec<HostName>,
     /// Why the last backup failed, if it did: the host and the reason.
     pub failure: Option<String>,
-    /// Since when no backup succeeds on that host, in seconds.
     #[serde(skip)]
-    pub failing_for: u64,
-    /// The time between two backups on each host, in seconds.
-    #[serde(skip)]
-    pub interval: u64,
+    problem: Option<String>,
     /// The copies in another place, if the inventory asks for them.
     pub off_site: Option<FurtherBackups>,
     /// The backups of the audit log, if the inventory asks for them.
@@ -36,16 +43,9 @@ pub struct BackupStatus {
 }
 
 impl BackupStatus {
-    /// Why the backups need attention: two intervals have passed without a new one.
+    /// Why the backups need attention: the newest is older than two intervals, one failed, or one has a date in the future.
     pub fn problem(&self) -> Option<String> {
-        let why = self.failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        let is_late = |seconds: u64| seconds > 2 * self.interval;
-        match self.age {
-            Some(seconds) => {
-                is_late(seconds).then(|| format!("the newest backup is {} old{why}", age(seconds)))
-            }
-            None => is_late(self.failing_for).then(|| format!("there is no backup{why}")),
-        }
+        self.problem.clone()
     }
 
     /// The backups that the inventory asks for besides those on the etcd hosts.
@@ -68,9 +68,8 @@ pub struct FurtherBackups {
     pub failure: Option<String>,
     /// Since when, in seconds.
     pub failing_for: Option<u64>,
-    /// The time between two of them, in seconds.
     #[serde(skip)]
-    pub interval: u64,
+    needs_attention: bool,
 }
 
 impl FurtherBackups {
@@ -84,29 +83,63 @@ impl FurtherBackups {
         text
     }
 
-    /// Why they need attention: none is newer than a failure, or two intervals have passed without a new one.
+    /// Why they need attention: they fail, or two intervals have passed without a new one.
     pub fn problem(&self) -> Option<String> {
-        let limit = self.failing_for.unwrap_or(u64::MAX).min(2 * self.interval);
-        let is_late = self.age.map_or(self.failing_for.is_some(), |seconds| seconds > limit);
-        is_late.then(|| format!("backups need attention: {}", self.summary()))
+        self.needs_attention.then(|| format!("backups need attention: {}", self.summary()))
     }
+}
+
+/// Why the backups of one host fail.
+struct Failure {
+    /// The host and the reason.
+    text: String,
+    seconds: u64,
+    needs_attention: bool,
 }
 
 /// The status of the backups, from the facts.
 pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
-    let all = all(facts);
-    let newest = all.first().map(|(_, backup)| backup);
-    let hosts = members(inventory).iter();
-    let longest = longest(facts, |backups| backups.failure.as_ref());
+    let dated = observed(facts).flat_map(|(_, host)| {
+        host.backups.backups.iter().filter(|backup| !host.backups.future.contains(&backup.name))
+    });
+    let newest = dated.min_by_key(|backup| backup.age);
+    let seconds = newest.map(|backup| backup.age);
+    let patience = if newest.is_some() { 2 * interval(inventory) } else { FIRST_RETRY };
+    let members = members(inventory).iter().filter_map(|name| Some((name, facts.host(name)?)));
+    let failure = worst(members.clone().filter_map(|(name, host)| {
+        service_failure(name, host, "kuboard-ha-backup.service", host.backups.failure.as_ref(), patience)
+    }));
     BackupStatus {
         newest: newest.map(|backup| backup.name.clone()),
-        age: newest.map(|backup| backup.age),
-        hosts: hosts.filter(|host| all.iter().any(|(name, _)| name == *host)).cloned().collect(),
-        failure: longest.map(|(host, failure)| format!("{host}: {}", failure.reason)),
-        failing_for: longest.map_or(0, |(_, failure)| failure.seconds),
-        interval: interval(inventory),
+        age: seconds,
+        hosts: members
+            .filter(|(_, host)| !host.backups.backups.is_empty())
+            .map(|(name, _)| name.clone())
+            .collect(),
+        problem: problem(inventory, facts, seconds, failure.as_ref()),
+        failure: failure.map(|failure| failure.text),
         off_site: off_site(inventory, facts),
-        audit_log: inventory.backup.audit_log.then(|| audit_log(facts)),
+        audit_log: inventory.backup.audit_log.then(|| audit_log(inventory, facts)),
+    }
+}
+
+fn problem(
+    inventory: &Inventory,
+    facts: &Facts,
+    newest: Option<u64>,
+    failure: Option<&Failure>,
+) -> Option<String> {
+    let why = failure.map(|failure| format!(": {}", failure.text)).unwrap_or_default();
+    let has_failed = failure.is_some_and(|failure| failure.needs_attention);
+    match newest {
+        Some(seconds) if seconds > 2 * interval(inventory) => {
+            Some(format!("the newest backup is {} old{why}", age(seconds)))
+        }
+        Some(_) if has_failed => Some(format!("the last backup failed{why}")),
+        None if has_failed => Some(format!("there is no backup{why}")),
+        _ => future(inventory, facts)
+            .first()
+            .map(|(_, name)| format!("the backup {name} has a date in the future")),
     }
 }
 
@@ -114,68 +147,159 @@ fn interval(inventory: &Inventory) -> u64 {
     3600 * inventory.backup.every as u64
 }
 
-fn off_site(inventory: &Inventory, facts: &Facts) -> Option<FurtherBackups> {
-    let title = format!("copies in {}", inventory.backup.copy_to.as_ref()?.rclone);
-    let newest = newest_copy(inventory, facts).map(|copy| (copy.name.clone(), copy.age));
-    let longest = longest(facts, |backups| backups.copy_failure.as_ref());
-    Some(further(title, newest, longest, interval(inventory)))
+fn observed(facts: &Facts) -> impl Iterator<Item = (&HostName, &HostFacts)> {
+    facts.hosts.keys().filter_map(|name| Some((name, facts.host(name)?)))
 }
 
-fn audit_log(facts: &Facts) -> FurtherBackups {
-    let all = facts.hosts.keys().filter_map(|host| Some(&facts.host(host)?.backups.audit_log)).flatten();
-    let newest = all.min_by_key(|backup| backup.age).map(|backup| (backup.name.clone(), backup.age));
-    let longest = longest(facts, |backups| backups.audit_log_failure.as_ref());
-    further("audit log".to_owned(), newest, longest, DAY)
+/// The failure that the script has recorded, or that of its unit. A temporary one needs attention after `patience` seconds.
+fn service_failure(
+    name: &HostName,
+    host: &HostFacts,
+    unit: &str,
+    recorded: Option<&BackupFailure>,
+    patience: u64,
+) -> Option<Failure> {
+    let result = host.units.get(unit).and_then(Option::as_ref).map_or("", |state| state.result.as_str());
+    match (recorded, result) {
+        (None, "" | "success") => None,
+        (Some(BackupFailure { seconds, reason }), "" | "success" | "exit-code") => {
+            let is_temporary = TEMPORARY.iter().any(|start| reason.starts_with(start));
+            let needs_attention = !is_temporary || *seconds > patience;
+            Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
+        }
+        _ => Some(Failure {
+            text: format!("{name}: the service ended with the result {result}; see journalctl -u {unit}"),
+            seconds: recorded.map_or(0, |failure| failure.seconds),
+            needs_attention: true,
+        }),
+    }
+}
+
+fn worst(failures: impl Iterator<Item = Failure>) -> Option<Failure> {
+    failures.max_by_key(|failure| (failure.needs_attention, failure.seconds))
+}
+
+fn off_site(inventory: &Inventory, facts: &Facts) -> Option<FurtherBackups> {
+    let title = format!("copies in {}", inventory.backup.copy_to.as_ref()?.rclone);
+    let newest = newest_copy(inventory, facts);
+    let failure = worst(observed(facts).filter_map(|(name, host)| {
+        let BackupFailure { seconds, reason } = host.backups.copy_failure.as_ref()?;
+        // The hosts take turns, so a newer copy from any of them is enough.
+        let needs_attention = newest.is_none_or(|copy| copy.age > *seconds);
+        Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
+    }));
+    Some(further(title, newest.map(|copy| (copy.name.clone(), copy.age)), failure, interval(inventory)))
+}
+
+fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
+    let dated = observed(facts).flat_map(|(_, host)| {
+        let backups = host.backups.audit_log.iter();
+        backups.filter(|backup| !host.backups.future.contains(&format!("audit-log/{}", backup.name)))
+    });
+    let newest = dated.min_by_key(|backup| backup.age).map(|backup| (backup.name.clone(), backup.age));
+    let patience = if newest.is_some() { 2 * DAY } else { FIRST_RETRY };
+    let failure = inventory.questdb.as_ref().and_then(|questdb| {
+        let host = facts.host(&questdb.host)?;
+        let recorded = host.backups.audit_log_failure.as_ref();
+        service_failure(&questdb.host, host, "kuboard-ha-audit-log.service", recorded, patience)
+    });
+    further("audit log".to_owned(), newest, failure, DAY)
 }
 
 fn further(
     title: String,
     newest: Option<(String, u64)>,
-    longest: Option<(&HostName, &BackupFailure)>,
+    failure: Option<Failure>,
     interval: u64,
 ) -> FurtherBackups {
     let (newest, age) = newest.unzip();
-    let failure = longest.map(|(host, failure)| format!("{host}: {}", failure.reason));
-    let failing_for = longest.map(|(_, failure)| failure.seconds);
-    FurtherBackups { title, newest, age, failure, failing_for, interval }
-}
-
-/// The failure that lasts longest, and its host.
-fn longest<'f>(
-    facts: &'f Facts,
-    failure: impl Fn(&'f BackupFacts) -> Option<&'f BackupFailure>,
-) -> Option<(&'f HostName, &'f BackupFailure)> {
-    let hosts = facts.hosts.keys();
-    let failures = hosts.filter_map(|host| Some((host, failure(&facts.host(host)?.backups)?)));
-    failures.max_by_key(|(_, failure)| failure.seconds)
+    let is_late = age.is_some_and(|seconds| seconds > 2 * interval);
+    let needs_attention = is_late || failure.as_ref().is_some_and(|failure| failure.needs_attention);
+    let (failure, failing_for) = failure.map(|failure| (failure.text, failure.seconds)).unzip();
+    FurtherBackups { title, newest, age, failure, failing_for, needs_attention }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::backup::{AuditLogBackup, Backup, BackupCopy};
+    use crate::facts::model::UnitState;
+    use crate::inventory::OffSiteFolder;
+    use crate::inventory::model::SecretSource;
+    use crate::inventory::sample::single;
+    use crate::status::sample::well;
+
+    fn status_with(change: impl FnOnce(&mut HostFacts)) -> BackupStatus {
+        let mut inventory = single();
+        let config = SecretSource::File("rclone.conf".into());
+        inventory.backup.copy_to = Some(OffSiteFolder { rclone: "s3:bucket".to_owned(), config });
+        inventory.backup.audit_log = true;
+        let mut facts = well(&inventory);
+        change(facts.host_mut(&inventory.etcd.hosts[0]).unwrap());
+        backup_status(&inventory, &facts)
+    }
+
+    fn add_backups(host: &mut HostFacts, name: &str, age: u64) {
+        host.backups.backups.push(Backup { name: name.to_owned(), age, ..Backup::default() });
+        host.backups.audit_log.push(AuditLogBackup { name: name.to_owned(), age, bytes: 1, rows: 1 });
+    }
 
     #[test]
-    fn a_failure_counts_until_a_newer_backup_exists() {
-        let backups = |seconds: Option<u64>, failing_for: Option<u64>| FurtherBackups {
-            title: "audit log".to_owned(),
-            newest: None,
-            age: seconds,
-            failure: failing_for.map(|_| "node-1: it is full".to_owned()),
-            failing_for,
-            interval: DAY,
-        };
-        for (seconds, failing_for, needs_attention) in [
-            (None, None, false),
-            (None, Some(5), true),
-            (Some(3600), None, false),
-            (Some(3600), Some(600), true),
-            (Some(3600), Some(7200), false),
-            (Some(3 * DAY), None, true),
+    fn only_temporary_failures_may_wait_for_the_retry() {
+        for (newest, recorded, result, needs_attention) in [
+            (None, None, "success", false),
+            (None, None, "exit-code", true),
+            (Some(60), None, "oom-kill", true),
+            (Some(3 * DAY), None, "success", true),
+            (Some(60), Some((0, "not enough space")), "success", true),
+            (Some(60), Some((3600, "etcd does not answer: refused")), "exit-code", false),
+            (Some(60), Some((3 * DAY, "etcd does not answer: refused")), "exit-code", true),
+            (None, Some((60, "etcd on this host is not healthy")), "exit-code", false),
+            (None, Some((3600, "etcd on this host is not healthy")), "exit-code", true),
+            (Some(60), Some((5, "the backup was interrupted")), "success", false),
+            (Some(60), Some((5, "the backup was interrupted")), "timeout", true),
         ] {
-            let backups = backups(seconds, failing_for);
-            assert_eq!(backups.problem().is_some(), needs_attention, "{backups:?}");
+            let status = status_with(|host| {
+                if let Some(age) = newest {
+                    add_backups(host, "newest", age);
+                }
+                host.backups.failure =
+                    recorded.map(|(seconds, reason)| BackupFailure { seconds, reason: reason.to_owned() });
+                host.backups.audit_log_failure.clone_from(&host.backups.failure);
+                for unit in ["kuboard-ha-backup.service", "kuboard-ha-audit-log.service"] {
+                    let state = UnitState { result: result.to_owned(), ..UnitState::default() };
+                    host.units.insert(unit.to_owned(), Some(state));
+                }
+            });
+            assert_eq!(status.failure.is_some(), recorded.is_some() || result != "success", "{status:?}");
+            assert_eq!(status.problem().is_some(), needs_attention, "{status:?}");
+            assert_eq!(status.audit_log.as_ref().unwrap().problem().is_some(), needs_attention, "{status:?}");
         }
-        let summary = backups(Some(7300), Some(600)).summary();
-        assert_eq!(summary, "audit log: the newest is 2 h old, failing for 10 min: node-1: it is full");
+    }
+
+    #[test]
+    fn a_future_date_is_a_problem_and_has_no_age() {
+        let status = status_with(|host| {
+            add_backups(host, "right", 600);
+            add_backups(host, "wrong", 0);
+            host.backups.future = vec!["wrong".to_owned(), "audit-log/wrong".to_owned()];
+        });
+        assert_eq!(status.problem().unwrap(), "the backup wrong has a date in the future");
+        assert_eq!((status.age, status.audit_log.unwrap().age), (Some(600), Some(600)));
+    }
+
+    #[test]
+    fn a_failed_copy_counts_until_a_newer_copy_exists() {
+        for (newest, needs_attention) in [(None, true), (Some(7300), true), (Some(60), false)] {
+            let status = status_with(|host| {
+                host.backups.newest_copy =
+                    newest.map(|age| BackupCopy { name: "s3:bucket/a".to_owned(), age });
+                host.backups.copy_failure =
+                    Some(BackupFailure { seconds: 600, reason: "it is full".to_owned() });
+            });
+            let copies = status.off_site.unwrap();
+            assert_eq!(copies.problem().is_some(), needs_attention, "{copies:?}");
+            assert!(copies.summary().contains(", failing for 10 min: "), "{copies:?}");
+        }
     }
 }

@@ -96,6 +96,8 @@ mount --bind /run/shim /opt/kuboard-ha/etcd/current/etcdutl";
     lab.exec("node-2", "umount /opt/kuboard-ha/etcd/current/etcdutl");
     let damaged = backups(lab).into_iter().filter(|name| name.ends_with("node-2") && !before.contains(name));
     assert_eq!(damaged.count(), 0);
+    lab.run(&["status", "--check"]).exits(10).says("the last backup failed: node-2");
+    lab.run(&["backup"]).exits(0);
 }
 
 /// Without a backup, no version changes.

@@ -264,7 +264,16 @@ impl View<'_> {
         let line = match (backups.age, backups.problem()) {
             (_, Some(problem)) => self.canvas.paint(Tone::Warn, clean_line(&problem)),
             (Some(seconds), None) => {
-                format!("the newest is {} old; on {}", age(seconds), names(&backups.hosts))
+                let failure = backups
+                    .failure
+                    .as_ref()
+                    .map(|why| format!("; the last attempt failed: {}", clean_line(why)));
+                format!(
+                    "the newest is {} old; on {}{}",
+                    age(seconds),
+                    names(&backups.hosts),
+                    failure.unwrap_or_default()
+                )
             }
             (None, None) => match &backups.failure {
                 Some(why) => format!("none yet: {}", clean_line(why)),
