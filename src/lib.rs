@@ -37,13 +37,19 @@
 //! - **A run can end at any time.** If the connection ends, the shell on the host finishes its current step. The steps inherit
 //!   the lock, so no other run changes the host before they have ended. Each job first checks its preconditions. If one no longer
 //!   holds, the run observes and plans again.
+//! - **Record, do not guess.** A restore, migration, rotation or adoption has a typed record in the manifest, with a sequence
+//!   number. The highest one wins, so a host that returns starts nothing. A backup names its installation, the lineage of its data
+//!   and its reason; choosing and pruning use these.
+//! - **Check everything, then change.** An operation in several parts plans the later ones from predicted facts before its first
+//!   step. [`run::operations`] reach hosts only through one trait, so the simulated hosts can run them.
 //! - **Plans contain no secrets.** Secrets are generated on a host. A plan contains only their names, the planner compares
 //!   fingerprints, and the hosts insert the values into files ([`resource::Content`]). If a secret is copied to another host, its
 //!   value passes through the memory of this program.
 //!
 //! # The order of a deployment
 //!
-//! The services do not know each other. Their jobs wait for a [`plan::builder::Milestone`], for example until etcd has quorum.
+//! The planner orders the services, and gives them the backup before a risky change. `tests/cli/layers.rs` lists which of them
+//! import each other. Their jobs wait for a [`plan::builder::Milestone`], for example until etcd has quorum.
 //! Everything else runs in parallel, and what is already done is skipped.
 //!
 //! 1. **Preparation** on all hosts: generate and copy secrets; install programs, packages, Docker and Kuboard's image; allow new
@@ -73,7 +79,7 @@
 //! | folder | content |
 //! |---|---|
 //! | [`cli`] | commands, options, the user's files, output, exit codes |
-//! | [`run`] | the loop of `up`; `run::apply` is the only code that changes hosts |
+//! | [`run`] | the loop of `up`, and operations; `run::apply` is the only code that changes hosts |
 //! | [`status`] | the document that `status` prints |
 //! | [`planner`] | the whole plan, and the checks before it |
 //! | [`services`] | one folder per service: what to observe, jobs, findings, causes of failures |
@@ -85,8 +91,8 @@
 //! | [`secret`] | values that cannot be printed |
 //! | [`digest`] | SHA-256 |
 //!
-//! The shell scripts of a service are in its folder, and the files that it writes on hosts are in `templates/`. Scripts never
-//! parse JSON: a [`shell::Reader`] does that in this program.
+//! The shell scripts of a service are in its folder, and the files that it writes on hosts are in `templates/`. Steps and
+//! probes leave JSON to a [`shell::Reader`] in this program. The backup of an external etcd parses it, because a timer runs it.
 
 pub mod artifact;
 pub mod catalog;

@@ -191,6 +191,28 @@ fn folders_import_only_from_lower_layers() {
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
+/// What each module of `services` imports from the others. Remove entries; the planner orders new work.
+#[test]
+fn services_import_only_the_listed_ones() {
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
+        let Ok(inner) = path.strip_prefix("src/services") else { continue };
+        let own = inner.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
+        let mut names = Names::default();
+        names.visit_file(&syn::parse_file(&fs::read_to_string(&path).unwrap()).unwrap());
+        let used = names.found.iter().filter_map(|name| name.split_once("services::")?.1.split("::").next());
+        let others = used.filter(|other| *other != own && Path::new("src/services").join(other).is_dir());
+        for other in others {
+            imports.entry(own.to_owned()).or_default().insert(other.to_owned());
+        }
+    }
+    let lines: String = imports
+        .into_iter()
+        .map(|(own, others)| format!("{own}: {}\n", Vec::from_iter(others).join(" ")))
+        .collect();
+    expect_test::expect![[r#""#]].assert_eq(&lines);
+}
+
 #[test]
 fn type_names_are_unique() {
     #[derive(Default)]

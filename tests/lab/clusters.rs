@@ -32,7 +32,16 @@ fn kubernetes_clusters_are_imported() {
     course.must("up builds Kuboard and imports the cluster", import);
     course.step("the tokens in Kuboard have their rights", tokens);
     course.step("agents are counted for each replica", agents);
-    course.step("a killed import of a second cluster is finished by the next up", killed);
+    let mut before_import = String::new();
+    course.step("a killed import of a second cluster is finished by the next up", |lab| {
+        before_import = crate::sequences::back_up(lab, "node-1");
+        killed(lab);
+    });
+    course.step("after the restore of an earlier backup, up imports it again", |lab| {
+        lab.run(&["up", "--restore", &before_import, "--yes"]).exits(0);
+        assert!(lab.exec("node-1", KEYS).contains("/cluster/test/test"));
+        converged(lab);
+    });
     course.step("the credentials are only in etcd", |lab| {
         let token = lab.exec("node-1", &token("kuboard-admin"));
         let signature = token.trim().rsplit(['.', '-', '_']).find(|part| part.len() > 20).unwrap();

@@ -165,7 +165,7 @@ fn audit_log(lab: &Lab) {
     let password = lab.exec("store", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
     let query = |text| pgwire::query(lab.address("store"), &password, text);
     query("drop table kuboard_standin_audit").unwrap();
-    let page = include_str!("../../docs/operations.md");
+    let page = include_str!("../../docs/backup.md");
     let (_, commands) = page.split_once("```sh\nsystemctl stop questdb\n").unwrap();
     let (commands, _) = commands.split_once("```").unwrap();
     let commands = commands.replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());

@@ -41,6 +41,7 @@ mod releases;
 mod retry;
 mod s3;
 mod seed;
+mod sequences;
 mod shared_etcd;
 mod six;
 mod states;

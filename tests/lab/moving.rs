@@ -12,6 +12,7 @@ use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::net;
 use crate::pgwire;
+use crate::sequences::MANAGED;
 use crate::tool::Running;
 
 const NETWORK: &str = "10.99.53";
@@ -49,6 +50,14 @@ fn one_container_becomes_a_cluster() {
         let after = lab.exec(OLD, &format!("cd {FOLDER} && find questdb-data -type f | sort | xargs md5sum"));
         assert_eq!(after, folder, "the old folder must only be read");
         converged(lab);
+    });
+    course.must("the same command changes nothing later", |lab| {
+        MANAGED.add(lab, "later");
+        lab.exec(OLD, "rm -r /var/lib/kuboard-ha/kuboard/backups/*Z-*");
+        for source in [OLD, "root@node-1"] {
+            lab.run(&["up", "--yes", "--restore", source]).exits(0).says("nothing changed");
+        }
+        assert!(MANAGED.users(lab).contains("later"));
     });
     course.must("the printed commands lead back to the old container", |lab| {
         for command in &way_back {
@@ -109,6 +118,10 @@ fn stored(answer: &str) -> BTreeMap<String, String> {
 
 /// Moves the data while a browser looks, and returns the commands of the way back.
 fn moves(lab: &Lab) -> Vec<String> {
+    let preview = lab.run(&["up", "--restore", OLD, "--dry-run"]).exits(0);
+    for part in ["stop the container kuboard", "Restore its data on the new hosts", "Start the new cluster"] {
+        preview.says(part);
+    }
     let arguments = ["up", "-o", "plain", "--restore", OLD];
     lab.run(&arguments).exits(5).says("--yes");
     login_works(lab.address(OLD), 80);

@@ -8,12 +8,14 @@ use crate::checks::{BOOT, built, converged, is_healthy, login_works};
 use crate::cold;
 use crate::course::Course;
 use crate::lab::{Image, Lab};
+use crate::sequences::{self, Store, back_up, kill_at, lose_data, replica_start};
 
 const NETWORK: &str = "10.99.43";
 /// The hosts of the replicas and balancers.
 const NODES: [&str; 2] = ["node-1", "node-2"];
 /// The host of etcd, which is not in the inventory.
 const STORE: &str = "node-3";
+const USERS: Store = Store { host: STORE, etcdctl: "/srv/shared-etcd/ctl" };
 /// The address of the proxies, the same on every host.
 const PROXY: &str = "169.254.79.1";
 
@@ -31,6 +33,12 @@ fn replicas_share_an_etcd_with_kubernetes() {
     course.must("up builds two replicas that use it", build);
     course.step("only the containers of the replicas reach the proxies", closed);
     course.step("deleted objects of Kuboard come back from a backup", restore);
+    course.step("lost data is restored once, and a restore is undone", |lab| {
+        sequences::lost_restored_and_undone(lab, &USERS)
+    });
+    course.step("a nearly full disk loses no backup", |lab| sequences::nearly_full_disk(lab, &USERS));
+    course.step("a failed restore never comes back", failed_restore);
+    course.step("a restore is abandoned and a loss is accepted, while a host is down", give_up);
     course.step("a host reboots", reboot);
     course.step("status names what fails, and the keys of Kubernetes are unchanged", |lab| {
         assert_eq!(kubernetes(lab), before);
@@ -89,6 +97,66 @@ fn restore(lab: &Lab) {
     lab.run(&["up", "--restore", "newest", "--yes", "-o", "plain"]).exits(0);
     assert_eq!(lab.exec(STORE, list), before);
     login_works(&lab.floating(), 80);
+    converged(lab);
+}
+
+/// A restore from node-1 fails at its first write to etcd, when the replicas have stopped.
+fn fail_restore(lab: &Lab, name: &str) {
+    let curl = "printf '%s\\n' '#!/bin/sh' 'case \"$*\" in *deleterange*) exit 7 ;; esac' 'exec /usr/bin/curl \"$@\"' >/usr/local/bin/curl";
+    lab.exec("node-1", &format!("{curl} && chmod 755 /usr/local/bin/curl"));
+    let failed = lab.run(&["up", "--restore", name, "--yes"]);
+    lab.exec("node-1", "rm /usr/local/bin/curl");
+    failed.exits(6);
+    lab.run(&["status", "--check"]).exits(10).says("kuboard-ha up --abandon-restore");
+}
+
+fn failed_restore(lab: &Lab) {
+    let first = back_up(lab, "node-1");
+    let started = replica_start(lab, "node-1");
+    let rule = "INPUT -p tcp --dport 2379 -j REJECT --reject-with tcp-reset";
+    lab.exec(STORE, &format!("iptables -I {rule}"));
+    let without_etcd = lab.run(&["up", "--restore", &first, "--yes"]);
+    lab.exec(STORE, &format!("iptables -D {rule}"));
+    without_etcd.exits(6).says("etcd does not answer");
+    assert_eq!(replica_start(lab, "node-1"), started, "Kuboard must keep running");
+
+    USERS.add(lab, "cai");
+    let second = back_up(lab, "node-2");
+    fail_restore(lab, &first);
+    kill_at(lab, &["up", "--restore", &second, "--again", "--yes"], "restore.objects");
+    lab.run(&["up", "--yes"]).exits(0);
+    USERS.add(lab, "dai");
+    lab.run(&["up", "--yes"]).exits(0);
+    assert!(["cai", "dai"].iter().all(|user| USERS.users(lab).contains(*user)));
+    converged(lab);
+}
+
+fn give_up(lab: &Lab) {
+    let name = back_up(lab, "node-1");
+    USERS.add(lab, "eve");
+    let users = USERS.users(lab);
+    fail_restore(lab, &name);
+    lab.hosts_do("stop", &["node-1"]);
+    let abandon = ["up", "--abandon-restore", "--without", "node-1"];
+    kill_at(lab, &abandon, "restore.abandon");
+    lab.run(&abandon).exits(0);
+    lab.run(&abandon).exits(0).says("nothing changed");
+    assert_eq!(USERS.users(lab), users);
+
+    back_up(lab, "node-2");
+    lose_data(lab, &USERS);
+    lab.run(&["up", "--accept-data-loss", "--without", "node-1"]).exits(5).says("--yes");
+    let accept = ["up", "--accept-data-loss", "--yes", "--without", "node-1"];
+    kill_at(lab, &accept, "backup.accept");
+    lab.run(&accept).exits(0);
+    lab.run(&accept).exits(0).says("nothing changed");
+    lab.revive();
+    lab.run(&["up", "--yes"]).exits(0);
+    assert_eq!(Vec::from_iter(USERS.users(lab)), ["admin"], "the old record on node-1 must start nothing");
+
+    USERS.delete_everything(lab);
+    lab.run(&["up", "--accept-data-loss", "--yes"]).exits(0);
+    assert_eq!(Vec::from_iter(USERS.users(lab)), ["admin"]);
     converged(lab);
 }
 

@@ -8,6 +8,7 @@ use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::net;
 use crate::poll::until;
+use crate::sequences::{self, MANAGED, kill_at, replica_start};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 
@@ -23,6 +24,13 @@ fn three_bare_hosts_run_everything() {
     course.step("a damaged copy of the data is no backup", damaged_copy);
     course.step("up changes no version without a backup", no_room);
     course.step("deleted data comes back from a backup, although the restore is interrupted", restore);
+    course.step("lost data is restored once, and a restore is undone", |lab| {
+        sequences::lost_restored_and_undone(lab, &MANAGED)
+    });
+    course.step("secrets are rotated twice, although one run is killed", sequences::rotation);
+    course.step("a host returns after a rotation and a restore", sequences::host_returns);
+    course.step("a restore is refused while replicas could not start again", restore_without_audit_log);
+    course.step("all databases are damaged", sequences::damaged_databases);
     course.step("the host with the floating address fails", holder_dies);
     course.step("all hosts recover from a power failure without help", cold_boot);
     course.end();
@@ -115,7 +123,7 @@ fn no_room(lab: &Lab) {
     built(lab);
 }
 
-/// Someone deletes everything, and the next backups are empty. Then the restore is killed while no member has data.
+/// Someone deletes everything, and the next backups are empty. Then the restore is killed when the other members have no data.
 fn restore(lab: &Lab) {
     const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/somebody";
     let etcd = lab.etcd(&NODES);
@@ -124,17 +132,22 @@ fn restore(lab: &Lab) {
     lab.exec("node-1", "etcdctl del --prefix ''");
     lab.run(&["backup"]).exits(0);
     lab.run(&["up"]).exits(5).says("kuboard-ha up --restore newest");
-    let mut run = lab.start(&["up", "--restore", "newest", "--yes", "-o", "json"]);
-    while let Some(event) = run.next_event() {
-        if event["kind"] == "step-started" && event["job"] == "etcd.restore@node-3" && event["step"] == 4 {
-            run.kill();
-        }
-    }
-    run.finish();
+    kill_at(lab, &["up", "--restore", "newest", "--yes"], "etcd.restore");
     lab.run(&["up", "--yes"]).exits(0);
     assert_eq!(etcd.version(USER), 1, "the user is back");
     converged(lab);
     cold::wait_for_login(&lab.floating(), 80);
+}
+
+fn restore_without_audit_log(lab: &Lab) {
+    lab.run(&["backup"]).exits(0);
+    let started = replica_start(lab, "node-2");
+    lab.exec("node-1", "systemctl stop questdb");
+    let refused = lab.run(&["up", "--restore", "newest", "--yes", "--without", "node-1"]).exits(5);
+    refused.says("cannot start without the audit log");
+    refused.says("blocked; nothing was changed");
+    assert_eq!(replica_start(lab, "node-2"), started);
+    built(lab);
 }
 
 fn holder_dies(lab: &Lab) {

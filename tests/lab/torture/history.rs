@@ -117,9 +117,12 @@ impl History {
             .filter(|(id, _)| !self.finished_restores.contains(*id))
             .collect();
         let is_finished = |(_, rest): &(&str, &str)| rest.split(' ').nth(1) == Some("done");
+        // While the old cluster can serve again, a plain `up` may abandon the restore.
+        let mut clusters = observations.values().flat_map(|observation| observation.all("cluster"));
+        let has_old_cluster = clusters.any(|cluster| entries.iter().any(|(_, rest)| rest.contains(cluster)));
         if entries.iter().any(is_finished) {
             self.restore = Restore::None;
-        } else if !entries.is_empty() {
+        } else if !entries.is_empty() && !has_old_cluster {
             self.restore = Restore::Begun;
         }
         if self.restore == Restore::None {

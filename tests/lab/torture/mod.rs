@@ -185,7 +185,7 @@ impl Torture<'_> {
         self.check_end_state(&last);
     }
 
-    /// The goal of the next run. Until a host has recorded the restore, the user must request it again.
+    /// The goal of the next run. Until the old cluster is gone, the user requests the restore again.
     fn goal(&self) -> Goal {
         if self.history.restore != Restore::Requested {
             return Goal::Converge;
