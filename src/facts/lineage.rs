@@ -84,7 +84,7 @@ impl<'f> DataHistory<'f> {
             });
         newest.or_else(|| {
             let restored = self.journal.done().next_back()?.backup.as_ref()?;
-            self.backups().find(|(_, backup)| backup.name == *restored)
+            self.backups().find(|(_, backup)| backup.name == *restored && self.has_data(backup))
         })
     }
 

@@ -72,8 +72,10 @@ pub fn lose_data(lab: &Lab, store: &Store) {
     store.delete_everything(lab);
     lab.until_status(BOOT, "the deletion is noticed", |status| has_finding(status, "etcd.emptied"));
     lab.exec("node-2", "docker restart kuboard");
-    lab.until_status(BOOT, "the loss stays visible", |status| has_finding(status, "etcd.data-lost"));
-    lab.run(&["status", "--check"]).exits(10).says("kuboard-ha up --restore newest");
+    let status =
+        lab.until_status(BOOT, "the loss stays visible", |status| has_finding(status, "etcd.data-lost"));
+    assert_ne!(status["verdict"], "healthy");
+    lab.run(&["status"]).says("kuboard-ha up --restore newest");
 }
 
 /// `newest` skips the backups after a loss, a repetition changes nothing, and the printed command undoes a restore.

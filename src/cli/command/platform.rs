@@ -96,11 +96,17 @@ impl Platform for SshPlatform<'_> {
             return Ok(facts);
         }
         let site = self.site.of_phase(phase);
-        let mut hosts = Hosts::new(site.target(), self.options(phase));
-        tokio::select! {
+        // A run has one `run-started` event, and this is not the run yet.
+        self.feed.clear();
+        let events = self.console.observation_feed();
+        let mut hosts =
+            Hosts::new(site.target(), HostOptions { events: events.clone(), ..self.options(phase) });
+        let facts = tokio::select! {
             facts = hosts.observe() => Ok(self.facts.insert(facts).clone()),
             () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
-        }
+        };
+        events.finish();
+        facts
     }
 
     fn plan(&self, phase: &Phase, facts: &Facts) -> Planning {

@@ -11,8 +11,8 @@ use crate::inventory::Inventory;
 use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Planning;
 use crate::resource::HostName;
-use crate::run::random_name;
-use crate::services::backup::{NEWEST, is_name};
+use crate::run::{Outcome, random_name};
+use crate::services::backup::{NEWEST, is_name, resolve};
 
 /// The options of `up --restore`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,10 +39,15 @@ pub async fn run(
     inventory: &Inventory,
     options: &RestoreOptions<'_>,
 ) -> Result<Ending, OperationError> {
-    match old_kuboard(platform, inventory, options.source).await? {
-        Some(old) => migrate::run(platform, inventory, old, options).await,
-        None => phase(inventory, options)?.finish(platform).await,
+    if let Some(old) = old_kuboard(platform, inventory, options.source).await? {
+        return migrate::run(platform, inventory, old, options).await;
     }
+    let (phase, facts) = resolved(platform, inventory, options).await?;
+    let planning = platform.plan(&phase, &facts);
+    if planning.is_blocked() {
+        return Ok(Ending { phase, outcome: Outcome::blocked(planning, facts), moved: None });
+    }
+    phase.finish(platform).await
 }
 
 /// The facts, and what [`run`] would do. Changes nothing.
@@ -55,8 +60,7 @@ pub async fn dry_run(
         let migration = migrate::check(platform, inventory, &old, options).await?;
         return Ok((migration.facts, migration.planning));
     }
-    let phase = phase(inventory, options)?;
-    let facts = platform.observe(&phase).await?;
+    let (phase, facts) = resolved(platform, inventory, options).await?;
     let planning = platform.plan(&phase, &facts);
     Ok((facts, planning))
 }
@@ -96,8 +100,19 @@ async fn old_kuboard(
     Ok((is_certain || old.is_movable()).then_some(old))
 }
 
-/// The only phase of a restore.
-fn phase(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phase, OperationError> {
+/// The only phase of a restore, and the facts that decide what it restores.
+async fn resolved(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    options: &RestoreOptions<'_>,
+) -> Result<(Phase, Facts), OperationError> {
+    let phase = requested(inventory, options)?;
+    let facts = platform.observe(&phase).await?;
+    let (goal, finding) = resolve(inventory, &facts, phase.goal);
+    Ok((Phase { goal, findings: Vec::from_iter(finding), ..phase }, facts))
+}
+
+fn requested(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phase, OperationError> {
     let mut phase = Phase::new(inventory, Goal::Converge);
     let source = match find(inventory, options.source)? {
         Source::Backup | Source::Machine(_) => RestoreSource::Backup(options.source.to_owned()),

@@ -40,7 +40,7 @@ pub(crate) use loss::{DATA_LOST, check_data};
 pub use off_site::newest_copy;
 pub use probe::{described, is_name, probe};
 pub use restore::{has_begun, restore};
-pub(crate) use restore::{returned_members, undo};
+pub(crate) use restore::{resolve, returned_members, undo};
 
 const STAGE: &str = "backup";
 const SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";

@@ -112,6 +112,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         builder.end_part(Rest::CheckedLater);
     } else {
         jobs::add(builder, &assessment);
+        // The members only show that they are empty when they have quorum again. A replica that starts would hide it.
+        if assess(builder.inventory, &builder.facts).verdict == ClusterState::Emptied {
+            builder.end_part(Rest::CheckedLater);
+        }
     }
 }
 

@@ -138,13 +138,13 @@ impl VotingMembers {
         extras.next().cloned().map(Repair::Remove)
     }
 
-    /// Voters that do not answer and that no repair removes. With them, etcd rejects new members.
+    /// Learners, and voters that do not answer, unless a repair removes them. With them, etcd rejects new members.
     fn obstacles(&self, assessment: &Assessment) -> Vec<&Member> {
         let replaced: Vec<&Member> =
             assessment.hosts(needs_replacement).iter().filter_map(|host| self.entry(host)).collect();
         self.listed
             .iter()
-            .filter(|member| !member.learner && !self.is_alive(member))
+            .filter(|member| member.learner || !self.is_alive(member))
             .filter(|member| !replaced.contains(member))
             .collect()
     }
@@ -203,7 +203,7 @@ impl VotingMembers {
             } else {
                 (
                     format!(
-                        "The member on {host} cannot join now: etcd rejects new members while a voter is down ({}).",
+                        "The member on {host} cannot join now: etcd rejects new members while another one is down ({}).",
                         down.join(", ")
                     ),
                     format!(

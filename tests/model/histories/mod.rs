@@ -45,7 +45,7 @@ fn histories(setup: Setup) {
     let seeds =
         (0..number("KUBOARD_HA_HISTORIES").unwrap_or(HISTORIES)).map(|index| first.wrapping_add(index));
     let failed: Vec<u64> =
-        seeds.filter(|seed| catch_unwind(|| Operator::new(setup, *seed).work()).is_err()).take(3).collect();
+        seeds.filter(|seed| catch_unwind(|| Operator::new(setup, *seed).work()).is_err()).take(5).collect();
     assert!(failed.is_empty(), "these values of KUBOARD_HA_SEED fail: {failed:?}");
 }
 

@@ -295,7 +295,10 @@ impl History {
     /// Users vanish only in a restore, and then a backup has all of them.
     fn check_data(&mut self, before: Option<&Users>, has_stopped: bool, outcome: &Outcome) {
         let after = self.users();
-        if let Some(name) = self.site.restored.as_ref().filter(|_| outcome.is_success()) {
+        if let Some(name) = self.site.restored.as_ref().filter(|_| outcome.is_success())
+        // Kuboard adds its administrator to an empty one.
+        && !self.site.saved[name].store.users.is_empty()
+        {
             assert_eq!(after, Some(self.site.saved[name].store.names()), "etcd must have the data of {name}");
         }
         let Some(before) = before else { return };

@@ -297,3 +297,16 @@ fn a_restore_lets_up_import_a_cluster_again() {
     history.kill_at("etcd.join", &restore("newest"));
     assert!(!history.site.world.host_mut(&host).manifest.contains_key("imported prod"));
 }
+
+#[test]
+fn no_member_joins_while_a_learner_is_down() {
+    let mut history = backed_up(Setup::OnlyEtcd);
+    history.kill_at("etcd.join", &restore(&first_backup(&history, "node-1")));
+    let url = history.site.world.url(&HostName::new("node-2"));
+    apply_event(&mut history.site.world, &format!("list-member node-2 {url}"));
+    apply_event(&mut history.site.world, "make-learner node-2");
+    history.leave_out("node-2");
+    assert!(
+        history.succeeds(&Up).planning.findings.iter().any(|finding| finding.code == "etcd.repair-waits")
+    );
+}

@@ -10,10 +10,12 @@ mod secrets;
 
 use crate::facts::Facts;
 use crate::facts::backup::Backup;
+use crate::facts::lineage::NEWEST;
 use crate::facts::operations::{Journal, OperationState};
 use crate::inventory::Inventory;
 use crate::plan::builder::{PlanBuilder, Rest};
-use crate::plan::goal::{RestoreRequest, RestoreSource};
+use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
+use crate::plan::model::Finding;
 use crate::services::{data_history, etcd};
 
 use decision::{RestoreDecision, decide};
@@ -55,6 +57,25 @@ pub fn restore(builder: &mut PlanBuilder<'_>) {
             builder.end_part(Rest::CheckedNow);
         }
     }
+}
+
+/// The goal for all plans of a run, so that a backup or an election during the run cannot change what is restored. `newest` becomes a
+/// name. A repetition becomes a plain `up`, with the finding that says so.
+pub(crate) fn resolve(inventory: &Inventory, facts: &Facts, goal: Goal) -> (Goal, Option<Finding>) {
+    let Some(mut request) = goal.restore() else { return (goal, None) };
+    let builder = PlanBuilder::new(inventory, facts, crate::services::effects, &goal);
+    let history = data_history(inventory, facts);
+    let newest = match decide(&builder, &history, Some(&request)) {
+        RestoreDecision::Repeated(subject) => {
+            return (Goal::Converge, Some(findings::restored_before(&subject)));
+        }
+        RestoreDecision::Finish(record, _) => record.backup.clone(),
+        _ => history.newest().map(|(_, backup)| backup.name.clone()),
+    };
+    if let Some(name) = newest.filter(|_| request.source.name() == NEWEST) {
+        request.source = RestoreSource::Backup(name);
+    }
+    (Goal::ReplaceData(Box::new(request)), None)
 }
 
 /// Adds the jobs that set aside the data of members which missed a restore. The next plan adds them to the restored cluster.
