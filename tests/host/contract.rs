@@ -1,5 +1,7 @@
 //! The contract of sessions. `shells.rs` tests it with shells on this machine, and `ssh/` with a real sshd.
 
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
+
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -55,6 +55,7 @@ async fn archives_are_uploaded() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn hosts_download_archives_with_transfer_pull() {
     let mut sandbox = Sandbox::new(&["a"]);
     sandbox.inventory.transfer = Transfer::Pull;
@@ -89,6 +90,7 @@ async fn fetching_an_upload_does_not_count_for_the_step_limit() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn download_by_a_host_times_out() {
     let mut sandbox = Sandbox::new(&["a"]);
     sandbox.inventory.transfer = Transfer::Pull;

@@ -307,6 +307,7 @@ async fn job_is_undone_if_a_dependent_job_fails() {
 }
 
 #[tokio::test]
+#[ignore = "needs systemctl"]
 async fn failed_unit_is_explained_and_its_host_continues() {
     let sandbox = Sandbox::new(&["a"]);
     let unit = "kuboard-ha-absent.service";

@@ -12,7 +12,7 @@ mod symlinks;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -65,6 +65,10 @@ impl Scratch {
             quote(self.state().to_str().unwrap()),
             quote(self.path("work").to_str().unwrap())
         );
+        // An ordinary user can neither write to /run nor give files to root.
+        let program = program
+            .replace("probes=/run/", "probes=$WORK/")
+            .replace("chown -R root:root", "chown -R $(id -u):$(id -g)");
         let mut child = Command::new(self.shell[0])
             .args(&self.shell[1..])
             .current_dir(self.folder.path())
@@ -102,17 +106,11 @@ impl Scratch {
         self.act(Action::WriteFile {
             path: path.to_str().unwrap().to_owned(),
             mode: 0o640,
-            owner: current_owner(),
+            owner: "root:root".to_owned(),
             content: content.clone(),
             check: None,
         })
     }
-}
-
-/// `USER:GROUP` of this process, because only root can give a file to another user.
-fn current_owner() -> String {
-    let process = fs::metadata("/proc/self").unwrap();
-    format!("{}:{}", process.uid(), process.gid())
 }
 
 /// The shell text of an action.
@@ -173,7 +171,7 @@ fn interrupted_write_is_not_intact() {
         let path = scratch.path("app.env");
         scratch.write(&path, &Content::text("old\n")).unwrap();
         let text = format!(
-            "mv() {{ [ \"$3\" != {0} ] || exit 9; command mv \"$@\"; }}\nbegin_file {0} 0640 $(id -u):$(id -g)\ntext 'new' \
+            "mv() {{ [ \"$3\" != {0} ] || exit 9; command mv \"$@\"; }}\nbegin_file {0} 0640 root:root\ntext 'new' \
              >\"$new\"\nend_file {0} 0123",
             quote(path.to_str().unwrap())
         );
@@ -196,7 +194,7 @@ fn failed_check_keeps_the_old_file() {
         let refused = scratch.act(Action::WriteFile {
             path: path.to_str().unwrap().to_owned(),
             mode: 0o644,
-            owner: current_owner(),
+            owner: "root:root".to_owned(),
             content: Content::text("bad\n"),
             check: Some(kuboard_ha::plan::model::Check { title: "grep", text: "grep -q good \"$new\"" }),
         });
@@ -479,7 +477,7 @@ fn step_without_result_fails() {
                 Action::WriteFile {
                     path: missing.clone(),
                     mode: 0o600,
-                    owner: current_owner(),
+                    owner: "root:root".to_owned(),
                     content: Content::text("x"),
                     check: None,
                 },

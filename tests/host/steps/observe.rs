@@ -104,13 +104,14 @@ fn secrets_in_own_files_are_hidden() {
 }
 
 #[test]
+#[ignore = "needs ss, busybox and IPv6"]
 fn listeners_and_connections_are_reported() {
     let here = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let there = std::net::TcpListener::bind(("::1", 0)).unwrap();
     let place = here.local_addr().unwrap();
     let caller = std::net::TcpStream::connect(place).unwrap();
     let (_held, _) = here.accept().unwrap();
-    in_every_shell(|scratch| {
+    for scratch in crate::interpreters::ALL.map(Scratch::new) {
         let requests = FactRequests { ports: [place.port()].into(), ..FactRequests::default() };
         let output = scratch.run(&facts_script(&requests)).unwrap();
         let facts = scratch.observe(&requests);
@@ -122,7 +123,7 @@ fn listeners_and_connections_are_reported() {
         }
         // The output contains the connection, but a loopback connection is no foreign client.
         assert!(facts.callers.is_empty() && output.contains(&caller.local_addr().unwrap().to_string()));
-    });
+    }
     drop(caller);
 }
 
