@@ -130,6 +130,20 @@ pub struct BackupFailure {
     pub reason: String,
 }
 
+/// The first words of the scripts' reasons for failures that end when the host and its services are back.
+const TEMPORARY: [&str; 4] = [
+    "etcd on this host is not healthy",
+    "etcd does not answer",
+    "QuestDB does not answer",
+    "the backup was interrupted",
+];
+
+impl BackupFailure {
+    pub(crate) fn is_temporary(&self) -> bool {
+        TEMPORARY.iter().any(|start| self.reason.starts_with(start))
+    }
+}
+
 /// A backup of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backup {

@@ -15,13 +15,6 @@ use crate::services::backup::{age, members, newest_copy};
 const DAY: u64 = 24 * 3600;
 /// Seconds for which the first backup may fail for a temporary reason. Both services retry within this time.
 const FIRST_RETRY: u64 = 20 * 60;
-/// The first words of the scripts' reasons for failures that end when the host and its services are back.
-const TEMPORARY: [&str; 4] = [
-    "etcd on this host is not healthy",
-    "etcd does not answer",
-    "QuestDB does not answer",
-    "the backup was interrupted",
-];
 
 /// The backups of etcd.
 #[derive(Clone, Debug, Serialize)]
@@ -34,8 +27,15 @@ pub struct BackupStatus {
     pub hosts: Vec<HostName>,
     /// Why the last backup failed, if it did: the host and the reason.
     pub failure: Option<String>,
+    /// Since when no backup succeeds on that host, in seconds.
     #[serde(skip)]
-    problem: Option<String>,
+    pub failing_for: u64,
+    /// The time between two backups on each host, in seconds.
+    #[serde(skip)]
+    pub interval: u64,
+    /// Why they need attention.
+    #[serde(skip)]
+    pub problem: Option<String>,
     /// The copies in another place, if the inventory asks for them.
     pub off_site: Option<FurtherBackups>,
     /// The backups of the audit log, if the inventory asks for them.
@@ -68,8 +68,12 @@ pub struct FurtherBackups {
     pub failure: Option<String>,
     /// Since when, in seconds.
     pub failing_for: Option<u64>,
+    /// The time between two of them, in seconds.
     #[serde(skip)]
-    needs_attention: bool,
+    pub interval: u64,
+    /// Whether they fail or are late.
+    #[serde(skip)]
+    pub needs_attention: bool,
 }
 
 impl FurtherBackups {
@@ -117,6 +121,8 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
             .map(|(name, _)| name.clone())
             .collect(),
         problem: problem(inventory, facts, seconds, failure.as_ref()),
+        failing_for: failure.as_ref().map_or(0, |failure| failure.seconds),
+        interval: interval(inventory),
         failure: failure.map(|failure| failure.text),
         off_site: off_site(inventory, facts),
         audit_log: inventory.backup.audit_log.then(|| audit_log(inventory, facts)),
@@ -162,9 +168,8 @@ fn service_failure(
     let result = host.units.get(unit).and_then(Option::as_ref).map_or("", |state| state.result.as_str());
     match (recorded, result) {
         (None, "" | "success") => None,
-        (Some(BackupFailure { seconds, reason }), "" | "success" | "exit-code") => {
-            let is_temporary = TEMPORARY.iter().any(|start| reason.starts_with(start));
-            let needs_attention = !is_temporary || *seconds > patience;
+        (Some(failure @ BackupFailure { seconds, reason }), "" | "success" | "exit-code") => {
+            let needs_attention = !failure.is_temporary() || *seconds > patience;
             Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
         }
         _ => Some(Failure {
@@ -216,7 +221,7 @@ fn further(
     let is_late = age.is_some_and(|seconds| seconds > 2 * interval);
     let needs_attention = is_late || failure.as_ref().is_some_and(|failure| failure.needs_attention);
     let (failure, failing_for) = failure.map(|failure| (failure.text, failure.seconds)).unzip();
-    FurtherBackups { title, newest, age, failure, failing_for, needs_attention }
+    FurtherBackups { title, newest, age, failure, failing_for, interval, needs_attention }
 }
 
 #[cfg(test)]

@@ -158,6 +158,15 @@ pub fn host_returns(lab: &Lab) {
     converged(lab);
 }
 
+/// Three hosts that run everything: a snapshot keeps the alarm of a full database, which must not stop its restore.
+pub fn full_database(lab: &Lab) {
+    let users = MANAGED.users(lab);
+    lab.exec("node-1", r#"curl -sSf http://127.0.0.1:2379/v3/maintenance/alarm -d '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":"1"}'"#);
+    lab.run(&["up", "--restore", "node-1", "--yes"]).exits(0);
+    assert_eq!(MANAGED.users(lab), users);
+    converged(lab);
+}
+
 /// Three hosts that run everything: `status` names the damage, and the command that `up` prints works.
 pub fn damaged_databases(lab: &Lab) {
     back_up(lab, "node-1");

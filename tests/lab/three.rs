@@ -30,6 +30,7 @@ fn three_bare_hosts_run_everything() {
     course.step("secrets are rotated twice, although one run is killed", sequences::rotation);
     course.step("a host returns after a rotation and a restore", sequences::host_returns);
     course.step("a restore is refused while replicas could not start again", restore_without_audit_log);
+    course.step("the data of a member with a full database is restored", sequences::full_database);
     course.step("all databases are damaged", sequences::damaged_databases);
     course.step("the host with the floating address fails", holder_dies);
     course.step("all hosts recover from a power failure without help", cold_boot);

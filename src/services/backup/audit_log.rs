@@ -49,7 +49,7 @@ fn paths() -> [String; 3] {
 }
 
 fn is_set_up(observed: &HostFacts) -> bool {
-    observed.manifest.contains_key(&format!("file {SCRIPT}"))
+    observed.has_written(SCRIPT)
 }
 
 /// Adds the job that schedules the backups, and those that end them on other hosts.

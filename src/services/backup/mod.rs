@@ -105,7 +105,26 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
     off_site::plan(builder);
     audit_log::plan(builder);
+    retry_failed(builder);
     findings::report(builder);
+}
+
+/// Takes a failed backup again after the changes of this plan, which may remove its cause. If it still fails, `status` keeps showing that.
+fn retry_failed(builder: &mut PlanBuilder<'_>) {
+    if builder.busy().is_empty() {
+        return;
+    }
+    for host in hosts(builder) {
+        let mut job = builder.job("backup.retry", STAGE, &host);
+        job.after([&JobId::new("backup.schedule", &host)]);
+        let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
+        if failure.is_some_and(|failure| !failure.is_temporary()) {
+            let procedure = optional(script_call("backup.take", SCRIPT, "", "try the failed backup again"));
+            let reason = Reason::Needed("this run may have removed the cause".to_owned());
+            job.call(ResourceId::new("etcd", "backup"), procedure, reason, Risk::None, BACKUP);
+        }
+        job.done();
+    }
 }
 
 /// Adds the jobs that take a backup now on every etcd host. One host also copies it to another place, if the inventory says so.
@@ -181,6 +200,12 @@ fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: 
 fn script_call(name: &'static str, script: &str, arguments: &str, title: &str) -> Procedure {
     let args = [("script", script), ("arguments", arguments), (TITLE, title)];
     Procedure::new(name, include_str!("take.sh"), args.map(|(name, value)| (name, value.to_owned())))
+}
+
+/// Lets the run continue if this [`script_call`] fails.
+fn optional(mut procedure: Procedure) -> Procedure {
+    procedure.args.insert("optional", "yes".to_owned());
+    procedure
 }
 
 /// The hosts that save the data of Kuboard: those of etcd, or of the replicas if kuboard-ha does not manage etcd.

@@ -28,8 +28,6 @@ pub const SCRIPT: &str = "/opt/kuboard-ha/etcd/copy-backup";
 pub const DATA: &str = "now";
 const PACKAGES: [&str; 2] = ["age", "rclone"];
 const COPY: &str = "backup.copy";
-/// The entry of the manifest that the script puts into the names of the copies.
-const INSTALLATION: &str = "backup installation";
 const MOMENT: Duration = Duration::from_secs(30);
 /// Longer than the limits in the script.
 const LIMIT: Duration = Duration::from_hours(1);
@@ -68,8 +66,6 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "Backups");
     let copying = copying_host(builder);
     let is_first = newest_copy(builder.inventory, builder.observed).is_none();
-    let installation =
-        members.iter().find_map(|host| builder.facts.host(host)?.manifest.get(INSTALLATION).cloned());
     for host in &hosts {
         let script = match script(builder.inventory, folder, host) {
             Ok(script) => script,
@@ -78,9 +74,6 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new("backup.schedule", host)]);
         job.packages(&PACKAGES, "they copy backups to another place");
-        if let Some(id) = installation.as_ref().filter(|_| !members.contains(host)) {
-            job.record(INSTALLATION, id);
-        }
         job.file(script);
         // So that a mistake in the configuration shows now.
         let has_backups = job.host().is_some_and(has_backup_to_copy);
@@ -94,8 +87,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 /// The script copies no backup of another installation, and none from the future.
 fn has_backup_to_copy(observed: &HostFacts) -> bool {
     observed.backups.backups.iter().any(|backup| {
-        let owner = backup.identity.as_ref().and_then(|identity| identity.installation.as_ref());
-        let is_own = owner.is_none() || owner == observed.manifest.get(INSTALLATION);
+        let owner = backup.identity.as_ref().and_then(|identity| identity.installation.as_deref());
+        let is_own = owner.is_none() || owner == observed.installation();
         is_own && !observed.backups.future.contains(&backup.name)
     })
 }
@@ -104,7 +97,7 @@ fn has_backup_to_copy(observed: &HostFacts) -> bool {
 pub fn copy_now(job: &mut JobBuilder<'_, '_>, what: &str) {
     let Some(folder) = &job.inventory().backup.copy_to else { return };
     // Without the script, `up` has not run since `copy_to` was added.
-    if !job.host().is_some_and(|observed| observed.manifest.contains_key(&format!("file {SCRIPT}"))) {
+    if !job.host().is_some_and(|observed| observed.has_written(SCRIPT)) {
         return;
     }
     let title = format!("copy the newest backup to {}", folder.rclone);

@@ -8,7 +8,7 @@ use super::install::{directory, install};
 use super::jobs::{FORMING, STAMP, files, links};
 use super::membership::HEALTHY;
 use super::rolling_update::record_cluster;
-use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT, peer_url};
+use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT, peer_url};
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
@@ -84,9 +84,13 @@ pub fn restore(
     job.reloaded_units(UNIT);
     let reason = Reason::Needed("to serve the restored data".to_owned());
     job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, FORMING);
-    let args =
-        [("port", inventory.etcd.client_port.to_string()), (TITLE, "the member is healthy".to_owned())];
-    let healthy = Procedure::new(HEALTHY, with_health!("sh/await_healthy.sh"), args);
+    let args = [
+        ("etcdctl", format!("{CURRENT}/etcdctl")),
+        ("port", inventory.etcd.client_port.to_string()),
+        (TITLE, "the member is healthy".to_owned()),
+    ];
+    let text = concat!(include_str!("sh/disarm.sh"), with_health!("sh/await_healthy.sh"));
+    let healthy = Procedure::new(HEALTHY, text, args);
     let reason = Reason::Needed("the other members copy the data from this one".to_owned());
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, FORMING);
     record_restored_cluster(&mut job);

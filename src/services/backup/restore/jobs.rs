@@ -14,7 +14,7 @@ use crate::plan::goal::BackupArchive;
 use crate::plan::model::{JobId, Reason, Risk};
 use crate::resource::{HostName, ResourceId};
 use crate::services::backup::{
-    BACKUP, MOMENT, SCRIPT, folder, identity, objects, script_call, users_prefix, write_script,
+    BACKUP, MOMENT, SCRIPT, folder, identity, objects, optional, script_call, users_prefix, write_script,
 };
 use crate::services::{clusters, etcd, kuboard, questdb};
 use crate::shell::{Procedure, TITLE};
@@ -225,7 +225,7 @@ fn save(job: &mut JobBuilder<'_, '_>, saving: &Saving, why: &str) {
     let arguments = format!("take {} {}", saving.reason.as_str(), saving.name);
     let mut procedure = script_call("backup.take", SCRIPT, &arguments, "save the present data as a backup");
     if saving.is_optional {
-        procedure.args.insert("optional", "yes".to_owned());
+        procedure = optional(procedure);
     }
     job.call(
         ResourceId::new("etcd", "backup"),
