@@ -210,7 +210,18 @@ fn services_import_only_the_listed_ones() {
         .into_iter()
         .map(|(own, others)| format!("{own}: {}\n", Vec::from_iter(others).join(" ")))
         .collect();
-    expect_test::expect![[r#""#]].assert_eq(&lines);
+    expect_test::expect![[r#"
+        access: etcd_proxy kuboard
+        adoption: backup etcd kuboard questdb
+        backup: clusters etcd etcd_proxy kuboard questdb
+        clusters: etcd kuboard load_balancer
+        etcd: access
+        kuboard: clusters etcd etcd_proxy
+        load_balancer: kuboard
+        moving: backup etcd
+        questdb: access etcd load_balancer
+    "#]]
+    .assert_eq(&lines);
 }
 
 #[test]

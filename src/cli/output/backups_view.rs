@@ -167,9 +167,9 @@ mod tests {
             (HostName::new("etcd1"), backup("20261210T055600Z-etcd1", 604_800, 2_048, 12)),
         ];
         expect_test::expect![[r#"
-            name                    age      size        users  clusters
-            20261217T055600Z-etcd2  3 min    17.17 MiB   3      2
-            20261210T055600Z-etcd1  7 days   2.00 KiB    12     2
+            name                    age      size        users  clusters  reason
+            20261217T055600Z-etcd2  3 min    17.17 MiB   3      2         -
+            20261210T055600Z-etcd1  7 days   2.00 KiB    12     2         -
         "#]]
         .assert_eq(&table(&backups, &[], &Canvas::PLAIN));
     }

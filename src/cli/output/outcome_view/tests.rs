@@ -9,7 +9,6 @@ use crate::facts::HostState;
 use crate::host::{HostError, HostErrorKind};
 use crate::inventory::sample::{forward, manual};
 use crate::plan::goal::Goal;
-use crate::plan::goal::Goal;
 use crate::plan::model::{JobId, Planning};
 use crate::plan::samples::{blocked, replacing, rolling};
 use crate::resource::ResourceId;

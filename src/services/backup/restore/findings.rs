@@ -34,7 +34,7 @@ pub(super) fn announce(
             backup.content()
         ),
         None => format!(
-            "The data of {} is saved as a backup, which replaces the data of all etcd members.",
+            "The data of {} is saved as a backup. Then this backup replaces the data of all etcd members.",
             record.subject
         ),
     };
