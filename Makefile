@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down test test-ignored check check-images test-lab test-images test-build torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down test test-ignored check check-images test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -17,6 +17,7 @@ help:
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, shellcheck'
 	@echo 'make advisories  known vulnerabilities of the dependencies (downloads the RustSec database)'
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
+	@echo 'make upgrade-test  build a cluster with the released version, and continue with this one'
 	@echo 'make bench       compare with a shell script, pyinfra and Ansible (one hour; see benches/README.md)'
 	@echo 'make install     install kuboard-ha with cargo'
 	@echo 'make dist        build a static program for amd64 as an archive and a Debian package, in target/dist'
@@ -74,6 +75,12 @@ test-images:
 
 test-build: $(tools)/installed
 	cargo test --locked --no-run
+
+upgrade-test:
+	@$(lab) prepare --packages
+	@$(MAKE) --no-print-directory -j 2 check-images test-build
+	tests/released/build
+	$(ignored_tests) --no-capture --ignore-default-filter -E 'binary(lab) and test(/^upgrade::/)'
 
 # The report is in target/torture afterwards.
 torture: test-lab

@@ -6,3 +6,4 @@ mod commands;
 mod inventory;
 mod layers;
 mod readme;
+mod released;

@@ -26,8 +26,11 @@ fn cluster_from_the_manual_is_adopted() {
     let lab = Lab::boot("test-adopt", NETWORK, Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);
     course.must("the manual's commands build a cluster", build);
-    course.must("up refuses it without confirmation, and with another URL", refuse);
+    course.must("up refuses it without confirmation, with another URL, and with an unreachable host", refuse);
     course.must("up takes it over, also after it was killed", adopt);
+    course.must("a second adoption changes nothing", |lab| {
+        lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(0).says("nothing changed");
+    });
     course.end();
 }
 
@@ -66,6 +69,12 @@ fn refuse(lab: &Lab) {
     lab.inventory.edit(&format!("url: {url}"), &format!("url: http://{NETWORK}.20"));
     lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(5).says(&format!("Set kuboard.url to {url}"));
     lab.inventory.edit(&format!("url: http://{NETWORK}.20"), &format!("url: {url}"));
+    lab.hosts_do("pause", &[AUDIT_LOG]);
+    lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(4).says(AUDIT_LOG);
+    lab.hosts_do("unpause", &[AUDIT_LOG]);
+    for member in MEMBERS {
+        until(BOOT, "the member is healthy", || Etcd::is_healthy(lab.address(member)));
+    }
     let copies = "ls /etc/*.before-kuboard-ha /var/lib/kuboard-ha 2>/dev/null || true";
     assert!(
         lab.exec_all(lab.hosts.keys(), copies).values().all(String::is_empty),
@@ -102,7 +111,9 @@ fn adopt(lab: &Lab) {
             run.kill();
         }
     }
-    lab.record(&run.finish());
+    let killed = run.finish();
+    lab.record(&killed);
+    assert_eq!(killed.code, None, "the run ended before it was killed");
     lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
     assert_eq!(watch.finish(), 3, "every member restarts");
     writer.finish();

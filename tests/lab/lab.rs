@@ -180,6 +180,14 @@ impl Lab {
         outcome
     }
 
+    /// Like [`Lab::run`], with another version of the program.
+    pub fn run_binary(&self, binary: &str, arguments: &[&str]) -> Outcome {
+        let all = [arguments, &[self.inventory.path().to_str().unwrap()]].concat();
+        let outcome = Running::start_binary(binary, &all, &self.variables).finish();
+        self.record(&outcome);
+        outcome
+    }
+
     /// Starts a command of the program on this lab's inventory.
     pub fn start(&self, arguments: &[&str]) -> Running {
         let inventory = self.inventory.path().to_string_lossy().into_owned();

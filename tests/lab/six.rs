@@ -4,6 +4,7 @@ use crate::checks::{converged, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::retry::TOO_SLOW;
+use crate::{backups, options};
 
 const PASSWORD: &str = "lab-sudo-pass";
 
@@ -11,7 +12,7 @@ const PASSWORD: &str = "lab-sudo-pass";
 #[ignore = "needs root and Docker"]
 fn six_hosts_with_a_sudo_password() {
     let mut lab = Lab::boot("test-six", "10.99.25", Image::Full, "six", |text| {
-        text.replace("user: root,", "user: opsp, sudo_password: { env: LAB_SUDO },")
+        text.replace("user: root,", "user: opsp, sudo_password: { env: LAB_SUDO },") + &backups::encryption()
     });
     lab.set("LAB_SUDO", "wrong");
     let refused = lab.run(&["check", "-o", "plain"]).exits(4);
@@ -20,6 +21,17 @@ fn six_hosts_with_a_sudo_password() {
     let mut course = Course::new(&lab);
     course.must("of two runs at once, the second stops and names the first", two_runs);
     course.step("members start in sequence and do not wait for each other", members_start_in_sequence);
+    course.step("up works on one host at a time and prints its timings", options::one_host_at_a_time);
+    course.step("up writes a trace", options::trace);
+    course.step("init logs in through a bastion", |lab| options::init_through_a_bastion(lab, PASSWORD));
+    course.step("a killed backup does not hinder the next one", backups::killed);
+    course.step("an older backup is copied and restored", backups::copied_by_name);
+    course.step("status --watch, up --without and backup work while a host is down", |lab| {
+        options::watch_an_outage(lab, |lab| {
+            options::change_without_a_dead_host(lab);
+            backups::with_a_dead_host(lab);
+        });
+    });
     course.step("the sudo password is not stored or logged", password_not_leaked);
     course.end();
 }
@@ -43,7 +55,21 @@ fn two_runs(lab: &Lab) {
     second.says("is locked by another run: root on ");
     let first = first.finish();
     lab.record(&first);
-    assert_eq!(first.exits(0).last_event()["result"], "converged");
+    let first = first.exits(0);
+    assert_eq!(first.last_event()["result"], "converged");
+    world::released::assert_events_keep_fields(
+        &first.stdout,
+        &[
+            "host-connected",
+            "host-gathered",
+            "planned",
+            "job-started",
+            "step-started",
+            "step-finished",
+            "job-finished",
+            "outcome",
+        ],
+    );
     converged(lab);
     for replica in ["kuboard-1", "kuboard-2"] {
         login_works(lab.address(replica), 80);

@@ -114,9 +114,14 @@ pub struct Running {
 impl Running {
     /// Starts the program with these arguments and environment variables.
     pub fn start(arguments: &[&str], variables: &BTreeMap<String, String>) -> Self {
+        Self::start_binary(env!("CARGO_BIN_EXE_kuboard-ha"), arguments, variables)
+    }
+
+    /// Like [`Running::start`], with another version of the program.
+    pub fn start_binary(binary: &str, arguments: &[&str], variables: &BTreeMap<String, String>) -> Self {
         // Processes started by nohup or a shell's `&` ignore some signals, and so would the program.
         let mut child = Command::new("env")
-            .args(["--default-signal=INT,TERM,HUP", env!("CARGO_BIN_EXE_kuboard-ha")])
+            .args(["--default-signal=INT,TERM,HUP", binary])
             .args(arguments)
             .envs(variables)
             .stdin(Stdio::null())

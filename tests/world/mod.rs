@@ -8,6 +8,7 @@ pub mod etcd;
 pub mod events;
 pub mod hosts;
 mod observe;
+pub mod released;
 pub mod repairs;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,0 +1,90 @@
+//! Scenarios for `backup` and its options, on the manual's six hosts.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::checks::{BOOT, converged};
+use crate::lab::Lab;
+use crate::poll::until;
+
+/// A private key for tests.
+pub const KEY_FILE: &str = "tests/released/fixtures/test-key.txt";
+const MEMBERS: [&str; 3] = ["etcd1", "etcd2", "etcd3"];
+const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/later";
+
+/// The section of an inventory that encrypts for [`KEY_FILE`].
+pub fn encryption() -> String {
+    let key = std::fs::read_to_string(KEY_FILE).unwrap();
+    let recipient = key.lines().find_map(|line| line.strip_prefix("# public key: ")).unwrap();
+    format!("backup:\n  encrypt_to: {recipient}\n")
+}
+
+fn names(list: &Value) -> BTreeSet<String> {
+    let backups = list["backups"].as_array().unwrap().iter();
+    backups.map(|backup| backup["name"].as_str().unwrap().to_owned()).collect()
+}
+
+/// Runs `backup`, which must add a backup on each of these hosts. Returns the name of one.
+fn back_up(lab: &Lab, hosts: &[&str]) -> String {
+    let before = names(&lab.run(&["backup", "--list", "-o", "json"]).exits(0).document());
+    let after = names(&lab.run(&["backup", "-o", "json"]).exits(0).document());
+    let new: Vec<&String> = after.difference(&before).collect();
+    for host in hosts {
+        assert!(new.iter().any(|name| name.ends_with(host)), "no new backup on {host}: {new:?}");
+    }
+    new[0].clone()
+}
+
+/// Kills `backup` while a host runs its script.
+pub fn killed(lab: &Lab) {
+    // This etcdutl waits until the test removes /run/held.
+    let etcdutl = "/opt/kuboard-ha/etcd/current/etcdutl";
+    lab.exec("etcd1", &format!(
+        "cp {etcdutl} /opt/etcdutl && touch /run/held
+        printf '%s\\n' '#!/bin/sh' 'while [ -e /run/held ]; do sleep 0.1; done' 'exec /opt/etcdutl \"$@\"' >/opt/shim
+        chmod 755 /opt/shim && mount --bind /opt/shim {etcdutl}"
+    ));
+    let mut run = lab.start(&["backup"]);
+    until(BOOT, "the backup is being verified", || lab.try_exec("etcd1", "pgrep -x etcdutl"));
+    run.kill();
+    assert_eq!(run.finish().code, None);
+    lab.exec("etcd1", &format!("umount --lazy {etcdutl} && rm /run/held"));
+    lab.until_status(BOOT, "no host is locked", |status| status["running"].is_null());
+    back_up(lab, &MEMBERS);
+}
+
+/// Takes two backups, copies the older one, and restores the copy.
+pub fn copied_by_name(lab: &Lab) {
+    let etcd = lab.etcd(&MEMBERS);
+    let older = back_up(lab, &MEMBERS);
+    etcd.put(USER, 0, Duration::from_secs(5)).unwrap();
+    back_up(lab, &MEMBERS);
+    let folder = tempfile::tempdir().unwrap();
+    let to = folder.path().to_str().unwrap();
+    lab.run(&["backup", "--to", to, "--name", "missing"]).exits(5).says("no reachable host has missing");
+
+    let plain =
+        lab.run(&["backup", "--to", to, "--name", &older, "--plain", "-o", "json"]).exits(0).document();
+    let mut archive = tar::Archive::new(std::fs::File::open(plain["file"].as_str().unwrap()).unwrap());
+    let data = Path::new(&older).join("etcd.db");
+    assert!(archive.entries().unwrap().any(|entry| entry.unwrap().path().unwrap() == data));
+
+    let encrypted = lab.run(&["backup", "--to", to, "--name", &older, "-o", "json"]).exits(0).document();
+    let file = encrypted["file"].as_str().unwrap();
+    lab.run(&["up", "--restore", file, "--identity", KEY_FILE, "--dry-run"]).exits(0).says(&older);
+    assert_eq!(etcd.version(USER), 1, "a dry run changes nothing");
+    lab.run(&["up", "--restore", file, "--identity", KEY_FILE, "--yes"]).exits(0);
+    assert_eq!(etcd.version(USER), 0, "the older backup does not have this user");
+    converged(lab);
+}
+
+/// etcd3 must be down.
+pub fn with_a_dead_host(lab: &Lab) {
+    let folder = tempfile::tempdir().unwrap();
+    lab.run(&["backup", "--to", folder.path().to_str().unwrap()]).exits(0);
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+    back_up(lab, &MEMBERS[..2]);
+}

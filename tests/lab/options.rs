@@ -1,0 +1,111 @@
+//! Scenarios for options that no other lab needs, on the manual's six hosts.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use serde_json::Value;
+
+use crate::checks::{BOOT, built, converged, is_healthy};
+use crate::lab::Lab;
+use crate::tool::Running;
+
+/// A rolling update needs several hosts, although only one may work at a time.
+pub fn one_host_at_a_time(lab: &Lab) {
+    lab.inventory.edit("\netcd:\n", "\netcd:\n  settings: { ETCD_SNAPSHOT_COUNT: \"50000\" }\n");
+    let up = lab.run(&["up", "--parallel", "1", "--verbose", "--timings", "-o", "plain"]).exits(0);
+    up.says("restart etcd.service");
+    up.says("steps of all hosts, by stage: ");
+    converged(lab);
+}
+
+pub fn trace(lab: &Lab) {
+    let path = lab.file("trace.json");
+    lab.run(&["up", &format!("--timings={}", path.display())]).exits(0).says("nothing changed");
+    let trace: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+    let events = trace["traceEvents"].to_string();
+    assert!(lab.hosts.keys().all(|host| events.contains(host)), "{trace}");
+}
+
+/// The SSH configuration has a wrong port and no key for the replica, so the login works only with the options.
+pub fn init_through_a_bastion(lab: &Lab, sudo_password: &str) {
+    let [key, known_hosts, config, password] =
+        ["id_ed25519", "known_hosts", "bastion_config", "sudo-password"]
+            .map(|name| lab.file(name).display().to_string());
+    let bastion = lab.address("questdb");
+    let settings = format!(
+        "Host {bastion}\nPort 22\nIdentityFile \"{key}\"\nHost *\nPort 23\nIdentitiesOnly yes\nUserKnownHostsFile \"{known_hosts}\"\n"
+    );
+    std::fs::write(&config, settings).unwrap();
+    std::fs::write(&password, format!("{sudo_password}\n")).unwrap();
+    let replica = format!("opsp@{}", lab.address("kuboard-1"));
+    let jump = format!("ops@{bastion}");
+    let arguments = [
+        "init",
+        &replica,
+        "--ssh-config",
+        &config,
+        "--port",
+        "22",
+        "--key",
+        &key,
+        "--bastion",
+        &jump,
+        "--sudo-password",
+        &password,
+    ];
+    let printed = Running::start(&arguments, &BTreeMap::new()).finish();
+    lab.record(&printed);
+    let inventory: Value = serde_saphyr::from_str(&printed.exits(0).stdout).unwrap();
+    assert_eq!(inventory["ssh"]["proxy_jump"], jump, "{inventory}");
+    assert_eq!(inventory["ssh"]["sudo_password"]["file"], password, "{inventory}");
+    assert_eq!(inventory["etcd"]["hosts"].as_array().map(Vec::len), Some(3), "{inventory}");
+    lab.exec(
+        "kuboard-1",
+        &format!("journalctl --no-pager | grep 'Accepted publickey for opsp from {bastion} '"),
+    );
+}
+
+/// One `status --watch` sees etcd3 fail and return. `meanwhile` runs while the host is down.
+pub fn watch_an_outage(lab: &Lab, meanwhile: impl FnOnce(&Lab)) {
+    let mut watch = lab.start(&["status", "--watch", "-o", "json"]);
+    wait_for(&mut watch, is_healthy);
+    lab.hosts_do("kill", &["etcd3"]);
+    wait_for(&mut watch, |status| {
+        status["verdict"] == "degraded" && status["hosts"]["etcd3"]["reachable"] == false
+    });
+    meanwhile(lab);
+    lab.hosts_do("start", &["etcd3"]);
+    wait_for(&mut watch, |status| {
+        status["hosts"]["etcd3"]["reachable"] == true && status["etcd"]["quorum"]["healthy"] == 3
+    });
+    watch.signal("INT");
+    watch.finish().exits(130);
+    built(lab);
+}
+
+#[track_caller]
+fn wait_for(watch: &mut Running, is_expected: impl Fn(&Value) -> bool) {
+    let started = Instant::now();
+    loop {
+        let status = watch.next_event().expect("status --watch has ended");
+        if is_expected(&status) {
+            break;
+        }
+        assert!(started.elapsed() < BOOT, "status --watch still prints {status}");
+    }
+}
+
+/// etcd3 must be down. The first run is killed, the second one finishes the change, and the third one has nothing to do.
+pub fn change_without_a_dead_host(lab: &Lab) {
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { LAB_CHANGE: during-outage }\n");
+    let mut run = lab.start(&["up", "--without", "etcd3", "-o", "json"]);
+    while run.next_event().expect("the run ended before its first step")["kind"] != "step-finished" {}
+    run.kill();
+    lab.record(&run.finish());
+    lab.until_status(BOOT, "no host is locked", |status| status["running"].is_null());
+    lab.run(&["up", "--without", "etcd3"]).exits(0);
+    for replica in ["kuboard-1", "kuboard-2"] {
+        lab.exec(replica, "docker inspect kuboard | grep LAB_CHANGE=during-outage");
+    }
+    lab.run(&["up", "--without", "etcd3"]).exits(0).says("nothing changed");
+}

@@ -1,0 +1,114 @@
+//! The released version builds a cluster, and today's version continues with it. `make upgrade-test` runs this.
+
+use std::collections::BTreeMap;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use crate::backups::{self, KEY_FILE};
+use crate::checks::{BOOT, converged};
+use crate::cold;
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::writer::{Watch, Writer};
+
+const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
+const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
+const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_the_released_version_keeps_working() {
+    let released = build_released();
+    let lab = Lab::boot("test-upgrade", "10.99.62", Image::Full, "three", |text| {
+        text + &backups::encryption() + COPY_TO
+    });
+    std::fs::write(lab.file("rclone.conf"), "[disk]\ntype = local\n").unwrap();
+    lab.run_binary(&released, &["up"]).exits(0);
+    lab.etcd(&NODES).put(USER, 0, Duration::from_secs(5)).unwrap();
+    lab.run_binary(&released, &["backup"]).exits(0);
+    let copy = lab.run_binary(&released, &["backup", "--to", lab.file("").to_str().unwrap(), "-o", "json"]);
+    let copy = copy.exits(0).document();
+    let before = Content::of(&lab);
+
+    let mut course = Course::new(&lab);
+    course.must("status reads the cluster and its history", status);
+    course.must("up keeps the quorum, all keys and all secrets", |lab| {
+        up(lab);
+        before.assert_kept(lab);
+    });
+    course.must("the newest backup is restored", |lab| restore(lab, &["newest"], &before));
+    course.must("a backup of the released version is restored from a host", |lab| {
+        restore(lab, &[copy["backups"][0]["name"].as_str().unwrap()], &before);
+    });
+    course.must("a backup of the released version is restored from an encrypted file", |lab| {
+        restore(lab, &[copy["file"].as_str().unwrap(), "--identity", KEY_FILE], &before);
+    });
+    course.end();
+}
+
+/// Returns the path of the binary.
+fn build_released() -> String {
+    let built = Command::new("tests/released/build").stderr(Stdio::inherit()).output().unwrap();
+    assert!(built.status.success(), "cannot build the released version");
+    String::from_utf8(built.stdout).unwrap().trim().to_owned()
+}
+
+/// What an upgrade must keep.
+struct Content {
+    /// Kuboard's keys and values.
+    objects: String,
+    /// For each host, the digests of its secrets and off-site copies.
+    files: BTreeMap<String, String>,
+}
+
+impl Content {
+    fn of(lab: &Lab) -> Self {
+        let digests = "mkdir -p /srv/copies && find /var/lib/kuboard-ha/kuboard/secrets /srv/copies -type f -exec sha256sum {} +";
+        let files = lab.exec_all(lab.hosts.keys(), digests);
+        for name in ["/agent-key", "/sso-secret", ".tar.age"] {
+            assert!(files.values().any(|list| list.contains(name)), "{name} is missing: {files:#?}");
+        }
+        Self { objects: lab.exec("node-1", "etcdctl get --prefix /kind/"), files }
+    }
+
+    fn assert_kept(&self, lab: &Lab) {
+        let now = Self::of(lab);
+        assert_eq!(now.objects, self.objects);
+        for (host, files) in &self.files {
+            for file in files.lines() {
+                assert!(now.files[host].contains(file), "changed or deleted on {host}: {file}");
+            }
+        }
+    }
+}
+
+fn status(lab: &Lab) {
+    // Today's version may report drift until its first `up`.
+    lab.until_status(BOOT, "Kuboard works with three members", |status| {
+        status["etcd"]["quorum"]["healthy"] == 3
+            && matches!(status["verdict"].as_str(), Some("healthy" | "degraded"))
+    });
+    let history = lab.run(&["status", "--history", "-o", "json"]).exits(0).document();
+    let first = history["runs"].as_array().unwrap().last().unwrap();
+    assert!(first["command"] == "up" && first["result"]["exit"] == 0, "{history}");
+}
+
+fn up(lab: &Lab) {
+    let etcd = lab.etcd(&NODES);
+    let cluster = etcd.cluster_id();
+    let writer = Writer::start(&etcd, "upgrade");
+    let watch = Watch::start(&etcd);
+    lab.up();
+    watch.finish();
+    writer.finish();
+    assert_eq!(etcd.cluster_id(), cluster);
+    converged(lab);
+}
+
+fn restore(lab: &Lab, source: &[&str], before: &Content) {
+    assert_eq!(lab.exec("node-1", &format!("etcdctl del {USER}")).trim(), "1");
+    lab.run(&[&["up", "--yes", "--restore"], source].concat()).exits(0);
+    before.assert_kept(lab);
+    cold::wait_for_login(&lab.floating(), 80);
+    converged(lab);
+}
