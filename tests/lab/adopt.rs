@@ -8,6 +8,7 @@ use crate::course::Course;
 use crate::etcd::Etcd;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
+use crate::tool::Running;
 use crate::writer::{Watch, Writer};
 use crate::{cold, pgwire};
 
@@ -26,6 +27,7 @@ fn cluster_from_the_manual_is_adopted() {
     let lab = Lab::boot("test-adopt", NETWORK, Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);
     course.must("the manual's commands build a cluster", build);
+    course.early("init reads it through a bastion", init_through_a_bastion);
     course.must("up refuses it without confirmation, with another URL, and with an unreachable host", refuse);
     course.must("up takes it over, also after it was killed", adopt);
     course.must("a second adoption changes nothing", |lab| {
@@ -61,6 +63,45 @@ fn build(lab: &Lab) {
     }
     lab.exec("node-1", "for i in 1 2 3; do etcdctl put /kind/KuboardAuthUser/cluster/GLOBAL/user$i $i; done");
     pgwire::query(lab.address(AUDIT_LOG), "quest", "select * from kuboard_standin_audit").unwrap();
+}
+
+/// The SSH configuration has a wrong port and no key for the replica, so the login works only with the options.
+fn init_through_a_bastion(lab: &Lab) {
+    let [key, known_hosts, config, password] =
+        ["id_ed25519", "known_hosts", "bastion_config", "sudo-password"]
+            .map(|name| lab.file(name).display().to_string());
+    let bastion = lab.address(AUDIT_LOG);
+    let settings = format!(
+        "Host {bastion}\nPort 22\nIdentityFile \"{key}\"\nHost *\nPort 23\nIdentitiesOnly yes\nUserKnownHostsFile \"{known_hosts}\"\n"
+    );
+    std::fs::write(&config, settings).unwrap();
+    std::fs::write(&password, "lab-sudo-pass\n").unwrap();
+    let replica = format!("opsp@{}", lab.address(REPLICAS[0]));
+    let jump = format!("ops@{bastion}");
+    let arguments = [
+        "init",
+        &replica,
+        "--ssh-config",
+        &config,
+        "--port",
+        "22",
+        "--key",
+        &key,
+        "--bastion",
+        &jump,
+        "--sudo-password",
+        &password,
+    ];
+    let printed = Running::start(&arguments, &BTreeMap::new()).finish();
+    lab.record(&printed);
+    let inventory: serde_json::Value = serde_saphyr::from_str(&printed.exits(0).stdout).unwrap();
+    assert_eq!(inventory["ssh"]["proxy_jump"], jump, "{inventory}");
+    assert_eq!(inventory["ssh"]["sudo_password"]["file"], password, "{inventory}");
+    assert_eq!(inventory["etcd"]["hosts"].as_array().map(Vec::len), Some(3), "{inventory}");
+    lab.exec(
+        REPLICAS[0],
+        &format!("journalctl --no-pager | grep 'Accepted publickey for opsp from {bastion} '"),
+    );
 }
 
 fn refuse(lab: &Lab) {

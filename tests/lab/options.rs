@@ -1,6 +1,5 @@
 //! Scenarios for options that no other lab needs, on the manual's six hosts.
 
-use std::collections::BTreeMap;
 use std::time::Instant;
 
 use serde_json::Value;
@@ -24,45 +23,6 @@ pub fn trace(lab: &Lab) {
     let trace: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
     let events = trace["traceEvents"].to_string();
     assert!(lab.hosts.keys().all(|host| events.contains(host)), "{trace}");
-}
-
-/// The SSH configuration has a wrong port and no key for the replica, so the login works only with the options.
-pub fn init_through_a_bastion(lab: &Lab, sudo_password: &str) {
-    let [key, known_hosts, config, password] =
-        ["id_ed25519", "known_hosts", "bastion_config", "sudo-password"]
-            .map(|name| lab.file(name).display().to_string());
-    let bastion = lab.address("questdb");
-    let settings = format!(
-        "Host {bastion}\nPort 22\nIdentityFile \"{key}\"\nHost *\nPort 23\nIdentitiesOnly yes\nUserKnownHostsFile \"{known_hosts}\"\n"
-    );
-    std::fs::write(&config, settings).unwrap();
-    std::fs::write(&password, format!("{sudo_password}\n")).unwrap();
-    let replica = format!("opsp@{}", lab.address("kuboard-1"));
-    let jump = format!("ops@{bastion}");
-    let arguments = [
-        "init",
-        &replica,
-        "--ssh-config",
-        &config,
-        "--port",
-        "22",
-        "--key",
-        &key,
-        "--bastion",
-        &jump,
-        "--sudo-password",
-        &password,
-    ];
-    let printed = Running::start(&arguments, &BTreeMap::new()).finish();
-    lab.record(&printed);
-    let inventory: Value = serde_saphyr::from_str(&printed.exits(0).stdout).unwrap();
-    assert_eq!(inventory["ssh"]["proxy_jump"], jump, "{inventory}");
-    assert_eq!(inventory["ssh"]["sudo_password"]["file"], password, "{inventory}");
-    assert_eq!(inventory["etcd"]["hosts"].as_array().map(Vec::len), Some(3), "{inventory}");
-    lab.exec(
-        "kuboard-1",
-        &format!("journalctl --no-pager | grep 'Accepted publickey for opsp from {bastion} '"),
-    );
 }
 
 /// One `status --watch` sees etcd3 fail and return. `meanwhile` runs while the host is down.

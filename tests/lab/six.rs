@@ -23,7 +23,6 @@ fn six_hosts_with_a_sudo_password() {
     course.step("members start in sequence and do not wait for each other", members_start_in_sequence);
     course.step("up works on one host at a time and prints its timings", options::one_host_at_a_time);
     course.step("up writes a trace", options::trace);
-    course.step("init logs in through a bastion", |lab| options::init_through_a_bastion(lab, PASSWORD));
     course.step("a killed backup does not hinder the next one", backups::killed);
     course.step("an older backup is copied and restored", backups::copied_by_name);
     course.step("status --watch, up --without and backup work while a host is down", |lab| {
