@@ -40,6 +40,8 @@ pub struct PresentData {
     pub lineage: u64,
     /// The revision of etcd.
     pub revision: u64,
+    /// As in [`Backup::users`].
+    pub users: u64,
 }
 
 /// Who took a backup, of which data, and why.

@@ -8,6 +8,7 @@ use crate::course::Course;
 use crate::etcd::Etcd;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
+use crate::sequences::MANAGED;
 use crate::tool::Running;
 use crate::writer::{Watch, Writer};
 use crate::{cold, pgwire};
@@ -32,6 +33,15 @@ fn cluster_from_the_manual_is_adopted() {
     course.must("up takes it over, also after it was killed", adopt);
     course.must("a second adoption changes nothing", |lab| {
         lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(0).says("nothing changed");
+    });
+    course.step("the backup from before the adoption is restored", |lab| {
+        let users = MANAGED.users(lab);
+        MANAGED.add(lab, "after-the-adoption");
+        let list = lab.run(&["backup", "--list", "-o", "json"]).exits(0).document();
+        let oldest = list["backups"].as_array().unwrap().last().unwrap()["name"].as_str().unwrap();
+        lab.run(&["up", "--restore", oldest, "--yes"]).exits(0);
+        assert_eq!(MANAGED.users(lab), users);
+        crate::checks::converged(lab);
     });
     course.end();
 }

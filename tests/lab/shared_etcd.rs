@@ -34,7 +34,7 @@ fn replicas_share_an_etcd_with_kubernetes() {
     course.step("only the containers of the replicas reach the proxies", closed);
     course.step("deleted objects of Kuboard come back from a backup", restore);
     course.step("lost data is restored once, and a restore is undone", |lab| {
-        sequences::lost_restored_and_undone(lab, &USERS)
+        sequences::lost_restored_and_undone(lab, &USERS);
     });
     course.step("a nearly full disk loses no backup", |lab| sequences::nearly_full_disk(lab, &USERS));
     course.step("a failed restore never comes back", failed_restore);

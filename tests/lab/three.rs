@@ -25,7 +25,7 @@ fn three_bare_hosts_run_everything() {
     course.step("up changes no version without a backup", no_room);
     course.step("deleted data comes back from a backup, although the restore is interrupted", restore);
     course.step("lost data is restored once, and a restore is undone", |lab| {
-        sequences::lost_restored_and_undone(lab, &MANAGED)
+        sequences::lost_restored_and_undone(lab, &MANAGED);
     });
     course.step("secrets are rotated twice, although one run is killed", sequences::rotation);
     course.step("a host returns after a rotation and a restore", sequences::host_returns);

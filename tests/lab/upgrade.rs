@@ -38,10 +38,10 @@ fn cluster_of_the_released_version_keeps_working() {
     });
     course.must("the newest backup is restored", |lab| restore(lab, &["newest"], &before));
     course.must("a backup of the released version is restored from a host", |lab| {
-        restore(lab, &[copy["backups"][0]["name"].as_str().unwrap()], &before);
+        restore(lab, &[copy["backups"][0]["name"].as_str().unwrap(), "--again"], &before);
     });
     course.must("a backup of the released version is restored from an encrypted file", |lab| {
-        restore(lab, &[copy["file"].as_str().unwrap(), "--identity", KEY_FILE], &before);
+        restore(lab, &[copy["file"].as_str().unwrap(), "--identity", KEY_FILE, "--again"], &before);
     });
     course.end();
 }

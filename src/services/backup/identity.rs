@@ -109,7 +109,7 @@ pub(super) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
             observed.manifest.insert(INSTALLATION.to_owned(), "00000000".to_owned());
         }
         Action::Await(call) if call.name == READ_BASELINE => {
-            let PresentData { lineage, revision } = observed.backups.present.unwrap_or_default();
+            let PresentData { lineage, revision, .. } = observed.backups.present.unwrap_or_default();
             let value = format!("{} {} {lineage} {revision}", call.args["generation"], call.args["prefix"]);
             observed.manifest.insert(BASELINE.to_owned(), value);
         }

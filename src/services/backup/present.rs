@@ -60,7 +60,11 @@ fn read_external(output: &str, facts: &mut HostFacts) {
 /// An answer without a revision is an error, not an empty etcd.
 fn present(answer: &Value) -> Option<PresentData> {
     let revision = number(&answer["header"]["revision"]);
-    (revision > 0).then(|| PresentData { lineage: number(&answer["kvs"][0]["create_revision"]), revision })
+    (revision > 0).then(|| PresentData {
+        lineage: number(&answer["kvs"][0]["create_revision"]),
+        revision,
+        users: number(&answer["count"]),
+    })
 }
 
 #[cfg(test)]
@@ -70,13 +74,13 @@ mod tests {
     #[test]
     fn an_unreadable_answer_is_not_an_empty_etcd() {
         let empty = r#"{"header":{"revision":"7"}}"#;
-        let later = r#"{"header": {"revision": "9"}, "kvs": [{"create_revision": "8"}]}"#;
+        let later = r#"{"header": {"revision": "9"}, "kvs": [{"create_revision": "8"}], "count": "3"}"#;
         for (output, expected) in [
             (String::new(), None),
             ("<html>".to_owned(), None),
             (r#"{"error":"permission denied"}"#.to_owned(), None),
-            (empty.to_owned(), Some(PresentData { lineage: 0, revision: 7 })),
-            (format!("{later}\n{empty}\n"), Some(PresentData { lineage: 8, revision: 9 })),
+            (empty.to_owned(), Some(PresentData { lineage: 0, revision: 7, users: 0 })),
+            (format!("{later}\n{empty}\n"), Some(PresentData { lineage: 8, revision: 9, users: 3 })),
         ] {
             let mut facts = HostFacts::default();
             read_external(&output, &mut facts);

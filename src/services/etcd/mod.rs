@@ -69,7 +69,7 @@ pub use profile::profile;
 pub use requests::requests;
 pub(crate) use restore::{record_restored_cluster, set_aside};
 pub use restore::{restore, unpack};
-pub(crate) use restore_checks::{check_restore, member_to_save, replaced_members};
+pub(crate) use restore_checks::{check_restore, has_replaced_data, member_to_save, replaced_members};
 pub use rolling_update::healthy_guard;
 
 /// The systemd unit.

@@ -44,14 +44,12 @@ fn is_ours(view: &MemberView<'_>, journal: &Journal) -> bool {
 /// The member with the newest copy of the present data, and whether it has quorum.
 pub(crate) fn member_to_save<'a>(builder: &PlanBuilder<'a>) -> Option<(&'a HostName, bool)> {
     let journal = Journal::of(builder.inventory, builder.observed);
-    let replaced = replaced_members(builder, &journal);
     let views = MemberView::all(builder.inventory, builder.observed).into_iter();
-    let readable =
-        views.filter(|view| view.has_wal() && view.damage().is_none() && !replaced.contains(&view.host));
+    let readable = views.filter(|view| view.has_wal() && view.damage().is_none());
     // All healthy members have the same data. Their indexes differ only by the moment of the observation.
     let best = readable.min_by_key(|view| {
         let index = view.status().filter(|_| !view.is_healthy()).map(|status| status.raft_index);
-        Reverse((view.is_healthy(), index))
+        Reverse((!was_replaced(view, &journal), view.is_healthy(), index))
     })?;
     Some((best.host, best.is_healthy()))
 }
@@ -71,6 +69,11 @@ pub(crate) fn replaced_members<'a>(builder: &PlanBuilder<'a>, journal: &Journal)
         current.iter().any(|other| other.recorded_cluster() == view.recorded_cluster())
     };
     replaced.into_iter().filter(|view| !is_current(view)).map(|view| view.host).collect()
+}
+
+/// Whether a finished restore has replaced the data of this member.
+pub(crate) fn has_replaced_data(builder: &PlanBuilder<'_>, journal: &Journal, host: &HostName) -> bool {
+    was_replaced(&MemberView::of(builder.inventory, builder.observed, host), journal)
 }
 
 fn was_replaced(view: &MemberView<'_>, journal: &Journal) -> bool {

@@ -38,6 +38,16 @@ fn rules_hold_with_etcd_alone() {
     histories(Setup::OnlyEtcd);
 }
 
+/// These seeds interrupt restores at points that few histories reach.
+#[test]
+fn rules_hold_in_rare_histories() {
+    for (setup, seed) in
+        [(Setup::OnlyEtcd, 237), (Setup::OnlyEtcd, 494), (Setup::OnlyEtcd, 512), (Setup::Managed, 168)]
+    {
+        Operator::new(setup, seed).work();
+    }
+}
+
 fn histories(setup: Setup) {
     let number = |variable: &str| std::env::var(variable).ok().map(|text| text.parse::<u64>().unwrap());
     let first = number("KUBOARD_HA_SEED")

@@ -229,7 +229,12 @@ impl History {
         assert_ne!(outcome.result, RunResult::NotConverged, "{}", world::listing(&outcome.planning));
         assert!(self.site.failure.is_none() || *command == Command::Backup, "a step failed");
         let has_stopped = self.site.jobs.iter().any(|job| job.starts_with("restore.begin"));
-        assert!(!has_stopped || outcome.result != RunResult::Blocked, "a restore was refused halfway");
+        // A member without quorum cannot tell beforehand that its data was deleted.
+        let is_empty = before.is_none() && self.users().is_some_and(|users| users.is_empty());
+        assert!(
+            !has_stopped || outcome.result != RunResult::Blocked || is_empty,
+            "a restore was refused halfway"
+        );
         let may_replace = match command {
             Command::Restore(source) if source == OLD && self.restored.contains(OLD) => {
                 self.may_continue && !served

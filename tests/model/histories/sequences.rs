@@ -310,3 +310,11 @@ fn no_member_joins_while_a_learner_is_down() {
         history.succeeds(&Up).planning.findings.iter().any(|finding| finding.code == "etcd.repair-waits")
     );
 }
+
+#[test]
+fn a_repetition_does_not_succeed_while_users_of_the_backup_are_missing() {
+    let mut history = backed_up(Setup::Managed);
+    history.succeeds(&restore("newest"));
+    history.site.store().unwrap().users.pop_last();
+    history.is_refused(&restore("newest"), "backup.restored-before");
+}

@@ -45,7 +45,11 @@ impl Store {
     }
 
     fn present(&self) -> PresentData {
-        PresentData { lineage: self.users.values().copied().min().unwrap_or(0), revision: self.revision + 1 }
+        PresentData {
+            lineage: self.users.values().copied().min().unwrap_or(0),
+            revision: self.revision + 1,
+            users: self.users.len() as u64,
+        }
     }
 }
 
@@ -246,7 +250,7 @@ impl Site {
                 self.world.host_mut(host).secrets.insert(id.clone(), print);
             }
             Action::Container { change, .. } if *change != ContainerChange::Create => {
-                self.start_replica(host)
+                self.start_replica(host);
             }
             Action::Call(call) => self.call(host, call)?,
             Action::Await(call) => {
@@ -294,7 +298,7 @@ impl Site {
             ("backup.import", _) => self.import(host, &call.args["name"], &call.args["taken"]),
             ("backup.baseline", _) => {
                 let store = self.read(host).filter(|_| self.answers(host)).ok_or("etcd does not answer")?;
-                let PresentData { lineage, revision } = store.present();
+                let PresentData { lineage, revision, .. } = store.present();
                 let value =
                     format!("{} {} {lineage} {revision}", call.args["generation"], call.args["prefix"]);
                 self.world.host_mut(host).manifest.insert(call.args["entry"].clone(), value);

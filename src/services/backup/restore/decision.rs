@@ -3,7 +3,7 @@
 use super::findings;
 use crate::facts::backup::Backup;
 use crate::facts::lineage::DataHistory;
-use crate::facts::operations::{OperationKind, OperationRecord};
+use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::{BackupArchive, Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Finding;
@@ -21,7 +21,7 @@ pub(super) enum RestoreDecision<'d> {
     /// The unfinished restore ends, and the present data stays.
     Abandon(&'d OperationRecord),
     /// The unfinished restore has replaced the data on this host. Only its last steps are missing.
-    Finish(&'d OperationRecord, &'d HostName),
+    Finish(Box<OperationRecord>, &'d HostName),
     Replace(Box<Replacement<'d>>),
 }
 
@@ -68,14 +68,10 @@ pub(super) fn decide<'d, 'a: 'd>(
     }
     let journal = &history.journal;
     let request = request.filter(|request| journal.done().all(|record| record.id != request.id));
+    if let Some(decision) = journal.unfinished().and_then(|record| end_outdated(builder, history, record)) {
+        return decision;
+    }
     let decision = match (journal.unfinished(), request) {
-        // Users have worked since the restore was interrupted. Continuing it would remove their changes.
-        (Some(record), _) if is_outdated(builder, history, record) => {
-            Ok(match restored_on(builder, record) {
-                Some(host) => RestoreDecision::Finish(record, host),
-                None => RestoreDecision::Abandon(record),
-            })
-        }
         (Some(record), Some(request)) if is_same(history, record, request) => {
             resume(builder, history, record, &request.id)
         }
@@ -119,6 +115,11 @@ fn start<'d, 'a: 'd>(
         journal.done().any(|record| record.subject == subject || record.backup.as_deref() == Some(subject));
     let is_intact = journal.unfinished().is_none() && has_data(builder, history) && !history.is_lost();
     if was_restored && is_intact && !request.again {
+        // Success would hide that the missing users are not back.
+        let compared = history.find(subject).zip(history.present());
+        if compared.is_some_and(|((_, backup), present)| present.users < backup.users) {
+            return Err(findings::restored_before_with_more_users(subject));
+        }
         return Ok(RestoreDecision::Repeated(subject.to_owned()));
     }
     let (host, data) = locate(builder, history, &request.source)?;
@@ -212,19 +213,36 @@ fn abandon<'d>(
             ClusterState::Fresh => record.replaced.is_empty(),
             _ => false,
         };
-    if has_old_data && restored_on(builder, record).is_none() {
+    if has_old_data && effective_attempt(builder, history).is_none() {
         return Ok(RestoreDecision::Abandon(record));
     }
     let undo = record.undo.as_ref().and_then(|name| history.find(name)).map(|(_, backup)| backup);
     Err(findings::too_late(record, undo.filter(|backup| history.has_data(backup))))
 }
 
-/// Whether clients use etcd again, although the restore stopped them.
-fn is_outdated(builder: &PlanBuilder<'_>, history: &DataHistory<'_>, record: &OperationRecord) -> bool {
-    let inventory = builder.inventory;
+/// Ends an unfinished restore if clients use etcd again. Running it once more would remove their changes.
+fn end_outdated<'d>(
+    builder: &PlanBuilder<'_>,
+    history: &'d DataHistory<'_>,
+    record: &'d OperationRecord,
+) -> Option<RestoreDecision<'d>> {
     // Format 2 recorded a restore while the replicas still ran. With an external etcd, it left the record when a later restore ended.
-    let may_be_superseded = inventory.external_etcd.is_some() && history.journal.done().next().is_some();
-    (!record.is_format_2() || may_be_superseded) && has_clients(builder) && has_data(builder, history)
+    let may_be_superseded =
+        builder.inventory.external_etcd.is_some() && history.journal.done().next().is_some();
+    if record.is_format_2() && !may_be_superseded || !has_clients(builder) || !has_data(builder, history) {
+        return None;
+    }
+    let member = etcd::member_to_save(builder).map(|(host, _)| host);
+    if let Some((attempt, host)) = effective_attempt(builder, history) {
+        // With the number of the last attempt, it ends that one too.
+        let finished = OperationRecord { sequence: record.sequence, ..attempt.clone() };
+        return member
+            .is_none_or(|member| member == host)
+            .then(|| RestoreDecision::Finish(Box::new(finished), host));
+    }
+    let is_old_cluster =
+        member.is_none_or(|member| !etcd::has_replaced_data(builder, &history.journal, member));
+    is_old_cluster.then_some(RestoreDecision::Abandon(record))
 }
 
 /// Whether something can write to etcd. Without Kuboard, kuboard-ha cannot stop the clients.
@@ -247,14 +265,24 @@ fn has_data(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> bool {
     })
 }
 
-/// The host of the restore, if etcd has the data of the backup already.
-fn restored_on<'d>(builder: &PlanBuilder<'_>, record: &'d OperationRecord) -> Option<&'d HostName> {
-    let host = record.host.as_ref().filter(|_| !record.is_format_2())?;
-    let observed = builder.observed.host(host)?;
-    let is_restored = if builder.inventory.external_etcd.is_some() {
-        observed.baseline().is_some_and(|baseline| baseline.generation == record.sequence)
-    } else {
-        !record.replaced.contains(&observed.etcd.as_ref()?.data.as_ref()?.cluster_id)
-    };
-    is_restored.then_some(host)
+/// The unfinished attempt whose backup etcd has already, and its host.
+fn effective_attempt<'d>(
+    builder: &PlanBuilder<'_>,
+    history: &'d DataHistory<'_>,
+) -> Option<(&'d OperationRecord, &'d HostName)> {
+    let records = history.journal.records().iter().rev();
+    let mut attempts =
+        records.take_while(|record| record.state == OperationState::Started && !record.is_format_2());
+    attempts.find_map(|attempt| {
+        let host = attempt.host.as_ref()?;
+        let observed = builder.observed.host(host)?;
+        let is_effective = if builder.inventory.external_etcd.is_some() {
+            // A later attempt may have deleted the objects again.
+            history.journal.unfinished() == Some(attempt)
+                && observed.baseline()?.generation == attempt.sequence
+        } else {
+            !attempt.replaced.contains(&observed.etcd.as_ref()?.data.as_ref()?.cluster_id)
+        };
+        is_effective.then_some((attempt, host))
+    })
 }

@@ -103,6 +103,14 @@ pub(super) fn restored_before(subject: &str) -> Finding {
         .hint("if you want that, run the same command with `--again`")
 }
 
+pub(super) fn restored_before_with_more_users(subject: &str) -> Finding {
+    let message = format!(
+        "{subject} was restored before, and etcd has fewer users now. A second restore would bring them back, but also remove all later \
+         changes."
+    );
+    Finding { severity: Severity::Blocked, message, ..restored_before(subject) }
+}
+
 pub(super) fn abandoned(record: &OperationRecord) -> Finding {
     let message = format!(
         "The unfinished restore of {} is abandoned. etcd keeps the data that it has now.",

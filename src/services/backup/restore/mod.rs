@@ -46,7 +46,7 @@ pub fn restore(builder: &mut PlanBuilder<'_>) {
             builder.end_part(Rest::CheckedLater);
         }
         RestoreDecision::Finish(record, host) => {
-            jobs::finish(builder, record, host, &[]);
+            jobs::finish(builder, &record, host, &[]);
             builder.end_part(Rest::CheckedLater);
         }
         RestoreDecision::Replace(replacement) => {
@@ -69,7 +69,7 @@ pub(crate) fn resolve(inventory: &Inventory, facts: &Facts, goal: Goal) -> (Goal
         RestoreDecision::Repeated(subject) => {
             return (Goal::Converge, Some(findings::restored_before(&subject)));
         }
-        RestoreDecision::Finish(record, _) => record.backup.clone(),
+        RestoreDecision::Finish(record, _) => record.backup,
         _ => history.newest().map(|(_, backup)| backup.name.clone()),
     };
     if let Some(name) = newest.filter(|_| request.source.name() == NEWEST) {
