@@ -145,14 +145,17 @@ fn events_keep_their_fields() {
     assert_events_keep_fields(&run(&["up", "-o", "json"], 4), &["run-started", "host-connecting", "outcome"]);
 }
 
-/// Runs the script for off-site copies with an rclone that only lists one name, at a time when no copy is due.
+/// Runs the script for off-site copies with an rclone that lists one released name and an earlier copy of this
+/// installation, at a time when no copy is due.
 #[test]
 fn names_of_off_site_copies_are_recognised() {
     let names = fixture("off-site-names.txt");
     assert!(names.contains(".no-users.") && names.contains(".audit-log."), "{names}");
     let setup = r#"mkdir secrets && : >secrets/rclone-config
-        printf '#!/bin/sh\necho %s\n' "$NAME" >rclone && chmod +x rclone && PATH=$PWD:$PATH
-        date() { if [ "$1" = +%s ]; then echo 0; else command date "$@"; fi; }"#;
+        echo 'backup installation 1a2b3c4d' >manifest
+        own=kuboard-20261225T040000Z-node-1_1a2b3c4d_g0_l2_r2_b1.snapshot.tar.age
+        printf '#!/bin/sh\necho "1;%s"\necho "1;%s"\n' "$own" "$NAME" >rclone && chmod +x rclone && PATH=$PWD:$PATH
+        date() { command date -u -d '2026-12-25 08:00' "$@"; }"#;
     let script = fs::read_to_string("tests/golden/backup/copy.sh").unwrap();
     let script = format!("{setup}\n{}", script.replace("/var/lib/kuboard-ha/kuboard", "$PWD"));
     for name in names.lines() {
