@@ -303,7 +303,7 @@ fn uploaded_backup_replaces_the_copies_of_secrets() {
             "tar -cf x.tar {name}; digest x.tar; mv x.tar {}/$digest",
             quote(stage.to_str().unwrap())
         );
-        scratch.run(&format!("{archive}; sha256=$digest name={name}\n{import}")).unwrap();
+        scratch.run(&format!("{archive}; sha256=$digest name={name} taken=agent-key\n{import}")).unwrap();
         let read = |path: &str| fs::read_to_string(scratch.state().join(path)).ok();
         assert_eq!(read(&format!("backups/{name}/info")).unwrap(), "users 3\n");
         assert_eq!(read("secrets/copy.agent-key").unwrap(), "old");

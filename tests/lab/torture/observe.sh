@@ -31,7 +31,7 @@ done
 if [ -f "$state/manifest" ]; then
     sed -n 's/^file /recorded /p' "$state/manifest"
     sed -n 's/^operation restore:[^ ]* /restore /p; s/^etcd cluster-id /cluster /p' "$state/manifest"
-    grep -vE '^(file|backup|install|etcd|questdb|kuboard|load_balancer|balancer|shown) [^ ]+ ' "$state/manifest" | sed 's/^/torn /'
+    grep -vE '^(file|operation|data|backup|install|etcd|questdb|kuboard|load_balancer|balancer|shown) [^ ]+ ' "$state/manifest" | sed 's/^/torn /'
 fi
 find /etc /opt/kuboard-ha /usr/local/bin /usr/libexec /var/lib/kuboard "$state" -xdev \
     \( -name '*.kuboard-ha.new' -o -path '/opt/kuboard-ha/*.new' -o -name '*.replaced-*' -o -path "$state/*.new" -o -path "$state/stage/*" \
