@@ -67,12 +67,14 @@ fn build(lab: &Lab) {
     let tag = text.lines().find_map(|line| line.trim().strip_prefix("image: eipwork/kuboard:")).unwrap();
     let run = |what: &str| format!("set -- {what} http://{NETWORK}.2 {NETWORK} {tag}\n{OTHERS}");
     lab.exec(AUDIT_LOG, &run("questdb"));
+    let query = |text| pgwire::query(lab.address(AUDIT_LOG), "quest", text);
+    until(BOOT, "QuestDB answers", || query("select 1"));
     lab.exec_all(&REPLICAS.map(str::to_owned), &run("replica"));
     for replica in REPLICAS {
         cold::wait_for_login(lab.address(replica), 80);
     }
     lab.exec("node-1", "for i in 1 2 3; do etcdctl put /kind/KuboardAuthUser/cluster/GLOBAL/user$i $i; done");
-    pgwire::query(lab.address(AUDIT_LOG), "quest", "select * from kuboard_standin_audit").unwrap();
+    until(BOOT, "the audit table exists", || query("select * from audit_events"));
 }
 
 /// The SSH configuration has a wrong port and no key for the replica, so the login works only with the options.
@@ -185,7 +187,7 @@ fn adopt(lab: &Lab) {
         AUDIT_LOG,
         "test -d /root/.questdb/db && cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password",
     );
-    pgwire::query(lab.address(AUDIT_LOG), &password, "select * from kuboard_standin_audit").unwrap();
+    pgwire::query(lab.address(AUDIT_LOG), &password, "select * from audit_events").unwrap();
     lab.until_status(Duration::from_mins(1), "healthy", is_healthy);
     lab.run(&["status", "-o", "plain"]).exits(0).says("kuboard-ha up --rotate-secrets=agent-key");
     converged(lab);

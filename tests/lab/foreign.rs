@@ -138,11 +138,6 @@ fn removed_from_inventory(lab: &Lab) {
     assert_eq!(commands.len(), 2, "{commands:?}");
     lab.exec("lb-2", &commands[0]);
     lab.exec("lb-1", &commands[1]);
-    // The stand-in closes its connection to etcd after each request. Kuboard keeps it open.
-    lab.exec(
-        "kuboard-2",
-        "systemd-run -q --unit held bash -c 'exec 3<>/dev/tcp/10.99.33.11/2379; sleep 300'",
-    );
     lab.run(&["plan", "-o", "plain"]).exits(0).says("10.99.33.22 is connected to");
     lab.run(&["up", "-o", "plain"]).exits(5).says("--yes");
     let up = lab.run(&["up", "--yes", "-o", "plain"]).exits(0);

@@ -164,13 +164,13 @@ fn audit_log(lab: &Lab) {
     assert!(backup["rows"].as_u64() > Some(0), "{list}");
     let password = lab.exec("store", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
     let query = |text| pgwire::query(lab.address("store"), &password, text);
-    query("drop table kuboard_standin_audit").unwrap();
+    query("drop table audit_events").unwrap();
     let page = include_str!("../../docs/backup.md");
     let (_, commands) = page.split_once("```sh\nsystemctl stop questdb\n").unwrap();
     let (commands, _) = commands.split_once("```").unwrap();
     let commands = commands.replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());
     lab.exec("store", &format!("set -e\nsystemctl stop questdb\n{commands}"));
-    until(BOOT, "the records are back", || query("select * from kuboard_standin_audit"));
+    until(BOOT, "the records are back", || query("select * from audit_events"));
     converged(lab);
 }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::net;
 
-/// Logs in as `admin` and runs a query. Returns the server's error message.
-pub fn query(address: &str, password: &str, text: &str) -> Result<(), String> {
+/// Logs in as `admin` and runs a query. Returns the number of rows, or the server's error message.
+pub fn query(address: &str, password: &str, text: &str) -> Result<usize, String> {
     let mut stream = net::connect(address, 8812)?;
     stream.set_read_timeout(Some(Duration::from_secs(10))).map_err(|error| error.to_string())?;
     let mut startup = vec![0, 3, 0, 0];
@@ -29,10 +29,12 @@ pub fn query(address: &str, password: &str, text: &str) -> Result<(), String> {
         }
     }
     send(&mut stream, Some(b'Q'), &[text.as_bytes(), &[0]].concat())?;
+    let mut rows = 0;
     loop {
         match receive(&mut stream)? {
+            (b'D', _) => rows += 1,
             (b'E', body) => return Err(String::from_utf8_lossy(&body).replace('\0', " ")),
-            (b'Z', _) => return Ok(()),
+            (b'Z', _) => return Ok(rows),
             _ => {}
         }
     }

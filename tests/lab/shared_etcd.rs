@@ -173,7 +173,6 @@ fn closed(lab: &Lab) {
          tar -xz --strip-components=1 -C /srv"
     );
     for node in NODES {
-        // Kuboard uses gRPC, and the stand-in JSON.
         lab.exec(node, &download);
         assert!(lab.exec(node, &within("kuboard", &get)).contains("/registry/"), "{node}");
         assert!(lab.exec(node, &within("kuboard", &ask)).contains("true"), "{node}");

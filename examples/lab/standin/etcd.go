@@ -1,80 +1,52 @@
 package main
 
 import (
-	"bytes"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"strings"
+	"context"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 )
 
-// etcd is a client for the JSON gateway of a cluster. It uses the first endpoint that answers.
-type etcd struct {
-	endpoints []string
-	client    *http.Client
-}
+// storageTimeout is Dex's limit for each request to etcd.
+const storageTimeout = 5 * time.Second
 
-func newEtcd(endpoints []string) *etcd {
-	return &etcd{endpoints: endpoints, client: &http.Client{Timeout: 3 * time.Second}}
+// etcd is etcd's own client with Kuboard's settings. It sends requests to all members in turn, and has no keepalive.
+type etcd struct{ client *clientv3.Client }
+
+func newEtcd(endpoints []string) (*etcd, error) {
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: time.Second, Logger: zap.NewNop()})
+	return &etcd{client}, err
 }
 
 // createIfAbsent creates a key in one transaction and reports whether it was new.
 func (e *etcd) createIfAbsent(key string, value []byte) (bool, error) {
-	var answer struct {
-		Succeeded bool `json:"succeeded"`
+	absent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
+	answer, err := e.do(clientv3.OpTxn([]clientv3.Cmp{absent}, []clientv3.Op{clientv3.OpPut(key, string(value))}, nil))
+	return err == nil && answer.Txn().Succeeded, err
+}
+
+// get returns nil if the key does not exist.
+func (e *etcd) get(key string) ([]byte, error) {
+	answer, err := e.do(clientv3.OpGet(key))
+	if err != nil || answer.Get().Count == 0 {
+		return nil, err
 	}
-	err := e.call("/v3/kv/txn", map[string]any{
-		"compare": []any{map[string]any{"key": encode([]byte(key)), "target": "CREATE", "result": "EQUAL", "create_revision": "0"}},
-		"success": []any{map[string]any{"request_put": map[string]any{"key": encode([]byte(key)), "value": encode(value)}}},
-	}, &answer)
-	return answer.Succeeded, err
+	return answer.Get().Kvs[0].Value, nil
 }
 
 func (e *etcd) put(key string, value []byte) error {
-	return e.call("/v3/kv/put", map[string]any{"key": encode([]byte(key)), "value": encode(value)}, nil)
+	_, err := e.do(clientv3.OpPut(key, string(value)))
+	return err
 }
 
 func (e *etcd) delete(key string) error {
-	return e.call("/v3/kv/deleterange", map[string]any{"key": encode([]byte(key))}, nil)
+	_, err := e.do(clientv3.OpDelete(key))
+	return err
 }
 
-func (e *etcd) call(path string, request, answer any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	var failures []string
-	for _, endpoint := range e.endpoints {
-		if err := e.ask("http://"+endpoint+path, body, answer); err != nil {
-			failures = append(failures, fmt.Sprintf("%s: %v", endpoint, err))
-			continue
-		}
-		return nil
-	}
-	return errors.New(strings.Join(failures, "; "))
+func (e *etcd) do(operation clientv3.Op) (clientv3.OpResponse, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), storageTimeout)
+	defer cancel()
+	return e.client.Do(ctx, operation)
 }
-
-func (e *etcd) ask(url string, body []byte, answer any) error {
-	response, err := e.client.Post(url, "application/json", bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-	if err != nil {
-		return err
-	}
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(content))
-	}
-	if answer == nil {
-		return nil
-	}
-	return json.Unmarshal(content, answer)
-}
-
-func encode(raw []byte) string { return base64.StdEncoding.EncodeToString(raw) }

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-func newSite(config config, etcd *etcd) http.Handler {
+func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 	mux := http.NewServeMux()
 	// Static in Kuboard too: it says nothing about etcd.
 	mux.HandleFunc("/kuboard-resources/version.json", func(w http.ResponseWriter, _ *http.Request) {
@@ -35,6 +35,7 @@ func newSite(config config, etcd *etcd) http.Handler {
 			http.Error(w, "STAND-IN for Kuboard: etcd does not answer", http.StatusInternalServerError)
 			return
 		}
+		audit.record(id)
 		http.Redirect(w, r, "/sso/auth/default?req="+url.QueryEscape(id), http.StatusFound)
 	})
 	mux.Handle("/sso/healthz", watchStorage(etcd))

@@ -63,7 +63,7 @@ pub fn questdb(lab: &Lab) {
     let address = lab.address("questdb");
     let password = lab.exec("questdb", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
     assert!(password.len() >= 16, "a short password of {} characters", password.len());
-    pgwire::query(address, &password, "select * from kuboard_standin_audit").unwrap();
+    pgwire::query(address, &password, "select * from audit_events").unwrap();
     for wrong in ["quest", "", "wrong"] {
         pgwire::query(address, wrong, "select 1").expect_err("QuestDB accepts a wrong password");
     }

@@ -8,40 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/url"
-	"os"
-	"strings"
 	"time"
 )
-
-// writeAuditRow logs in to QuestDB over the Postgres wire protocol and writes one row, like Kuboard's audit log.
-// The URI is postgresql://USER:PASSWORD@HOST:PORT/DATABASE, percent-encoded where needed.
-func writeAuditRow(uri string) error {
-	target, err := url.Parse(uri)
-	if err != nil || target.User == nil || target.Host == "" {
-		// The URI holds the password, and so does the error of its parser.
-		return errors.New("KUBOARD_QUEST_DB_URI is not of the form postgresql://USER:PASSWORD@HOST:PORT/DATABASE")
-	}
-	password, _ := target.User.Password()
-	session, err := openPgwire(target.Host, target.User.Username(), password, strings.TrimPrefix(target.Path, "/"))
-	if err != nil {
-		return err
-	}
-	defer session.connection.Close()
-	host, err := os.Hostname()
-	if err != nil {
-		return err
-	}
-	for _, query := range []string{
-		"create table if not exists kuboard_standin_audit (at timestamp, host symbol, event string) timestamp(at) partition by day",
-		fmt.Sprintf("insert into kuboard_standin_audit values (systimestamp(), '%s', 'started')", strings.ReplaceAll(host, "'", "''")),
-	} {
-		if err := session.query(query); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 type pgwire struct {
 	connection net.Conn
