@@ -360,10 +360,13 @@ fn changed_lines(old: &str, new: &str) -> String {
 /// The settings of a text by name. If a name occurs more than once, each whole line is a name without a
 /// value.
 fn settings(text: &str) -> BTreeMap<&str, &str> {
-    let lines = || text.lines().filter_map(|line| Some((line.trim(), setting(line)?)));
-    let is_repeated = |name| lines().filter(|(_, (other, _))| *other == name).count() > 1;
-    let entry = |(line, (name, value))| if is_repeated(name) { (line, "") } else { (name, value) };
-    lines().map(entry).collect()
+    let lines: Vec<_> = text.lines().filter_map(|line| Some((line.trim(), setting(line)?))).collect();
+    let mut is_repeated = BTreeMap::new();
+    for (_, (name, _)) in &lines {
+        is_repeated.insert(*name, is_repeated.contains_key(name));
+    }
+    let entry = |(line, (name, value))| if is_repeated[name] { (line, "") } else { (name, value) };
+    lines.into_iter().map(entry).collect()
 }
 
 /// Name and value of a `NAME=value` line; `None` for comments and section headers.

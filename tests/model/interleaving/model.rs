@@ -2,8 +2,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::collections::hash_map::DefaultHasher;
-use std::hash::{Hash as _, Hasher as _};
 use std::rc::Rc;
 
 use kuboard_ha::facts::Facts;
@@ -22,29 +20,45 @@ pub struct Model {
     pub world: World,
     names: Rc<Vec<HostName>>,
     plans: Rc<RefCell<Plans>>,
+    observations: Rc<RefCell<Observations>>,
     /// The last observation of each host.
     observed: RefCell<Vec<Option<Rc<ObservedHost>>>>,
     /// Whether the world is the same as at that time.
     is_current: Cell<bool>,
 }
 
-/// Plans by the digests of the observed hosts.
+/// Plans by the ids of the observed hosts.
 type Plans = BTreeMap<Vec<Option<u64>>, Rc<SimPlan<Planning>>>;
 
-/// The observation of a host, with its digest.
+/// The observation of a host.
 pub struct ObservedHost {
     state: HostState,
-    digest: u64,
+    id: u64,
 }
 
 /// The largest number of plans in the cache.
 const CACHED_PLANS: usize = 5000;
 
-impl ObservedHost {
-    fn new(state: &HostState) -> Self {
-        let mut hasher = DefaultHasher::new();
-        serde_json::to_vec(state).unwrap().hash(&mut hasher);
-        Self { state: state.clone(), digest: hasher.finish() }
+/// Gives equal observations the same id. Comparing them is much faster than computing a digest.
+#[derive(Default)]
+struct Observations {
+    /// The last ones, by host and length of its manifest.
+    recent: BTreeMap<(HostName, usize), Vec<Rc<ObservedHost>>>,
+    count: u64,
+}
+
+impl Observations {
+    fn of(&mut self, host: &HostName, facts: &Facts) -> Rc<ObservedHost> {
+        let state = &facts.hosts[host];
+        let entries = facts.host(host).map_or(0, |observed| observed.manifest.len());
+        let recent = self.recent.entry((host.clone(), entries)).or_default();
+        let known = recent.iter().position(|known| known.state == *state).map(|index| recent.remove(index));
+        self.count += 1;
+        let observed =
+            known.unwrap_or_else(|| Rc::new(ObservedHost { state: state.clone(), id: self.count }));
+        recent.truncate(15);
+        recent.insert(0, Rc::clone(&observed));
+        observed
     }
 }
 
@@ -52,7 +66,14 @@ impl Model {
     pub fn new(world: World) -> Self {
         let names: Vec<HostName> = world.inventory.hosts.keys().cloned().collect();
         let observed = RefCell::new(vec![None; names.len()]);
-        Self { world, names: Rc::new(names), plans: Rc::default(), observed, is_current: Cell::new(false) }
+        Self {
+            world,
+            names: Rc::new(names),
+            plans: Rc::default(),
+            observations: Rc::default(),
+            observed,
+            is_current: Cell::new(false),
+        }
     }
 
     /// The world, for a change.
@@ -77,18 +98,14 @@ impl Environment for Model {
         if !self.is_current.replace(true) {
             let facts = self.world.observe();
             for (name, last) in self.names.iter().zip(self.observed.borrow_mut().iter_mut()) {
-                let state = &facts.hosts[name];
-                // Most changes are on one host, and comparing is faster than a new digest.
-                if last.as_ref().is_none_or(|last| last.state != *state) {
-                    *last = Some(Rc::new(ObservedHost::new(state)));
-                }
+                *last = Some(self.observations.borrow_mut().of(name, &facts));
             }
         }
         self.observed.borrow()[host].clone()
     }
 
     fn plan(&self, observed: &[Option<Rc<ObservedHost>>]) -> Rc<SimPlan<Planning>> {
-        let key: Vec<Option<u64>> = observed.iter().map(|observed| Some(observed.as_ref()?.digest)).collect();
+        let key: Vec<Option<u64>> = observed.iter().map(|observed| Some(observed.as_ref()?.id)).collect();
         if let Some(plan) = self.plans.borrow().get(&key) {
             return Rc::clone(plan);
         }
