@@ -69,7 +69,7 @@ fn all_machines_are_lost() {
                 run.kill();
             }
         }
-        run.finish();
+        assert_eq!(run.finish().code, None, "the restore must be killed");
         lab.run(&["up", "--yes"]).exits(0);
         assert_eq!(identity(lab), before);
         cold::wait_for_login(lab.address("front"), 80);
