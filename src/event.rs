@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::resource::{HostName, ResourceId};
+use crate::shell::{CAUSE, Procedure};
 
 /// The schema name of serialised events.
 pub const SCHEMA: &str = "kuboard-ha.event/1";
@@ -222,6 +223,18 @@ impl Cause {
     #[must_use]
     pub fn temporary(self) -> Self {
         Self { permanent: false, ..self }
+    }
+
+    /// The same wait, which fails with this cause if the host shows no other one.
+    pub(crate) fn explains(self, mut wait: Procedure) -> Procedure {
+        wait.args.extend(CAUSE.into_iter().zip([self.code, self.message, self.hint]));
+        wait
+    }
+
+    /// The cause that [`Self::explains`] gave to a wait.
+    pub(crate) fn of_wait(wait: &Procedure) -> Option<Self> {
+        let [code, message, hint] = CAUSE.map(|name| wait.args.get(name));
+        Some(Self::new(code?, message?, hint?))
     }
 }
 

@@ -60,8 +60,8 @@
 //!
 //!    kuboard-ha does not change an external etcd. In place of 2 and 3, a proxy starts on each Kuboard host after Docker.
 //! 4. **QuestDB** starts without waiting for etcd. It is ready when it accepts a login.
-//! 5. **Kuboard.** In a new Kuboard, the first replica starts right after the etcd members and writes the first keys. Then the
-//!    others start. In an existing Kuboard, replicas that are down start first, then the working ones are replaced one after
+//! 5. **Kuboard.** In a new Kuboard, the first replica starts after QuestDB, and writes the first keys and the audit table.
+//!    Then the others start. In an existing Kuboard, replicas that are down start first, then the working ones are replaced one after
 //!    another. A replica is ready when users can log in.
 //! 6. **The load balancer.** HAProxy and Keepalived start without waiting for Kuboard. If they already serve users, one host is
 //!    changed after another, and the holder of the floating address last. Then each balancer host waits until Kuboard answers at
@@ -70,6 +70,7 @@
 //! 8. **Lost roles.** Hosts that are no longer Kuboard or QuestDB hosts stop the service and delete its secrets.
 //! 9. **Access lists.** Addresses that are no longer needed are removed from the access lists of etcd and QuestDB. If this locks
 //!    out a client that needs access, the previous list is restored.
+//! 10. **Health.** If a path of a user's request fails although its services run, `up` repairs it, or fails with the cause.
 //!
 //! # Where things are
 //!

@@ -38,6 +38,9 @@ pub struct Procedure {
     pub reader: Option<Reader>,
 }
 
+/// The arguments with the code, message and hint for a wait that fails. The script does not get them.
+pub(crate) const CAUSE: [&str; 3] = ["cause", "cause_message", "cause_hint"];
+
 impl Procedure {
     /// A procedure without a reader.
     pub fn new<const N: usize>(
@@ -62,7 +65,7 @@ impl Procedure {
     /// The assignments of the arguments, then the text.
     pub fn script(&self) -> String {
         let mut text = String::new();
-        for (name, value) in self.args.iter().filter(|(name, _)| **name != TITLE) {
+        for (name, value) in self.args.iter().filter(|(name, _)| **name != TITLE && !CAUSE.contains(name)) {
             let _ = writeln!(text, "{name}={}", quote(value));
         }
         text.push_str(self.text);

@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod connections;
 pub mod existing;
+pub mod health;
 pub mod history;
 pub(crate) mod lineage;
 pub(crate) mod manifest;

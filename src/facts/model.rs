@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::connections::ConnectionTest;
 use crate::facts::existing::ExistingKuboard;
+use crate::facts::health::HealthFacts;
 use crate::facts::history::HistoryFacts;
 use crate::facts::service::{
     ApiserverAnswer, BackupFacts, BalancerFacts, EtcdFacts, EtcdProxyFacts, KuboardFacts, QuestdbFacts,
@@ -175,6 +176,8 @@ pub struct HostFacts {
     pub apiservers: BTreeMap<String, BTreeMap<String, ApiserverAnswer>>,
     /// Facts for the balancer.
     pub balancer: Option<BalancerFacts>,
+    /// Failures on the way of a user's request.
+    pub health: HealthFacts,
     /// Backups of etcd on this host.
     pub backups: BackupFacts,
     /// Earlier runs.

@@ -223,6 +223,9 @@ pub struct Kuboard {
     pub http_port: u16,
     /// The port for agents of imported clusters.
     pub agent_port: u16,
+    /// The most memory that a replica may use, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_limit: Option<u64>,
     /// The data directory, an absolute path that is mounted as `/data`.
     pub data_dir: String,
     /// Whether Kuboard writes an audit log, and whether it may work without.

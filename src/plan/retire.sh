@@ -7,7 +7,7 @@ if [ -n "$container" ] && command -v docker >/dev/null; then
 	found=$(docker ps -aq --filter "name=^/$container\$" --filter label=kuboard-ha.config) ||
 		fail "Docker does not answer, so $container cannot be removed. Start docker.service, then run kuboard-ha up again"
 	if [ -n "$found" ]; then
-		docker stop -t 20 "$container" >/dev/null
+		docker stop -t 1 "$container" >/dev/null
 		docker rm "$container" >/dev/null
 	fi
 fi

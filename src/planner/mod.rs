@@ -16,7 +16,7 @@ use crate::plan::goal::Goal;
 use crate::plan::model::{Planning, Severity};
 use crate::plan::order::order;
 use crate::resource::HostName;
-use crate::services::{Service, access, adoption, backup, clusters, moving};
+use crate::services::{Service, access, adoption, backup, clusters, health, moving};
 
 pub(crate) use prepare::is_conflict;
 
@@ -102,6 +102,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     for finding in preflight::preflight(builder.inventory, builder.observed, &builder.busy()) {
         builder.find(finding);
     }
+    health::plan(builder);
 }
 
 /// Removes archives that no job needs: an earlier run was interrupted before it removed them, or the inventory has another version now.

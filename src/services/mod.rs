@@ -1,7 +1,9 @@
 //! The services of a cluster, one folder each: what to observe, jobs, findings and causes of failures. A service
 //! uses another one only through what its `mod.rs` exports.
 
-use crate::diagnosis::{self, Evidence};
+use std::collections::BTreeSet;
+
+use crate::diagnosis::{self, Evidence, Reach};
 use crate::event::Cause;
 use crate::facts::lineage::DataHistory;
 use crate::facts::model::Facts;
@@ -19,6 +21,7 @@ pub mod backup;
 pub mod clusters;
 pub mod etcd;
 pub mod etcd_proxy;
+pub(crate) mod health;
 pub mod kuboard;
 pub mod load_balancer;
 pub mod moving;
@@ -40,6 +43,7 @@ pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     access::requests(inventory, host, &mut requests);
     backup::requests(inventory, host, &mut requests);
     clusters::requests(inventory, host, &mut requests);
+    health::requests(inventory, host, &mut requests);
     requests
 }
 
@@ -54,6 +58,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     backup::effects(step, host, inventory, facts);
     clusters::effects(step, host, inventory, facts);
     moving::effects(step, host, facts);
+    health::effects(step, host, inventory, facts);
 }
 
 /// Observed hosts with a replica that has worked, so its data is in etcd.
@@ -96,6 +101,19 @@ pub fn explain(service: Option<Service>, inventory: &Inventory, evidence: &Evide
         .or_else(|| diagnosis::general(evidence))
         .or(temporary)
         .or_else(|| diagnosis::fallback_cause(evidence))
+}
+
+/// Whether a temporary cause should end within seconds if it ends at all. A `connected` host refuses connections until its service has
+/// started, which may take long, but only a firewall drops them.
+pub(crate) fn is_hindered(
+    cause: Option<&Cause>,
+    evidence: &Evidence,
+    connected: &BTreeSet<HostName>,
+) -> bool {
+    let mut dropped =
+        evidence.reach.iter().filter(|reached| matches!(reached.how, Reach::Silent | Reach::NoRoute));
+    dropped.any(|reached| connected.contains(&reached.host))
+        || cause.is_some_and(|cause| cause.code == kuboard::NO_ETCD)
 }
 
 /// The directory with the records and secrets of the cluster, and with archives until they are installed.

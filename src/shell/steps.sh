@@ -580,13 +580,13 @@ container_create() {
 }
 
 # container_run NAME ENV_FILE DIGEST ARGUMENT... : replaces the container of that name. If the new one cannot
-# be created, the old one is started again.
+# be created, the old one is started again. The image ignores SIGTERM, so a longer stop would gain nothing.
 container_run() {
 	container_named "$1" "$2" "$3"
 	shift 3
 	docker rm -f "$container-replaced" >/dev/null 2>&1 || true
 	if docker inspect --type container "$container" >/dev/null 2>&1; then
-		docker stop -t 20 "$container" >/dev/null
+		docker stop -t 1 "$container" >/dev/null
 		docker rename "$container" "$container-replaced"
 	fi
 	if container_up container_new run -d "$@"; then

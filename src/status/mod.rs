@@ -5,6 +5,7 @@ mod backup;
 mod clusters;
 mod etcd;
 mod external_etcd;
+mod faults;
 #[cfg(test)]
 pub mod sample;
 mod services;
@@ -22,6 +23,7 @@ use crate::facts::model::HostState;
 use crate::inventory::Inventory;
 use crate::plan::model::{Action, Finding, Planning};
 use crate::resource::{Arch, HostName, ResourceId};
+use crate::services::health;
 pub use crate::status::backup::{BackupStatus, FurtherBackups, backup_status};
 pub use crate::status::clusters::KubernetesStatus;
 pub use crate::status::etcd::{ClusterState, EtcdStatus, MemberStatus, Quorum};
@@ -144,7 +146,10 @@ pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Stat
         drift: drift(planning),
         findings: planning.findings.clone(),
     };
-    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts);
+    let faults = health::faults(inventory, facts);
+    // A replica with a fault may still serve some users, so the verdict does not count it as down.
+    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts, &faults);
+    faults::mark(&mut status, &faults);
     status
 }
 
@@ -175,10 +180,14 @@ fn host_status(facts: &Facts, name: &HostName) -> HostStatus {
 }
 
 /// The differences, from the steps of the plan. Waits and records count only if there is nothing else. Unused
-/// archives never count, because they do no harm.
+/// archives never count, because they do no harm. Faults have their own reasons.
 pub fn drift(planning: &Planning) -> Vec<Drift> {
     let mut all: Vec<Drift> = Vec::new();
-    let steps = || planning.plan.steps().filter(|(_, step)| !matches!(step.action, Action::Unstage { .. }));
+    let steps = || {
+        planning.plan.steps().filter(|(job, step)| {
+            job.stage.0 != health::STAGE && !matches!(step.action, Action::Unstage { .. })
+        })
+    };
     let nothing_else = steps().all(|(_, step)| step.is_minor());
     for (job, step) in steps().filter(|(_, step)| nothing_else || !step.is_minor()) {
         let (host, resource, reason) = (job.host.clone(), step.resource.clone(), step.reason.to_string());

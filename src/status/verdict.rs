@@ -7,20 +7,30 @@
 use std::collections::BTreeMap;
 
 use crate::facts::Facts;
-use crate::inventory::Inventory;
+use crate::inventory::{Inventory, Service};
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
+use crate::services::health::Fault;
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
 use crate::status::{ClusterState, FurtherBackups, KuboardStatus, PortStatus, Status, Verdict};
 
 const EMPTIED: &str = "etcd has no user of Kuboard any more: its data was deleted, so logins fail";
 
 /// The verdict and its reasons, the most serious first.
-pub fn assess(status: &Status, inventory: &Inventory, facts: &Facts) -> (Verdict, Vec<String>) {
+pub(super) fn assess(
+    status: &Status,
+    inventory: &Inventory,
+    facts: &Facts,
+    faults: &[Fault],
+) -> (Verdict, Vec<String>) {
     let mut reasons = Reasons::default();
     if status.hosts.values().any(|host| host.reachable) {
         hosts(status, &mut reasons);
+        for fault in faults {
+            reasons.add(Verdict::Degraded, fault.summary());
+        }
+        disks(status, inventory, &mut reasons);
         etcd(status, &mut reasons);
         external_etcd(status, &mut reasons);
         questdb(status, &mut reasons);
@@ -48,6 +58,7 @@ impl Reasons {
     }
 
     fn conclude(mut self) -> (Verdict, Vec<String>) {
+        self.0.dedup();
         self.0.sort_by_key(|(verdict, _)| std::cmp::Reverse(*verdict));
         let verdict = self.0.first().map_or(Verdict::Healthy, |(verdict, _)| *verdict);
         (verdict, self.0.into_iter().map(|(_, reason)| reason).collect())
@@ -91,6 +102,23 @@ fn hosts(status: &Status, reasons: &mut Reasons) {
     for (why, names) in by_reason {
         let are = if names.len() == 1 { "is" } else { "are" };
         reasons.add(Verdict::Degraded, format!("{} {are} unreachable ({why})", names.join(" and ")));
+    }
+}
+
+/// A service that cannot write may still answer every probe.
+fn disks(status: &Status, inventory: &Inventory, reasons: &mut Reasons) {
+    for finding in &status.findings {
+        let state = match finding.code.as_str() {
+            "disk.full" | "disk.inodes" => "full",
+            "disk.read-only" => "read-only",
+            _ => continue,
+        };
+        let Some(host) = &finding.host else { continue };
+        let services: Vec<&str> = Service::on(inventory, host).into_iter().map(Service::title).collect();
+        reasons.add(
+            Verdict::Degraded,
+            format!("a disk is {state} on {host}, which runs {}", services.join(", ")),
+        );
     }
 }
 

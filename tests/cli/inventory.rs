@@ -166,11 +166,12 @@ fn bastion_sample_uses_https_and_ldap() {
 }
 
 /// Invalid cases that the JSON schema accepts, with the reason. Add a new case here only if no schema can reject it.
-const BEYOND_SCHEMA: [(&str, &str); 16] = [
+const BEYOND_SCHEMA: [(&str, &str); 17] = [
     ("accept", "needs the list of codes"),
     ("agent-at-the-balancer", "compares two addresses"),
     ("balancer-at-loopback", "needs the meaning of an address"),
     ("etcd-timing", "compares two durations"),
+    ("kuboard-memory-limit", "compares a size"),
     ("etcd-version-3.5.2", "needs the list of releases with known bugs"),
     ("etcd-version-3.5.99", "needs the list of releases with known digests"),
     ("folders", "needs the list of system folders"),

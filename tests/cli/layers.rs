@@ -216,6 +216,7 @@ fn services_import_only_the_listed_ones() {
         backup: clusters etcd etcd_proxy kuboard questdb
         clusters: etcd kuboard load_balancer
         etcd: access
+        health: etcd kuboard load_balancer questdb
         kuboard: clusters etcd etcd_proxy
         load_balancer: kuboard
         moving: backup etcd

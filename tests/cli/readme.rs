@@ -25,7 +25,8 @@ use serde_json::Value;
 const READMES: [&str; 2] = ["README.md", "README.zh-CN.md"];
 /// The folders of the other pages, in the same order.
 const FOLDERS: [&str; 2] = ["docs", "docs/zh-CN"];
-const PAGES: [&str; 10] = [
+const PAGES: [&str; 11] = [
+    "availability",
     "backup",
     "inventory",
     "operations",

@@ -54,6 +54,7 @@ kuboard:
   image_archive: { url: http://mirror.lan/kuboard.tar, sha256: { amd64: 00000000000000000000000000000000000000000000000000000000000000BB } }
   http_port: 80
   agent_port: 10081
+  memory_limit: 2GiB
   data_dir: /var/lib/kuboard
   audit: enabled
   admin_password: { env: KUBOARD_ADMIN_PASSWORD }

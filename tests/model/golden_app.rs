@@ -111,6 +111,7 @@ fn files_for_an_external_etcd() {
 fn kuboard_files() {
     let inventory = manual();
     golden("kuboard/kuboard.env", &written(&inventory, "kuboard-1", "/etc/kuboard.env"));
+    golden("kuboard/etcd-watch", &written(&inventory, "kuboard-1", "/usr/local/libexec/kuboard-etcd-watch"));
     golden(
         "kuboard/kuboard-boot.service",
         &written(&inventory, "kuboard-1", "/etc/systemd/system/kuboard-boot.service"),
@@ -236,13 +237,17 @@ fn kuboard_container_differs_from_the_manual_only_as_listed() {
             "max-file=3",
             "--security-opt=no-new-privileges",
             "--pids-limit=4096",
+            "--oom-score-adj=500",
+            "--stop-timeout=1",
             "--cap-drop=AUDIT_WRITE",
             "--cap-drop=MKNOD",
             "--cap-drop=NET_RAW",
             "--cap-drop=SETFCAP",
             "--cap-drop=SETPCAP",
             "--cap-drop=SYS_CHROOT",
+            "--sysctl=net.ipv4.tcp_retries2=5",
             "--mount=type=bind,source=/var/lib/kuboard-ha/kuboard/secrets/agent-key,target=/data/kuboard_agent_key,readonly",
+            "--mount=type=bind,source=/etc/kuboard-admin.yaml,target=/root/.kuboard/conf.yaml,readonly",
         ]
     );
     assert_eq!(container(&inventory, "kuboard-2").publish[0], "10.99.16.22:80:80/tcp");
@@ -274,7 +279,8 @@ fn volumes_have_a_label_on_hosts_with_selinux() {
         [
             vec![
                 "/var/lib/kuboard:/data:Z".to_owned(),
-                "/var/lib/kuboard-ha/kuboard/secrets/agent-key:/data/kuboard_agent_key:ro,Z".to_owned()
+                "/var/lib/kuboard-ha/kuboard/secrets/agent-key:/data/kuboard_agent_key:ro,Z".to_owned(),
+                "/etc/kuboard-admin.yaml:/root/.kuboard/conf.yaml:ro,Z".to_owned()
             ],
             vec!["/var/lib/kuboard:/data".to_owned()]
         ]

@@ -99,6 +99,8 @@ fn unit_differs_from_the_manual_only_as_listed() {
             vec![
                 "After=network-online.target".to_owned(),
                 "Documentation=https://etcd.io/docs/v3.5/".to_owned(),
+                // A replica on the same host can leak memory.
+                "OOMScoreAdjust=-900".to_owned(),
                 // The data directory can be on a separate disk.
                 "RequiresMountsFor=/var/lib/etcd".to_owned(),
                 // etcd reports ready when it has quorum. After a power cut the other members can take minutes.

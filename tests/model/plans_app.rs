@@ -88,14 +88,14 @@ fn other_replicas_start_together_after_the_first_has_written_its_keys() {
             let others = needed.iter().filter(|id| id.starts_with("kuboard.run@")).count();
             assert_eq!(others, 1, "{host} must wait for the first replica only: {needed:?}");
         }
-        // The first replica can start before a new etcd has quorum. Only the web pages need QuestDB.
+        // The first replica can start before a new etcd has quorum. It tries only once to create the audit table.
         let needed = before(&planning, job(&planning, "kuboard.run@kuboard-1"));
         for host in &inventory.etcd.hosts {
             assert!(needed.contains(&format!("etcd.start@{host}")), "{host}: {needed:?}");
         }
         assert!(!needed.iter().any(|id| id.starts_with("etcd.form@")), "{needed:?}");
         assert!(before(&planning, keys).iter().any(|id| id.starts_with("etcd.settle@")));
-        assert!(!before(&planning, keys).contains("questdb.start@questdb"));
+        assert!(needed.contains("questdb.start@questdb"));
         for host in &inventory.kuboard.hosts {
             let ready = job(&planning, &format!("kuboard.ready@{host}"));
             assert!(before(&planning, ready).contains("questdb.start@questdb"));

@@ -342,7 +342,11 @@ impl World {
                 });
                 let quorum = inventory.external_etcd.is_some()
                     || inventory.etcd.hosts.iter().any(|member| self.has_quorum(member));
-                runs && quorum && self.audit().is_none_or(|host| self.is_active(host, "questdb.service"))
+                runs && quorum
+                    && self
+                        .audit()
+                        .filter(|_| !probe.args["questdb"].is_empty())
+                        .is_none_or(|host| self.is_active(host, "questdb.service"))
             }
             "etcd-proxy.ready" => self.is_active(host, "kuboard-etcd-proxy.service"),
             "questdb.ready" => self.is_active(host, "questdb.service"),

@@ -54,6 +54,10 @@ impl Operator for Terminal<'_> {
         if planning.is_blocked() || self.screen.console.is_json() {
             return; // the outcome contains the findings
         }
+        // Services settle after a change. If they do not, the wait fails with its cause.
+        if round > 1 && !plan.is_empty() && plan.only_waits() {
+            return;
+        }
         let mut notices = self.screen.console.notices(&self.site.inventory, facts, planning);
         notices.findings.retain(|finding| !self.printed.contains(finding));
         if round > 1 {

@@ -31,12 +31,20 @@ pub(super) fn kuboard(
         http_port,
         agent_port: section.value_or("agent_port", scalar::port, 10081),
         data_dir: section.value_or("data_dir", scalar::directory, "/var/lib/kuboard".to_owned()),
+        memory_limit: section.value("memory_limit", scalar::size),
         audit: section.choice("audit", &AUDIT, Audit::Enabled),
         admin_password: section.secret("admin_password"),
         env: section.section("env").map(|below| env(reading, &below)).unwrap_or_default(),
         docker: section.choice("docker", &PACKAGES, Packages::Install),
         hosts: replicas,
     };
+    if kuboard.memory_limit.is_some_and(|bytes| bytes < 256 << 20) {
+        reading.report.problem(
+            "kuboard/memory_limit",
+            "kuboard.memory_limit is too small",
+            "write `256MiB` or more, for example `2GiB`",
+        );
+    }
     section.report_unknown_keys();
     kuboard
 }

@@ -19,6 +19,8 @@ const LIMIT: Duration = Duration::from_secs(12);
 const FIRST: Duration = Duration::from_secs(4);
 /// The time between two diagnoses of a wait.
 const INTERVAL: Duration = Duration::from_secs(4);
+/// For how long a wait may be hindered before it ends. With the diagnoses, it ends within 60 s.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Collects evidence about a step that failed or waits; `None` if the host does not provide it.
 pub(super) async fn collect(
@@ -42,7 +44,12 @@ pub(super) async fn collect(
 pub(super) fn explain(inventory: &Inventory, job: &Job, step: usize, evidence: &Evidence) -> Explanation {
     let cause =
         cause(inventory, job, evidence).or_else(|| cause(inventory, job, &evidence.with_earlier_starts()));
-    let evidence = match job.steps.get(step).map(|step| &step.action) {
+    let action = job.steps.get(step).map(|step| &step.action);
+    let cause = match action {
+        Some(Action::Await(wait)) => cause.or_else(|| Cause::of_wait(wait)),
+        _ => cause,
+    };
+    let evidence = match action {
         Some(Action::Unit { .. } | Action::Await(_) | Action::Container { .. }) => {
             diagnosis::summarize(evidence)
         }
@@ -89,6 +96,7 @@ pub(super) struct StuckDetector {
     last_diagnosis: Option<Instant>,
     /// The code of the last lasting cause, and how often the service had been restarted when it was first observed.
     suspect: Option<(String, u32)>,
+    hindered_since: Option<Instant>,
 }
 
 impl StuckDetector {
@@ -98,6 +106,12 @@ impl StuckDetector {
             None => wait_started.elapsed() >= FIRST,
             Some(last) => last.elapsed() >= INTERVAL,
         }
+    }
+
+    /// Records whether the wait is hindered at `now`, and returns whether this has lasted too long.
+    pub(super) fn loses_patience(&mut self, is_hindered: bool, now: Instant) -> bool {
+        self.hindered_since = is_hindered.then(|| self.hindered_since.unwrap_or(now));
+        self.hindered_since.is_some_and(|since| now - since >= PATIENCE)
     }
 
     /// Records a diagnosis and returns whether the wait cannot succeed.
@@ -163,6 +177,16 @@ mod tests {
         for _ in 0..9 {
             assert!(!detector.record(0, true, Some(&permanent("a").temporary()), &none), "it may disappear");
         }
+    }
+
+    #[test]
+    fn only_a_hindrance_without_a_break_ends_the_wait() {
+        let (mut detector, start) = (StuckDetector::default(), Instant::now());
+        let ends =
+            [(0, true), (20, false), (40, true), (69, true), (70, true)].map(|(seconds, is_hindered)| {
+                detector.loses_patience(is_hindered, start + Duration::from_secs(seconds))
+            });
+        assert_eq!(ends, [false, false, false, false, true]);
     }
 
     #[test]

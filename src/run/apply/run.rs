@@ -29,6 +29,7 @@ use crate::plan::model::{Action, Job, Plan};
 use crate::plan::script::script;
 use crate::resource::HostName;
 use crate::secret::{Secret, SecretId};
+use crate::services::is_hindered;
 use crate::shell::{JobScript, Procedure, Reader};
 
 /// How long a host repeats the probe of a wait before it reports.
@@ -61,7 +62,9 @@ pub async fn apply(
     context: &ApplyContext<'_>,
 ) -> ApplyOutcome {
     let scripts: Vec<_> = plan.jobs.iter().map(|job| script(job, context.inventory.transfer)).collect();
+    let connected = sessions.keys().cloned().collect();
     let mut run = Run {
+        connected: &connected,
         context,
         scripts: &scripts,
         scheduler: Scheduler::new(plan),
@@ -91,6 +94,8 @@ struct Run<'a> {
     context: &'a ApplyContext<'a>,
     scripts: &'a [JobScript],
     scheduler: Scheduler<'a>,
+    /// The hosts that take part.
+    connected: &'a BTreeSet<HostName>,
     /// The sessions that run nothing.
     idle: BTreeMap<HostName, Session>,
     secrets: SecretValues<'a>,
@@ -166,6 +171,7 @@ impl<'a> Run<'a> {
         self.start(index);
         let (job, context) = (self.scheduler.job(index), self.context);
         let checks_preconditions = !self.scheduler.is_checked(index);
+        let connected = self.connected;
         let (run_started, stuck_hosts) = (self.started, self.stuck_hosts.clone());
         let (mut diagnosis, mut wait_started) = (Box::<Diagnosis>::default(), Instant::now());
         // Whether a wait reaches its time limit at the end of this slice.
@@ -230,8 +236,10 @@ impl<'a> Run<'a> {
                     if still_waits {
                         let cause = diagnose::cause(context.inventory, job, &evidence);
                         let (restarts, is_settled) = (evidence.attempts(), evidence.is_settled());
+                        let is_hindered = is_hindered(cause.as_ref(), &evidence, connected);
                         diagnosis.is_stuck =
-                            diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts);
+                            diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
+                                || diagnosis.detector.loses_patience(is_hindered, Instant::now());
                     }
                     diagnosis.explanation =
                         diagnose::explain(context.inventory, job, first + step, &evidence);

@@ -1,15 +1,21 @@
-//! A replica can start only while QuestDB accepts its login. A running replica keeps working without QuestDB, so it must not be
-//! replaced while QuestDB is down.
+//! Kuboard's need for QuestDB. A running replica keeps working without it. Whether a replica can start without it is not known, so a
+//! stopped one is started, but a working one is not stopped. Kuboard creates its table only when it starts.
+
+use std::time::Duration;
 
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
-use crate::plan::model::{Finding, Severity};
-use crate::resource::HostName;
-use crate::shell::Procedure;
+use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
+use crate::resource::{HostName, ResourceId};
+use crate::services::kuboard::plan::STAGE;
+use crate::shell::{Procedure, TITLE};
 
 const CODE: &str = "kuboard.audit-log-down";
+/// Manifest entry on QuestDB's host: a replica has started and created no table, so another restart would not help.
+const NO_TABLE: &str = "kuboard no-audit-table";
+const TABLE: &str = "kuboard.audit-table";
 /// What to do if the host of the audit log stays down.
 pub const ALTERNATIVES: &str = "set kuboard.audit: disabled or change questdb.host";
 
@@ -28,19 +34,27 @@ pub fn unreachable<'i>(builder: &PlanBuilder<'i>, host: &HostName) -> Option<&'i
     })
 }
 
-/// Reports that the replica on `host` cannot start. If others serve, this does not block other changes.
-pub fn report_stopped(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName, others_serve: bool) {
+/// Reports that the replica on `host` starts without the audit log.
+pub fn report_started(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
     let message = format!(
-        "The replica on {host} cannot start without the audit log, and QuestDB on {log} is unreachable."
+        "The replica on {host} starts while QuestDB on {log} is unreachable. It records nothing, and it may not serve."
     );
-    let finding = Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log));
-    if others_serve { builder.find_obstacle(finding) } else { builder.find(finding) }
+    builder.find(Finding::on(host, Severity::Warning, CODE, message).hint(hint(log)));
+}
+
+/// Blocks a plan that stops the replica on `host` while the audit log is unreachable.
+pub fn check_stop(builder: &mut PlanBuilder<'_>, host: &HostName) {
+    let Some(log) = unreachable(builder, host) else { return };
+    let message = format!(
+        "The replica on {host} may not start again without the audit log, and QuestDB on {log} is unreachable."
+    );
+    builder.find(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
 }
 
 /// Reports that the working replica on `host` is not replaced.
 pub fn report_not_replaced(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
     let message = format!(
-        "The replica on {host} differs from the inventory, but it is not replaced: a new container cannot start without the \
+        "The replica on {host} differs from the inventory, but it is not replaced: a new container may not start without the \
          audit log, and QuestDB on {log} is unreachable."
     );
     builder.find_obstacle(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
@@ -60,4 +74,40 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
         [("address", inventory.address(log).to_string()), ("port", QUESTDB_PORT.to_string())],
     );
     job.guard("the audit log accepts connections", test);
+}
+
+/// Whether a replica must start after QuestDB, because QuestDB has no table of Kuboard.
+pub fn needs_table(builder: &PlanBuilder<'_>) -> bool {
+    let observed = log_host(builder.inventory).and_then(|log| builder.facts.host(log));
+    observed.is_some_and(|observed| !has_tables(observed) && !observed.manifest.contains_key(NO_TABLE))
+}
+
+fn has_tables(observed: &HostFacts) -> bool {
+    observed.questdb.as_ref().is_some_and(|questdb| questdb.has_tables)
+}
+
+/// Adds the job that waits for the table after the job `creator`, and records if it does not appear.
+pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
+    let Some(questdb) = builder.inventory.audit_log() else { return };
+    let exists = builder.observed.host(&questdb.host).is_some_and(has_tables);
+    let mut job = builder.job(TABLE, STAGE, &questdb.host);
+    job.after(creator);
+    if creator.is_some() {
+        let args = [
+            ("data_dir", questdb.data_dir.clone()),
+            ("entry", NO_TABLE.to_owned()),
+            (TITLE, "check that Kuboard creates its audit table".to_owned()),
+        ];
+        let check = Procedure::new(TABLE, include_str!("audit_table.sh"), args);
+        job.call(
+            ResourceId::new("questdb", "table"),
+            check,
+            Reason::Missing,
+            Risk::None,
+            Duration::from_mins(1),
+        );
+    } else if exists {
+        job.forget(NO_TABLE, Reason::Needed("the table exists".to_owned()));
+    }
+    job.done();
 }

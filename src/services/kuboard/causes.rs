@@ -8,13 +8,20 @@ use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::services::clusters::is_importing;
 
+/// The code for a server that waits for etcd at its start.
+pub(crate) const NO_ETCD: &str = "kuboard.no-etcd";
+/// What the image's entrypoint prints before it starts the server again. The container keeps running.
+const SERVER_ENDED: &str = "启动 kuboard-server 失败";
+
 /// The most certain cause. The texts are from Docker 20.10 to 28 and from the programs in the image.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     engine(evidence)
         .or_else(|| image(inventory, evidence))
         .or_else(|| container(evidence))
         .or_else(|| import_file(evidence))
+        .or_else(|| crash_loop(evidence))
         .or_else(|| unreachable_services(evidence))
+        .or_else(|| no_etcd(evidence))
 }
 
 fn engine(evidence: &Evidence) -> Option<Cause> {
@@ -34,14 +41,16 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             "start it on the host and read why it stopped:\n  systemctl start docker; journalctl -u docker.service -n 50 --no-pager",
         ));
     }
-    if evidence.says(&["no chain/target/match by that name"]) {
-        return Some(Cause::new(
-            "docker.firewall",
-            "Docker's firewall rules are missing. Reloading a firewall removes them.",
-            "restart Docker, which creates them again:\n  systemctl restart docker",
-        ));
-    }
-    None
+    evidence.says(&["no chain/target/match by that name"]).then(missing_rules)
+}
+
+/// The cause if Docker's rules were deleted.
+pub(crate) fn missing_rules() -> Cause {
+    Cause::new(
+        "docker.firewall",
+        "Docker's firewall rules are missing. Reloading a firewall removes them.",
+        "restart Docker, which creates them again:\n  systemctl restart docker",
+    )
 }
 
 /// Uses only the output of the failed step, because Docker's journal also contains old errors.
@@ -146,11 +155,9 @@ fn container(evidence: &Evidence) -> Option<Cause> {
 
 /// The cause if the replica keeps ending since it got the import file of new clusters.
 fn import_file(evidence: &Evidence) -> Option<Cause> {
-    let container = evidence
-        .container
-        .as_ref()
-        .filter(|container| container.state != "running" || container.restarts > 0)?;
-    if !is_importing(&evidence.observed) || container.status == 0 && container.restarts == 0 {
+    let container = evidence.container.as_ref()?;
+    let has_ended = container.restarts > 0 || container.state != "running" && container.status != 0;
+    if !is_importing(&evidence.observed) || !has_ended && !server_loops(evidence) {
         return None;
     }
     Some(Cause::new(
@@ -158,6 +165,47 @@ fn import_file(evidence: &Evidence) -> Option<Cause> {
         "The replica does not start with the import file of its new clusters. It gets a new container without the file.",
         "import these clusters on Kuboard's web page. More about this:\n  kuboard-ha explain kubernetes.import-crash",
     ))
+}
+
+fn log(evidence: &Evidence) -> &[String] {
+    evidence.container.as_ref().map_or(&[], |container| &container.log)
+}
+
+/// One crash is normal if etcd was not ready at the first start.
+fn server_loops(evidence: &Evidence) -> bool {
+    log(evidence).iter().filter(|line| line.contains(SERVER_ENDED)).count() > 1
+}
+
+fn crash_loop(evidence: &Evidence) -> Option<Cause> {
+    let panic = log(evidence).iter().rev().find(|line| line.starts_with("panic:"));
+    let why = panic.map(|line| format!(" ({})", plain(line))).unwrap_or_default();
+    server_loops(evidence).then(|| {
+        Cause::new(
+            "kuboard.crash-loop",
+            format!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory."),
+            format!("read its log, and stop it until you have fixed the cause:\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
+        )
+    })
+}
+
+/// The login server gives up after 5 s without etcd. The server waits for etcd, and then ends.
+fn no_etcd(evidence: &Evidence) -> Option<Cause> {
+    let mut last_start = log(evidence).iter().rev().take_while(|line| !line.contains(SERVER_ENDED));
+    let line = last_start.find(|line| line.contains("failed to initialize server"))?;
+    let message = format!("Kuboard gets no answer from etcd: {}.", plain(line));
+    let hint = "see whether etcd is healthy and whether the container reaches it:\n  kuboard-ha status";
+    Some(Cause::new(NO_ETCD, message, hint).temporary())
+}
+
+/// The cause if a replica does not work and the host shows no reason.
+pub(super) fn not_serving() -> Cause {
+    Cause::new(
+        "kuboard.not-serving",
+        "The replica does not serve users, and its host shows no known cause.",
+        format!(
+            "read its log, remove the container, then run `kuboard-ha up`:\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
+        ),
+    )
 }
 
 /// The cause if the host cannot connect to etcd or QuestDB.

@@ -136,3 +136,34 @@ fn unreachable_etcd_is_a_temporary_cause() {
     assert_eq!((found.code.as_str(), found.permanent), ("kuboard.unreachable-neighbour", false));
     assert!(found.message.contains("etcd1 (10.99.16.11:2379)"), "{}", found.message);
 }
+
+/// From public logs of the image.
+#[test]
+fn server_that_fails_in_a_running_container() {
+    let no_etcd = "failed to initialize server: server: failed to list connector objects from storage: context deadline exceeded";
+    let crash = [
+        "panic: runtime error: invalid memory address or nil pointer dereference",
+        "启动 kuboard-server 失败，",
+    ];
+    let code = |log: &[&str], imports: bool| {
+        let mut evidence = printed(profile(), "");
+        let container = evidence.container.get_or_insert_default();
+        container.state = "running".to_owned();
+        container.log = log.iter().map(|line| (*line).to_owned()).collect();
+        evidence
+            .observed
+            .manifest
+            .extend(imports.then(|| ("imported prod".to_owned(), "pending".to_owned())));
+        cause(&manual(), &evidence).map(|cause| cause.code)
+    };
+    assert_eq!(code(&[no_etcd], false).unwrap(), "kuboard.no-etcd");
+    assert_eq!(code(&[no_etcd, crash[0], crash[1]], true), None, "the next start may succeed");
+    assert_eq!(code(&crash.repeat(2), false).unwrap(), "kuboard.crash-loop");
+    assert_eq!(code(&crash.repeat(2), true).unwrap(), "kubernetes.import-crash");
+}
+
+#[test]
+fn wait_for_a_replica_never_fails_without_a_cause() {
+    let wait = super::super::ready(&manual(), &host("kuboard-1"), &[], false);
+    assert_eq!(Cause::of_wait(&wait).unwrap().code, "kuboard.not-serving");
+}

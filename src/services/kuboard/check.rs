@@ -14,11 +14,11 @@ use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
-use crate::services::kuboard::docker;
 use crate::services::kuboard::names::{
-    BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
+    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
 };
 use crate::services::kuboard::plan::STAGE;
+use crate::services::kuboard::{docker, etcd_watch};
 
 /// Reports a container named `kuboard` that kuboard-ha did not create.
 pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
@@ -198,9 +198,17 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     let role = Role {
         name: "Kuboard",
         stage: STAGE,
-        units: &[BOOT_UNIT],
+        units: &[BOOT_UNIT, etcd_watch::UNIT],
         container: Some(CONTAINER),
-        files: &[ENV_FILE.to_owned(), BOOT_FILE.to_owned(), folder_key(inventory)],
+        files: &[
+            ENV_FILE,
+            ADMIN_FILE,
+            BOOT_FILE,
+            etcd_watch::SCRIPT,
+            etcd_watch::UNIT_FILE,
+            &folder_key(inventory),
+        ]
+        .map(str::to_owned),
         entry: Some(SERVED),
     };
     builder.retire(&role, &inventory.kuboard.hosts, |host, observed| {

@@ -1,12 +1,12 @@
-# Bash code: `connected AGENT_PORT FILE...` prints `<agents SECONDS ADDRESS...>`: for how long the container of the replica runs, and the
+# Bash code: `connected PORT_ON_HOST PORT FILE...` prints `<agents SECONDS ADDRESS...>`: for how long the container of the replica runs, and the
 # hosts that are connected to its agent port, written as in /proc/net/tcp. Each FILE has the process of a container. Prints nothing if the
 # replica is not among them. It starts no processes, and the environments that it reads do not leave the shell.
 # shellcheck disable=SC2016,SC2034  # the inner bash expands its own variables
 connected='
 	connected() {
 		local port setting="KUBOARD_AGENT_SERVER_TCP_PORT=$1" file pid line lines words all replica= peers=" " up established listening
-		printf -v port %04X "$1"
-		shift
+		printf -v port %04X "$2"
+		shift 2
 		for file; do
 			pid= all=
 			read -r pid <"$file"

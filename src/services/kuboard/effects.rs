@@ -52,7 +52,12 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             kuboard.login = kuboard.login.map(|_| true);
             kuboard.etcd = inventory.etcd.hosts.iter().map(|member| (member.clone(), true)).collect();
             kuboard.questdb = inventory.audit_log().map(|_| true);
-            // The first start writes the users.
+            // A start creates the audit table, and the first one writes the users.
+            let log =
+                inventory.audit_log().and_then(|questdb| facts.host_mut(&questdb.host)?.questdb.as_mut());
+            if let Some(questdb) = log {
+                questdb.has_tables = true;
+            }
             for member in &inventory.etcd.hosts {
                 if let Some(etcd) = facts.host_mut(member).and_then(|observed| observed.etcd.as_mut()) {
                     etcd.users = Observed::Known(true);

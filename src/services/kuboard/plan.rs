@@ -10,10 +10,12 @@ use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
 use crate::services::kuboard::replica::{
-    ReplicaState, SharedSettings, deploy, needs_new_container, replace, state,
+    Duties, ReplicaState, SharedSettings, deploy, needs_new_container, replace, state,
 };
 use crate::services::kuboard::requests::env_secrets;
-use crate::services::kuboard::{adoption, agents, audit_log, check, content, docker, missing_agents};
+use crate::services::kuboard::{
+    adoption, agents, audit_log, check, content, docker, etcd_watch, missing_agents,
+};
 use crate::services::{etcd, etcd_proxy};
 
 /// The stage of Kuboard's jobs.
@@ -41,7 +43,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         check::container(builder, host);
         check::folder(builder, host);
         check::agent_key(builder, host);
-        check::blocked_ports(builder, host);
+        // The connections of a running replica are observed from inside its container.
+        if builder.observed.host(host).is_some_and(|observed| observed.health.unreachable.is_empty()) {
+            check::blocked_ports(builder, host);
+        }
         if docker::check(builder, host) {
             deployable.push(host.clone());
         }
@@ -103,16 +108,17 @@ fn roll(
     let first_start = !initialised(builder);
     let mut started: Option<JobId> = None;
     let mut done: Vec<JobId> = Vec::new();
+    let mut running = Vec::new();
+    let needs_table = audit_log::needs_table(builder);
     for host in down {
         if let Some(log) = audit_log::unreachable(builder, host) {
-            audit_log::report_stopped(builder, host, log, !serving.is_empty());
-            if !serving.is_empty() {
-                continue;
-            }
+            audit_log::report_started(builder, host, log);
         }
         let image: Vec<JobId> = prepared.get(host).into_iter().cloned().collect();
         let first = first_start && started.is_none();
-        let deployed = deploy(builder, host, shared, &image, started.as_ref(), first);
+        let duties = Duties { writes_keys: first, creates_table: needs_table && done.is_empty() };
+        let deployed = deploy(builder, host, shared, &image, started.as_ref(), duties);
+        running.push((host.clone(), deployed.started.clone()));
         if first {
             started = Some(deployed.started);
         }
@@ -129,8 +135,12 @@ fn roll(
             continue;
         }
         let before: Vec<JobId> = all_prepared.iter().chain(&done).cloned().collect();
-        done.push(replace(builder, host, shared, &before));
+        let replaced = replace(builder, host, shared, &before, needs_table && done.is_empty());
+        running.push((host.clone(), replaced.clone()));
+        done.push(replaced);
     }
+    audit_log::await_table(builder, done.first().filter(|_| needs_table));
+    etcd_watch::plan(builder, &running);
     // For a new Kuboard, the balancers wait for one replica only. During a rolling update they wait for all.
     let reached = if first_start { &done[..done.len().min(1)] } else { &done[..] };
     for job in reached {

@@ -1,4 +1,4 @@
-# Observes a replica. Arguments: address http_port agent_port etcd (HOST=ADDRESS=PORT …) questdb (empty without audit log)
+# Observes a replica. Arguments: address http_port agent_port image_port etcd (HOST=ADDRESS=PORT …) questdb (empty without audit log)
 # questdb_port folder_key (a path) processes (patterns of the files with the processes of containers). Connections are tested in
 # parallel, because one to a dead host hangs. The requests do not make Kuboard write anything.
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
@@ -6,20 +6,21 @@ output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
 	try() { opens "$2" "$3" && echo "<$1>"; }
 	address=$1 http_port=$2 agent_port=$3 processes=$4
 	[ -z "$5" ] || try questdb "$5" "$6" &
-	shift 6
+	image_port=$7
+	shift 7
 	for member; do
 		at=${member#*=}
 		try "etcd ${member%%=*}" "${at%=*}" "${at##*=}" &
 	done
 	# Before this shell connects to the same port.
-	connected "$agent_port" $processes
+	connected "$agent_port" "$image_port" $processes
 	try agent "$address" "$agent_port"
 	ask "$address" "$http_port" /kuboard-resources/version.json
 	answer=${answer#* }
 	[ "${answer%%[!0-9]*}" != 200 ] || echo "<web>"
 	logs_in
 	case $? in 0) echo "<login>" ;; 1) echo "<no login>" ;; esac
-	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" $etcd)
+	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" $etcd)
 
 say() {
 	case $output in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::facts::model::{HostFacts, Observed};
+use crate::facts::model::{HostFacts, Observed, System};
 use crate::facts::service::KuboardFacts;
 use crate::inventory::Inventory;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
@@ -13,11 +13,11 @@ use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::clusters::is_importing;
 use crate::services::kuboard::names::{
-    BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, REPLACED, SERVED, container,
+    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, REPLACED, SERVED, container,
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
-use crate::services::kuboard::{audit_log, check, docker};
+use crate::services::kuboard::{audit_log, check, content, docker};
 use crate::shell::{Procedure, TITLE};
 
 const RUN: Duration = Duration::from_mins(2);
@@ -27,8 +27,8 @@ const READY: Duration = Duration::from_mins(5);
 /// The procedure that stops the replica.
 pub const STOP: &str = "kuboard.stop";
 
-/// How long a failed login may take to recover: Kuboard's login server tests etcd every 15 s.
-const LOGIN: Duration = Duration::from_mins(1);
+/// How long a container that has worked may take to recover. Its server starts within 20 s, and tests etcd every 15 s.
+const RECOVERY: Duration = Duration::from_secs(50);
 
 /// Whether users depend on a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,8 +53,8 @@ pub(crate) fn runs(observed: &HostFacts) -> bool {
     docker.and_then(|docker| docker.containers.get(CONTAINER)).is_some_and(|container| container.running)
 }
 
-/// Whether this container has passed its check and both its ports answer. Answering ports alone prove nothing: the image serves pages
-/// and the agent port before it is connected to etcd, and even while its server keeps crashing.
+/// Whether this container has passed its check and both its ports answer. Answering ports alone prove nothing: the pages are static,
+/// and the agent port belongs to another program than the server.
 fn works(observed: &HostFacts) -> bool {
     let answers = |kuboard: &KuboardFacts| {
         kuboard.web == Observed::Known(true) && kuboard.agent == Observed::Known(true)
@@ -66,6 +66,11 @@ fn works(observed: &HostFacts) -> bool {
 /// together with others.
 fn is_healthy(observed: &HostFacts) -> bool {
     works(observed) && observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login != Some(false))
+}
+
+/// Whether its host can connect to every etcd member.
+fn reaches_etcd(observed: &HostFacts) -> bool {
+    observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.etcd.values().all(|open| *open))
 }
 
 /// Whether this container has passed its check.
@@ -109,19 +114,28 @@ pub struct Deployed {
     pub ready: JobId,
 }
 
-/// Adds the jobs that deploy the replica on `host`, which is down. It starts after the job `started`, if there is one. The `first`
-/// replica of a new Kuboard must write its first keys to etcd before others start.
+/// What one replica must do for all at its start.
+#[derive(Clone, Copy)]
+pub struct Duties {
+    /// It writes the first keys of a new Kuboard to etcd, before others start.
+    pub writes_keys: bool,
+    /// It creates the audit table, so it gets a new container after QuestDB works.
+    pub creates_table: bool,
+}
+
+/// Adds the jobs that deploy the replica on `host`, which is down. It starts after the job `started`, if there is one.
 ///
-/// The container does not wait for QuestDB, and the first one does not wait for the quorum of a new etcd: the image's entrypoint
-/// sleeps for 15 s before it connects to them, and it retries.
+/// The first replica does not wait for the quorum of a new etcd: the image's entrypoint sleeps for 15 s before it connects, and it
+/// retries.
 pub fn deploy(
     builder: &mut PlanBuilder<'_>,
     host: &HostName,
     shared: &SharedSettings,
     image: &[JobId],
     started: Option<&JobId>,
-    first: bool,
+    duties: Duties,
 ) -> Deployed {
+    let Duties { writes_keys: first, creates_table } = duties;
     let inventory = builder.inventory;
     let (prepared, created) = prepare(builder, host, shared, image);
     let docker_was_stopped = docker::was_stopped(builder, host);
@@ -129,7 +143,10 @@ pub fn deploy(
     let mut job = builder.job("kuboard.run", STAGE, host);
     job.after(std::iter::once(&prepared).chain(started));
     job.after_milestone(if etcd_is_starting { Milestone::StoreStarting } else { Milestone::StoreReady });
-    let working = !start_container(&mut job, created, docker_was_stopped, Risk::None)
+    if creates_table {
+        job.after_milestone(Milestone::AuditReady);
+    }
+    let working = !start_container(&mut job, created, docker_was_stopped, creates_table, Risk::None)
         && job.host().is_some_and(is_healthy);
     let mut started = job.done();
     let is_external = inventory.external_etcd.is_some();
@@ -164,12 +181,13 @@ pub fn replace(
     host: &HostName,
     shared: &SharedSettings,
     before: &[JobId],
+    creates_table: bool,
 ) -> JobId {
     let docker_was_stopped = docker::was_stopped(builder, host);
     let mut job = builder.job("kuboard.run", STAGE, host);
     job.after(before).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
     write_files(&mut job, shared);
-    let replaced = start_container(&mut job, false, docker_was_stopped, Risk::Restart);
+    let replaced = start_container(&mut job, false, docker_was_stopped, creates_table, Risk::Restart);
     if replaced {
         audit_log::guard(&mut job);
     }
@@ -181,14 +199,19 @@ pub fn replace(
 /// Adds the wait until the replica works, and records that it has worked.
 fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: bool, serving: bool) {
     if !working {
-        let probe = ready(job.inventory(), job.host_name(), &shared.members, serving);
+        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, serving);
+        if job.inventory().audit_log().is_some_and(|questdb| job.facts().host(&questdb.host).is_none()) {
+            probe.args.insert("questdb", String::new());
+        }
         let reason = Reason::Needed("it must answer and accept logins".to_owned());
-        let only_login_fails = job.host().is_some_and(works);
+        // After an outage of etcd, gRPC waits for up to 2 min before it connects again.
+        let recovers =
+            job.host().is_some_and(|observed| has_passed_check(observed) && reaches_etcd(observed));
         job.wait(
             ResourceId::new("kuboard", "replica"),
             probe,
             reason,
-            if only_login_fails { LOGIN } else { READY },
+            if recovers { RECOVERY } else { READY },
         );
     }
     job.record(SERVED, "yes");
@@ -203,11 +226,15 @@ fn start_container(
     job: &mut JobBuilder<'_, '_>,
     created: bool,
     docker_was_stopped: bool,
+    creates_table: bool,
     risk: Risk,
 ) -> bool {
     let inventory = job.inventory();
     let host = job.host_name().clone();
-    let Some(reason) = job.host().and_then(|observed| difference(inventory, &host, observed)) else {
+    let table = creates_table
+        .then(|| Reason::Needed("the audit table is missing, and a start creates it".to_owned()));
+    let Some(reason) = job.host().and_then(|observed| difference(inventory, &host, observed)).or(table)
+    else {
         return false;
     };
     let spec = spec(inventory, &host, job.host());
@@ -260,6 +287,9 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     let inventory = job.inventory();
     job.directory(&inventory.kuboard.data_dir, 0o700, FOLDER_OWNER);
     job.file(FileWanted::new(ENV_FILE, 0o600, shared.env.clone()));
+    let endpoints = content::etcd_endpoints(inventory).join(",");
+    let admin = format!("kind: KuboardAdminConfig\netcd:\n  endpoints: \"{endpoints}\"\n");
+    job.file(FileWanted::new(ADMIN_FILE, 0o644, Content::text(admin)));
     job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));
     job.enabled(BOOT_UNIT);
     job.reloaded_units(BOOT_UNIT);
@@ -270,8 +300,7 @@ fn spec(
     host: &HostName,
     observed: Option<&HostFacts>,
 ) -> crate::plan::model::ContainerSpec {
-    let selinux = observed.is_some_and(|observed| observed.system.selinux.as_deref() == Some("Enforcing"));
-    container(inventory, host, selinux)
+    container(inventory, host, observed.map_or(&System::default(), |observed| &observed.system))
 }
 
 /// Replaces the container of a replica by a new one without changes in its file system.
@@ -313,11 +342,14 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
 /// Adds the job that stops the replica on `host`. A later plan starts it again.
 pub fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> JobId {
     let runs = builder.observed.host(host).is_some_and(runs);
+    if runs {
+        audit_log::check_stop(builder, host);
+    }
     let mut job = builder.job("kuboard.stop", STAGE, host);
     job.after(after);
     if runs {
         let args = [("container", CONTAINER.to_owned()), (TITLE, "stop the replica".to_owned())];
-        let text = "docker stop -t 20 \"$container\" >/dev/null";
+        let text = "docker stop -t 1 \"$container\" >/dev/null";
         let reason = Reason::Needed("it must not write while its data is replaced".to_owned());
         let resource = ResourceId::new("container", CONTAINER);
         job.call(resource, Procedure::new(STOP, text, args), reason, Risk::Restart, RUN);

@@ -9,15 +9,18 @@ use crate::inventory::model::EnvValue;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::kuboard::content;
-use crate::services::kuboard::names::{BOOT_FILE, BOOT_UNIT, CONTAINER, DOCKER_UNIT, ENV_FILE, folder_key};
+use crate::services::kuboard::causes::not_serving;
+use crate::services::kuboard::names::{
+    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, DOCKER_UNIT, ENV_FILE, IMAGE_AGENT_PORT, folder_key,
+};
 use crate::services::kuboard::read::{read, read_manual};
+use crate::services::kuboard::{content, etcd_watch};
 use crate::shell::{Procedure, TITLE, UNLESS};
 
 /// The name of the wait for a working replica.
 pub const READY: &str = "kuboard.ready";
 /// The files with the processes of containers: of the containerd that the distribution starts, and of the one that Docker starts itself.
-const PROCESSES: &str = "/run/containerd/io.containerd.runtime.v2.task/moby/*/init.pid \
+pub const PROCESSES: &str = "/run/containerd/io.containerd.runtime.v2.task/moby/*/init.pid \
     /run/docker/containerd/daemon/io.containerd.runtime.v2.task/moby/*/init.pid";
 /// Seconds until balancers use a returning replica again: two good checks, the first within 1 s.
 const BALANCER_DELAY: u32 = 3;
@@ -33,6 +36,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let env = content::env(inventory).map_or(FileRequest::Hidden, |env| FileRequest::clear(&env));
     requests.files.insert(ENV_FILE.to_owned(), env);
     requests.files.insert(BOOT_FILE.to_owned(), FileRequest::default());
+    requests.files.insert(ADMIN_FILE.to_owned(), FileRequest::default());
+    etcd_watch::requests(requests);
     requests.units.insert(DOCKER_UNIT.to_owned(), Vec::new());
     requests.units.insert(BOOT_UNIT.to_owned(), Vec::new());
     let docker = requests.docker.get_or_insert_with(DockerRequest::default);
@@ -41,6 +46,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let mut args = arguments(inventory, host, &inventory.etcd.hosts);
     args.remove("login");
     args.insert("folder_key", folder_key(inventory));
+    args.insert("image_port", IMAGE_AGENT_PORT.to_string());
     args.insert("processes", PROCESSES.to_owned());
     let text = concat!(include_str!("login.sh"), include_str!("connected.sh"), include_str!("probe.sh"));
     let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
@@ -65,7 +71,7 @@ pub fn ready(inventory: &Inventory, host: &HostName, members: &[HostName], servi
     args.insert("steady", if serving && several { BALANCER_DELAY } else { 0 }.to_string());
     args.insert(TITLE, "this replica works".to_owned());
     let text = concat!(include_str!("waiting.sh"), include_str!("login.sh"), include_str!("ready.sh"));
-    Procedure { name: READY, text, args, reader: None }
+    not_serving().explains(Procedure { name: READY, text, args, reader: None })
 }
 
 /// The wait until Kuboard has written its first keys to etcd, read from `members`.
@@ -73,12 +79,12 @@ pub fn keys(inventory: &Inventory, host: &HostName, members: &[HostName]) -> Pro
     let mut args = arguments(inventory, host, members);
     args.retain(|name, _| ["etcd", "login"].contains(name));
     args.insert(TITLE, "Kuboard has written its first keys to etcd".to_owned());
-    Procedure {
+    not_serving().explains(Procedure {
         name: "kuboard.keys",
         text: concat!(include_str!("waiting.sh"), include_str!("keys.sh")),
         args,
         reader: None,
-    }
+    })
 }
 
 /// The arguments that the shell scripts of this folder share. `etcd` is a list of `HOST=ADDRESS=PORT`, `questdb` an address or empty.

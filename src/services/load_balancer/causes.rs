@@ -20,6 +20,15 @@ pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
     )
 }
 
+/// The cause if a balancer host gets no answer at the floating address.
+pub(crate) fn no_answer(address: IpAddr) -> Cause {
+    Cause::new(
+        "vip.no-answer",
+        format!("The floating address {address} does not answer on every balancer host."),
+        "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset",
+    )
+}
+
 /// The cause. The texts are from HAProxy 2.6 and Keepalived 2.2.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let balancer = inventory.load_balancer.as_ref()?;

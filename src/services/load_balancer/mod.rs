@@ -26,17 +26,19 @@ use crate::resource::HostName;
 
 pub use address::has_unapplied_address;
 pub use causes::cause;
+pub(crate) use causes::no_answer;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub use external::external_configuration;
 pub use files::machine_name;
 pub use profile::profile;
+pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
 pub use strict_audit::users_of_health_page;
 
 pub use crate::inventory::ports::{HEALTH_PORT, TLS_PORT};
 
 const HAPROXY: &str = "haproxy.service";
-const KEEPALIVED: &str = "keepalived.service";
+pub(crate) const KEEPALIVED: &str = "keepalived.service";
 const LIVE: &str = "balancer.live";
 const ANSWERS: &str = "balancer.answers";
 const ALONE: &str = "balancer.alone";

@@ -1,7 +1,6 @@
 # Observes a balancer, quick checks first. Arguments: address and port (the floating address), hex (address as 32 digits, empty for
 # IPv4), health (HAProxy's health port), own (this host's address), known (addresses of the balancers), conf (Keepalived's file), kind
-# (what answers at the address: `kuboard`, `haproxy` or `host`), machines (`yes` if HAProxy forwards other ports), direct (ports on which
-# this host itself is behind the address).
+# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address).
 
 # Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. Both programs print
 # `advert FROM ID ADDRESS...` until they are stopped. Hosts have perl or python3, because apt and dnf need one of them.
@@ -69,22 +68,16 @@ http_limit=2
 if [ "$kind" != host ]; then
 	runs=$(http_get 127.0.0.1 "$health" /configuration)
 	case $runs in
-	'HTTP/1.'[01]' 200'*) printf 'live yes\nruns %s\n' "$(printf '%s' "$runs" | tail -n 1)" ;;
+	'HTTP/1.'[01]' 200'*)
+		printf 'live yes\nruns %s\n' "$(printf '%s' "$runs" | tail -n 1)"
+		servers "$health"
+		;;
 	*) echo 'live no' ;;
 	esac
 fi
 for at in $direct; do
 	if tcp_open "$own" "$at"; then echo "serves $at yes"; else echo "serves $at no"; fi
 done
-# HAProxy's table of machines, without the marks between the chunks of the answer: a size in hexadecimal on its own line.
-if [ "$machines" = yes ]; then
-	http_get 127.0.0.1 "$health" '/stats;csv;norefresh' | awk '
-		!body { body = /^\r?$/; size = 1; next }
-		{ broken = sub(/\r$/, "") }
-		broken && size { size = 0; next }
-		broken { printf "%s", $0; size = 1; next }
-		{ print }' | grep -e '^# pxname' -e '^port-' | sed 's/^/machine /'
-fi
 if [ "$kind" = kuboard ]; then
 	case $(http_get "$address" "$port" /kuboard-resources/version.json) in
 	'HTTP/1.'[01]' 200'*) echo 'answers yes' ;;

@@ -1,6 +1,6 @@
 //! What to observe on the balancer hosts, and how to read the probe's output.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::facts::service::{Advert, BalancerFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
 use crate::resource::HostName;
-use crate::shell::Procedure;
+use crate::shell::{Procedure, TITLE};
 
 use super::files::{self, CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
 use super::{HAPROXY, HEALTH_PORT, KEEPALIVED};
@@ -60,16 +60,14 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let known: Vec<String> = balancer.hosts.iter().map(|host| inventory.address(host).to_string()).collect();
     let public = Public::of(inventory, balancer);
     let direct: Vec<String> = inventory.direct_ports().iter().map(u16::to_string).collect();
-    let forwards = if inventory.forwarded_ports().is_empty() { "" } else { "yes" };
     let procedure = Procedure::new(
         "balancer.probe",
-        concat!(include_str!("at_address.sh"), include_str!("probe.sh")),
+        concat!(include_str!("at_address.sh"), include_str!("servers.sh"), include_str!("probe.sh")),
         [
             ("address", balancer.address.to_string()),
             ("hex", hex(balancer.address)),
             ("port", public.port.to_string()),
             ("kind", public.kind.to_owned()),
-            ("machines", forwards.to_owned()),
             ("direct", direct.join(" ")),
             ("health", HEALTH_PORT.to_string()),
             ("own", inventory.address(host).to_string()),
@@ -78,6 +76,16 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         ],
     );
     requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read });
+}
+
+/// The wait until HAProxy sends requests to a replica.
+pub(crate) fn uses_replica(name: &'static str, replica: &HostName) -> Procedure {
+    let args = [
+        ("health", HEALTH_PORT.to_string()),
+        ("replica", replica.to_string()),
+        (TITLE, format!("HAProxy uses the replica on {replica}")),
+    ];
+    Procedure::new(name, concat!(include_str!("servers.sh"), include_str!("uses_replica.sh")), args)
 }
 
 /// Reads the output of `probe.sh`. A missing line means that the probe timed out before it.
@@ -102,7 +110,16 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("neighbour", value)) => observed.neighbour = Some(value.to_owned()),
             Some(("machine", row)) => match row.strip_prefix("# ") {
                 Some(names) => columns = names.split(',').collect(),
-                None => machine(&columns, row, &mut observed.machines),
+                None => match server(&columns, row) {
+                    Some(("replicas", name, why)) => {
+                        facts.health.unused_replicas.extend(why.map(|why| (HostName::new(name), why)));
+                    }
+                    Some((backend, name, why)) => {
+                        let Ok(port) = backend.trim_start_matches("port-").parse() else { continue };
+                        observed.machines.entry(port).or_default().insert(name.to_owned(), why);
+                    }
+                    None => {}
+                },
             },
             Some(("serves", value)) => {
                 let Some((port, answers)) = value.split_once(' ') else { continue };
@@ -119,32 +136,29 @@ fn read(output: &str, facts: &mut HostFacts) {
     facts.balancer = Some(observed);
 }
 
-/// Adds a machine from a row of HAProxy's statistics, whose columns have these names.
-fn machine(columns: &[&str], row: &str, machines: &mut BTreeMap<u16, BTreeMap<String, Option<String>>>) {
+/// The backend and the name of a server in a row of HAProxy's statistics, and why it gets no requests.
+fn server<'r>(columns: &[&str], row: &'r str) -> Option<(&'r str, &'r str, Option<String>)> {
     let values: Vec<&str> = row.split(',').collect();
     let value = |name: &str| {
         columns.iter().position(|column| *column == name).and_then(|index| values.get(index)).copied()
     };
-    let (Some(port), Some(name), Some(status)) = (
-        value("pxname").and_then(|name| name.strip_prefix("port-")?.parse().ok()),
-        value("svname"),
-        value("status"),
-    ) else {
-        return;
-    };
+    let (backend, name, status) = (value("pxname")?, value("svname")?, value("status")?);
     if ["FRONTEND", "BACKEND"].contains(&name) {
-        return;
+        return None;
     }
     let check = value("check_status").unwrap_or_default().trim_start_matches("* ");
     let why = match (check, value("check_code").unwrap_or_default()) {
+        _ if status.starts_with("MAINT") || status.starts_with("DRAIN") => "disabled by hand".to_owned(),
         ("L4TOUT" | "L6TOUT" | "L7TOUT", _) => "timed out".to_owned(),
+        ("L7STS", code) if backend == "replicas" => format!("it answers {code}"),
+        ("L7OK", _) => "its checks have only just begun to pass".to_owned(),
         ("L7STS", code) => format!("/readyz answers {code}"),
         ("L4CON", _) => "connection refused or host down".to_owned(),
         ("L6RSP", _) => "no TLS".to_owned(),
         (other, _) => format!("check failed ({other})"),
     };
     let is_up = status.starts_with("UP") || status == "no check";
-    machines.entry(port).or_default().insert(name.to_owned(), (!is_up).then_some(why));
+    Some((backend, name, (!is_up).then_some(why)))
 }
 
 /// The digest from [`Wanted::digest`], if `text` is one.

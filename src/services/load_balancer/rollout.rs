@@ -27,7 +27,7 @@ use super::{
 pub(super) const STAGE: &str = "balancer";
 const UNIT: Duration = Duration::from_mins(1);
 const WAIT: Duration = Duration::from_secs(30);
-const ADDRESS: Duration = Duration::from_secs(90);
+const ADDRESS: Duration = Duration::from_secs(45);
 
 /// Adds the jobs for all reachable balancer hosts.
 pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
@@ -333,7 +333,7 @@ fn await_answer(
         (TITLE, format!("this host {title} {}", balancer.address)),
     ];
     let text = concat!(include_str!("at_address.sh"), include_str!("answers.sh"));
-    let probe = Procedure::new(ANSWERS, text, args);
+    let probe = super::causes::no_answer(balancer.address).explains(Procedure::new(ANSWERS, text, args));
     let reason = Reason::Needed(reason.to_owned());
     job.wait(ResourceId::new("vip", balancer.address), probe, reason, ADDRESS);
     job.done()

@@ -20,6 +20,8 @@ pub use data::installed_version;
 pub use effects::effects;
 pub use import::import;
 pub use names::{PG_DATABASE, PG_USER, release};
+pub(crate) use names::{UNIT, USER};
 pub use plan::{BACKUP_FOLDER, java, plan};
 pub use profile::profile;
+pub(crate) use requests::probe;
 pub use requests::requests;

@@ -32,6 +32,8 @@ pub const STAGE: &str = "questdb";
 const START: Duration = Duration::from_secs(90);
 /// Enough for a large heap, which Java touches at its start, and a slow disk.
 const READY: Duration = Duration::from_mins(3);
+/// For a process that runs already.
+const RECOVERY: Duration = Duration::from_secs(50);
 
 /// The folder in the data directory where QuestDB saves its data for a backup.
 pub const BACKUP_FOLDER: &str = "backup";
@@ -191,7 +193,7 @@ fn start(
         && (changed || !answers)
     {
         let reason = Reason::Needed("it must accept a login and answer a query".to_owned());
-        job.wait(ResourceId::new("questdb", "login"), probe, reason, READY);
+        job.wait(ResourceId::new("questdb", "login"), probe, reason, if changed { READY } else { RECOVERY });
     }
     job.record(SERVED, &questdb.data_dir);
     adoption::finish(&mut job);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::event::Cause;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::model::QuestdbFlavour;
@@ -50,11 +51,16 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 pub fn ready(inventory: &Inventory) -> Option<Procedure> {
     let mut probe = probe(inventory, READY, include_str!("ready.sh"))?;
     probe.args.insert(TITLE, "QuestDB works".to_owned());
-    Some(probe)
+    let cause = Cause::new(
+        "questdb.no-answer",
+        "QuestDB does not answer, and its host shows no known cause.",
+        "read its log, restart it, then run `kuboard-ha up`:\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+    );
+    Some(cause.explains(probe))
 }
 
 /// A procedure with the arguments that the shell scripts of this folder share.
-fn probe(inventory: &Inventory, name: &'static str, text: &'static str) -> Option<Procedure> {
+pub(crate) fn probe(inventory: &Inventory, name: &'static str, text: &'static str) -> Option<Procedure> {
     let questdb = inventory.questdb.as_ref()?;
     let args = [
         ("address", inventory.address(&questdb.host).to_string()),

@@ -1,0 +1,41 @@
+//! Failures on the way of a user's request, while the processes on that way still exist.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::resource::HostName;
+
+/// The failures that one host shows. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HealthFacts {
+    /// The services to which the container of the replica cannot connect.
+    pub(crate) unreachable: BTreeSet<SocketAddr>,
+    /// Whether the container runs, but its connections could not be tested.
+    pub(crate) is_untested: bool,
+    /// Whether Docker's firewall rules are missing. Only read if something is unreachable.
+    pub(crate) lacks_docker_rules: bool,
+    /// Whether the container runs, but the kernel forwards no packets for it.
+    pub(crate) lacks_forwarding: bool,
+    /// The replicas to which HAProxy sends no requests, and why.
+    pub(crate) unused_replicas: BTreeMap<HostName, String>,
+    /// By unit or container: its processes that a signal has stopped.
+    pub(crate) frozen: BTreeMap<String, Vec<u32>>,
+    /// What is wrong with Kuboard's table in QuestDB.
+    pub(crate) audit_table: Option<TableFault>,
+}
+
+/// What is wrong with a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum TableFault {
+    Missing,
+    /// With QuestDB's error.
+    Damaged(String),
+    /// QuestDB's user cannot write to one of its files.
+    NotWritable,
+    /// The query got no answer in time.
+    Unknown,
+}

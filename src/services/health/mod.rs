@@ -1,0 +1,135 @@
+//! Faults on the way of a user's request: from the balancers to each replica, from each container to etcd and QuestDB, between the etcd
+//! members, and in the audit table. Each service may look healthy on its own host meanwhile. `status` and `up` use the same list.
+
+mod audit_table;
+mod links;
+mod probe;
+mod replica;
+
+use std::time::Duration;
+
+use crate::event::Cause;
+use crate::facts::Facts;
+use crate::facts::health::HealthFacts;
+use crate::inventory::{Inventory, Service};
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{Action, Finding, Reason, Risk, Severity, Step};
+use crate::resource::{HostName, ResourceId};
+use crate::services::etcd;
+use crate::shell::{Procedure, TITLE};
+
+pub(crate) use probe::requests;
+
+pub(crate) const STAGE: &str = "health";
+/// The name of all steps that repair or confirm a fault.
+const STEP: &str = "health.path";
+/// HAProxy needs 3 s to use a replica again, and a busy host may miss a few attempts.
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// A fault that users notice, or that costs redundancy.
+pub(crate) struct Fault {
+    /// Where it was observed, and where its remedy runs.
+    host: HostName,
+    /// The service and host that it makes unhealthy, if any.
+    pub breaks: Option<(Service, HostName)>,
+    /// What is wrong. Unless it breaks a service, it names the service and the host.
+    pub reason: String,
+    cause: Cause,
+    remedy: Remedy,
+}
+
+impl Fault {
+    /// The reason, with the service and the host.
+    pub fn summary(&self) -> String {
+        match &self.breaks {
+            Some((service, host)) => format!("{} on {host}: {}", service.title(), self.reason),
+            None => self.reason.clone(),
+        }
+    }
+}
+
+/// What `up` does about a fault.
+enum Remedy {
+    /// Runs this step.
+    Repair(Procedure),
+    /// Waits for this condition, because one observation may be momentary. The run fails if it does not hold.
+    Confirm(Procedure),
+    /// Changes nothing, because a change would make it worse.
+    Block,
+    /// Only warns. The jobs of a service may repair it.
+    Warn,
+}
+
+/// All faults that the facts show.
+pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let mut faults = frozen(facts);
+    faults.extend(replica::faults(inventory, facts));
+    faults.extend(links::floating_address(inventory, facts));
+    faults.extend(links::peers(inventory, facts));
+    faults.extend(audit_table::fault(inventory, facts));
+    faults
+}
+
+/// Adds the findings and jobs. Call it after all services are planned.
+pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
+    let faults = faults(builder.inventory, builder.observed);
+    // A change may end a fault, and the next observation shows whether it did.
+    let is_idle = builder.busy().is_empty();
+    for (number, fault) in faults.into_iter().enumerate() {
+        let reason = fault.summary();
+        let Fault { host, cause, remedy, .. } = fault;
+        let severity = if matches!(remedy, Remedy::Block) { Severity::Blocked } else { Severity::Warning };
+        builder.find(Finding::of(Some(&host), severity, cause.clone()));
+        let resource = ResourceId::new(STAGE, &cause.code);
+        let action = match remedy {
+            Remedy::Repair(step) => Action::Call(step),
+            Remedy::Confirm(wait) if is_idle => Action::Await(cause.explains(wait)),
+            _ => continue,
+        };
+        builder.stage(STAGE, "Health");
+        let mut job = builder.job(&format!("health.{}", number + 1), STAGE, &host);
+        job.step(resource, action, Reason::Differs(reason), Risk::None, LIMIT);
+        job.done();
+    }
+}
+
+/// Applies the effects of a step.
+pub(crate) fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
+    let is_remedy = matches!(&step.action, Action::Call(call) | Action::Await(call) if call.name == STEP);
+    let starts_etcd = matches!(&step.action, Action::Unit { unit, .. } if unit == etcd::UNIT);
+    if !is_remedy && !starts_etcd {
+        return;
+    }
+    for other in inventory.hosts.keys() {
+        let Some(observed) = facts.host_mut(other) else { continue };
+        observed.etcd.iter_mut().for_each(|etcd| etcd.answering.retain(|_, answers| *answers));
+        if is_remedy {
+            observed.health.unused_replicas.remove(host);
+        }
+        if is_remedy && other == host {
+            observed.health = HealthFacts::default();
+        }
+    }
+}
+
+fn frozen(facts: &Facts) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
+        for (name, processes) in &observed.health.frozen {
+            let processes = Vec::from_iter(processes.iter().map(u32::to_string)).join(" ");
+            let args = [("processes", processes), (TITLE, format!("let {name} continue"))];
+            faults.push(Fault {
+                host: host.clone(),
+                breaks: None,
+                reason: format!("{name} on {host} is frozen"),
+                cause: Cause::new(
+                    "unit.frozen",
+                    format!("A signal has stopped processes of {name}, so they do no work."),
+                    "`kuboard-ha up` lets them continue",
+                ),
+                remedy: Remedy::Repair(Procedure::new(STEP, "kill -CONT $processes || true", args)),
+            });
+        }
+    }
+    faults
+}

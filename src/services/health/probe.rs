@@ -1,0 +1,78 @@
+//! What to observe, and how to read it. The probe of the balancer adds HAProxy's view of the replicas.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::audit_table;
+use super::replica::targets;
+use crate::facts::health::TableFault;
+use crate::facts::model::HostFacts;
+use crate::facts::requests::{FactRequests, Probe};
+use crate::inventory::{Inventory, Service};
+use crate::resource::HostName;
+use crate::services::{kuboard, load_balancer, questdb};
+use crate::shell::Procedure;
+
+const LIMIT: Option<Duration> = Some(Duration::from_secs(4));
+/// The units whose frozen processes no other probe explains.
+const WATCHED: [(Service, &str); 3] = [
+    (Service::Questdb, questdb::UNIT),
+    (Service::Kuboard, kuboard::WATCH_UNIT),
+    (Service::LoadBalancer, load_balancer::KEEPALIVED),
+];
+
+pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    let has = |service: Service| service.hosts(inventory).contains(host);
+    let watched: Vec<&str> =
+        WATCHED.iter().filter(|(service, _)| has(*service)).map(|(_, unit)| *unit).collect();
+    if watched.is_empty() {
+        return;
+    }
+    let sockets =
+        targets(inventory, host).map(|target| format!("{}={} ", target.socket.ip(), target.socket.port()));
+    let args = [
+        ("watched", watched.join(" ")),
+        ("container", if has(Service::Kuboard) { kuboard::CONTAINER } else { "" }.to_owned()),
+        ("processes", kuboard::PROCESSES.to_owned()),
+        ("key", kuboard::KEY_IN_CONTAINER.to_owned()),
+        ("targets", sockets.collect()),
+    ];
+    let procedure = Procedure::new("health.probe", include_str!("probe.sh"), args);
+    requests.probes.push(Probe { procedure, limit: LIMIT, parse: read });
+    if inventory.audit_log().is_some_and(|log| log.host == *host)
+        && let Some(procedure) = audit_table::test(inventory, "health.table")
+    {
+        requests.probes.push(Probe { procedure, limit: LIMIT, parse: read_table });
+    }
+}
+
+fn read(output: &str, facts: &mut HostFacts) {
+    let health = &mut facts.health;
+    for line in output.lines() {
+        match *line.split(' ').collect::<Vec<_>>() {
+            ["frozen", name, pid] => {
+                health.frozen.entry(name.to_owned()).or_default().extend(pid.parse::<u32>())
+            }
+            ["forwards", value] => health.lacks_forwarding = value == "0",
+            ["untested"] => health.is_untested = true,
+            ["no-rules"] => health.lacks_docker_rules = true,
+            ["unreachable", address, port] => {
+                if let (Ok(address), Ok(port)) = (address.parse(), port.parse()) {
+                    health.unreachable.insert(SocketAddr::new(address, port));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn read_table(output: &str, facts: &mut HostFacts) {
+    let first = output.lines().next().unwrap_or_default();
+    facts.health.audit_table = match (first, first.split_once(" failed a query: ")) {
+        ("it works", _) => None,
+        ("it is missing", _) => Some(TableFault::Missing),
+        ("it is not writable", _) => Some(TableFault::NotWritable),
+        (_, Some((_, error))) => Some(TableFault::Damaged(error.to_owned())),
+        _ => Some(TableFault::Unknown),
+    };
+}

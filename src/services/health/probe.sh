@@ -1,0 +1,49 @@
+# Prints failures of services that run. Arguments: watched (units), container (empty without a replica), processes (patterns of the files
+# with the processes of containers), key (a mount that only the replica has), targets (ADDRESS=PORT ...).
+
+# frozen NAME CGROUP : prints its processes that a signal has stopped.
+frozen() {
+	for list in "/sys/fs/cgroup$2/cgroup.procs" "/sys/fs/cgroup/systemd$2/cgroup.procs"; do
+		[ -e "$list" ] || continue
+		while read -r pid; do
+			read -r line <"/proc/$pid/stat" && case ${line##*) } in T*) echo "frozen $1 $pid" ;; esac
+		done <"$list"
+	done
+}
+for unit in $watched; do frozen "$unit" "/system.slice/$unit"; done
+[ -n "$container" ] || exit 0
+
+# Docker's client takes ten times as long as these files.
+set --
+for file in $processes; do
+	pid=
+	read -r pid <"$file"
+	[ -z "$pid" ] || set -- "$@" "/proc/$pid/mountinfo"
+done
+process=$(grep -lF " $key " "$@" /dev/null)
+process=${process%/mountinfo}
+if [ ! -d "$process" ] && is_active docker.service; then
+	process=/proc/$(timeout 1 docker inspect --type container --format '{{.State.Pid}}' "$container")
+fi
+[ -e "$process/ns/net" ] || exit 0
+
+while IFS=: read -r _ controllers path; do
+	case $controllers:$path in :/?* | name=systemd:/?*) frozen "$container" "$path" && break ;; esac
+done <"$process/cgroup"
+read -r forwards </proc/sys/net/ipv4/ip_forward
+echo "forwards $forwards"
+
+# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
+output=$(timeout 2 nsenter --net="$process/ns/net" bash -c "$opens"'
+	echo entered
+	for target; do opens "${target%=*}" "${target#*=}" && echo "<$target>" & done
+	wait' - $targets)
+case $output in entered*) ;; *) echo untested && exit 0 ;; esac
+is_cut=
+for target in $targets; do
+	case $output in *"<$target>"*) ;; *) is_cut=yes && echo "unreachable ${target%=*} ${target#*=}" ;; esac
+done
+[ -n "$is_cut" ] || exit 0
+# Since version 29, Docker can use nftables directly.
+rules=$(timeout 1 sh -c 'iptables -w -t nat -S POSTROUTING && iptables -w -S FORWARD') || exit 0
+case $rules in *MASQUERADE*DOCKER*) ;; *) nft list table ip docker-bridges >/dev/null || echo no-rules ;; esac

@@ -1,0 +1,167 @@
+//! The connections to and from the container of a replica.
+
+use std::net::SocketAddr;
+
+use super::{Fault, Remedy, STEP};
+use crate::event::Cause;
+use crate::facts::{Facts, HostFacts, Observed};
+use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, QUESTDB_PORT};
+use crate::inventory::{Inventory, Service};
+use crate::resource::HostName;
+use crate::services::{kuboard, load_balancer};
+use crate::shell::{Procedure, TITLE};
+
+/// A service to which a replica connects.
+pub(super) struct Neighbour<'i> {
+    service: Service,
+    host: &'i HostName,
+    pub socket: SocketAddr,
+}
+
+impl Neighbour<'_> {
+    /// Whether it answers on its own host. If not, the fault is not on the way to it.
+    fn answers(&self, facts: &Facts) -> bool {
+        facts.host(self.host).is_some_and(|observed| match self.service {
+            Service::Etcd => {
+                observed.etcd.as_ref().is_some_and(|etcd| matches!(etcd.status, Observed::Known(Some(_))))
+            }
+            Service::Questdb => {
+                observed.questdb.as_ref().is_some_and(|log| log.login == Observed::Known(true))
+            }
+            _ => observed.etcd_proxy.as_ref().is_some_and(|proxy| proxy.members.known().is_some()),
+        })
+    }
+
+    /// Whether the host of the replica cannot connect to it either.
+    fn is_closed_to(&self, observed: &HostFacts) -> bool {
+        observed.kuboard.as_ref().is_some_and(|kuboard| match self.service {
+            Service::Questdb => kuboard.questdb == Some(false),
+            _ => kuboard.etcd.get(self.host) == Some(&false),
+        })
+    }
+}
+
+pub(super) fn targets<'i>(
+    inventory: &'i Inventory,
+    replica: &'i HostName,
+) -> impl Iterator<Item = Neighbour<'i>> {
+    let target =
+        |service, host, port| Neighbour { service, host, socket: (inventory.address(host), port).into() };
+    let members =
+        inventory.etcd.hosts.iter().map(move |host| target(Service::Etcd, host, inventory.etcd.client_port));
+    let proxy = inventory.external_etcd.as_ref().map(|_| Neighbour {
+        service: Service::EtcdProxy,
+        host: replica,
+        socket: (ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into(),
+    });
+    members
+        .chain(proxy)
+        .chain(inventory.audit_log().map(|log| target(Service::Questdb, &log.host, QUESTDB_PORT)))
+}
+
+/// For each running replica: the cause on its host if there is evidence for one, or else each connection that fails.
+pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for host in &inventory.kuboard.hosts {
+        let is_ours =
+            |observed: &&HostFacts| kuboard::runs(observed) && observed.has_written(kuboard::ENV_FILE);
+        let Some(observed) = facts.host(host).filter(is_ours) else { continue };
+        let health = &observed.health;
+        let cut: Vec<Neighbour<'_>> = targets(inventory, host)
+            .filter(|target| health.unreachable.contains(&target.socket) && target.answers(facts))
+            .collect();
+        if health.lacks_forwarding && inventory.address(host).is_ipv4() {
+            faults.push(no_forwarding(host));
+        } else if health.lacks_docker_rules && cut.iter().any(|target| !target.is_closed_to(observed)) {
+            // Without the rules, a container that `up` stops could not start again.
+            faults.push(broken(
+                host,
+                "Docker's firewall rules are missing".to_owned(),
+                kuboard::missing_rules(),
+                Remedy::Block,
+            ));
+        } else {
+            faults.extend(cut.iter().map(|target| unreachable(host, observed, target)));
+            faults.extend(health.is_untested.then(|| untested(host)));
+            if observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.web == Observed::Known(true)) {
+                faults.extend(unused(inventory, facts, host));
+            }
+        }
+    }
+    faults
+}
+
+fn broken(host: &HostName, reason: String, cause: Cause, remedy: Remedy) -> Fault {
+    Fault { host: host.clone(), breaks: Some((Service::Kuboard, host.clone())), reason, cause, remedy }
+}
+
+fn no_forwarding(host: &HostName) -> Fault {
+    let cause = Cause::new(
+        "docker.ip-forward",
+        "net.ipv4.ip_forward is 0, so the replica is cut off from all other machines.",
+        "`kuboard-ha up` sets it to 1, as Docker does at its start. Remove the setting that turns it off:\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+    );
+    let args = [(TITLE, "set net.ipv4.ip_forward to 1".to_owned())];
+    let repair = Procedure::new(STEP, "echo 1 >/proc/sys/net/ipv4/ip_forward", args);
+    broken(host, "net.ipv4.ip_forward is 0".to_owned(), cause, Remedy::Repair(repair))
+}
+
+fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) -> Fault {
+    let (socket, name) = (target.socket, format!("{} on {}", target.service.title(), target.host));
+    let hint = if target.is_closed_to(observed) {
+        format!(
+            "{host} itself cannot connect either. Open port {} on {} for the Kuboard hosts",
+            socket.port(),
+            target.host
+        )
+    } else {
+        "the host itself can connect. Check the network of the container and the firewall:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S".to_owned()
+    };
+    let message = format!(
+        "The container of the replica cannot connect to {name} ({socket}), which answers on its own host."
+    );
+    let args = [
+        ("container", kuboard::CONTAINER.to_owned()),
+        ("address", socket.ip().to_string()),
+        ("port", socket.port().to_string()),
+        (TITLE, format!("the replica reaches {name}")),
+    ];
+    let wait = Procedure::new(STEP, include_str!("from_container.sh"), args);
+    let cause = Cause::new("kuboard.unreachable-neighbour", message, hint);
+    broken(host, format!("it cannot connect to {name}"), cause, Remedy::Confirm(wait))
+}
+
+fn untested(host: &HostName) -> Fault {
+    Fault {
+        host: host.clone(),
+        breaks: None,
+        reason: format!("it is unknown whether the Kuboard replica on {host} reaches etcd and QuestDB"),
+        cause: Cause::new(
+            "kuboard.untested",
+            "The connections of the replica could not be tested from inside its container.",
+            "nsenter, from util-linux, must work on the host:\n  nsenter -n -t \"$(docker inspect -f '{{.State.Pid}}' kuboard)\" true",
+        ),
+        remedy: Remedy::Warn,
+    }
+}
+
+/// The balancers that send no requests to a replica that serves on its own host.
+fn unused(inventory: &Inventory, facts: &Facts, replica: &HostName) -> Vec<Fault> {
+    let fault = |balancer: &HostName| {
+        let why = facts.host(balancer)?.health.unused_replicas.get(replica)?;
+        let socket = SocketAddr::new(inventory.address(replica), inventory.kuboard.http_port);
+        let cause = Cause::new(
+            "balancer.replica-unused",
+            format!(
+                "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host."
+            ),
+            format!(
+                "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy"
+            ),
+        );
+        let reason = format!("HAProxy on {balancer} does not use it ({why})");
+        let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, replica));
+        Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
+    };
+    Service::LoadBalancer.hosts(inventory).iter().filter_map(fault).collect()
+}

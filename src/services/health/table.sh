@@ -1,0 +1,9 @@
+# Exits 0 if Kuboard can use the audit table, else prints why not. Arguments: address port user database password (the secret's id)
+# data_dir table owner.
+exec 2>&1
+[ -d "$data_dir/db/$table" ] || fail 'it is missing'
+[ -z "$(find "$data_dir/db/$table" -maxdepth 1 ! -type l \( ! -user "$owner" -o ! -perm -u+w \) -print -quit 2>/dev/null)" ] ||
+	fail 'it is not writable'
+# This opens the files of the newest partition, where Kuboard writes, and reads no record.
+secret_raw "$password" | pgwire_login "$address" "$port" "$user" "$database" "select 1 from $table limit -1" 3 >/dev/null || exit 1
+echo 'it works'

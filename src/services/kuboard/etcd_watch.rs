@@ -1,0 +1,92 @@
+//! The unit that disconnects a replica from etcd members that do not answer. Kuboard's etcd client has no keepalive. The TCP setting of the
+//! container does not replace this unit: it needs a request that fails first, and it cannot detect a frozen process.
+
+use std::time::Duration;
+
+use minijinja::context;
+
+use crate::facts::model::{Active, Observed};
+use crate::facts::requests::{FactRequests, FileRequest};
+use crate::inventory::Inventory;
+use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::diff::FileWanted;
+use crate::plan::effects::stamp_key;
+use crate::plan::model::{Finding, JobId, Reason, Risk, UnitChange};
+use crate::render::{RenderError, render};
+use crate::resource::HostName;
+use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
+use crate::services::kuboard::plan::STAGE;
+use crate::template;
+
+pub(crate) const UNIT: &str = "kuboard-etcd-watch.service";
+pub(super) const UNIT_FILE: &str = "/etc/systemd/system/kuboard-etcd-watch.service";
+pub(super) const SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
+const STAMP: [&str; 2] = [SCRIPT, UNIT_FILE];
+const LIMIT: Duration = Duration::from_secs(30);
+
+pub(super) fn requests(requests: &mut FactRequests) {
+    requests.files.extend(STAMP.map(|path| (path.to_owned(), FileRequest::default())));
+    requests.units.insert(UNIT.to_owned(), STAMP.map(str::to_owned).to_vec());
+}
+
+/// Adds a job for each replica, after the job that starts it. The proxy to an external etcd has its own checks.
+pub(super) fn plan(builder: &mut PlanBuilder<'_>, replicas: &[(HostName, JobId)]) {
+    let inventory = builder.inventory;
+    let files = match files(inventory) {
+        Ok(files) => files,
+        Err(error) => return builder.find(Finding::defect(None, "kuboard.template", &error)),
+    };
+    for (host, started) in replicas {
+        let mut job = builder.job("kuboard.watch", STAGE, host);
+        job.after([started]);
+        if inventory.etcd.hosts.len() > 1 {
+            install(&mut job, &files);
+        } else {
+            remove(&mut job);
+        }
+        job.done();
+    }
+}
+
+fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
+    let members = inventory.etcd.hosts.iter();
+    let addresses: Vec<String> = members.map(|member| inventory.address(member).to_string()).collect();
+    let values = context! {
+        addresses,
+        port => inventory.etcd.client_port,
+        container => CONTAINER,
+        env_file => ENV_FILE,
+        script => SCRIPT,
+    };
+    Ok([
+        FileWanted::new(SCRIPT, 0o644, render(template!("kuboard/etcd-watch"), &values)?),
+        FileWanted::new(UNIT_FILE, 0o644, render(template!("kuboard/kuboard-etcd-watch.service"), &values)?),
+    ])
+}
+
+fn install(job: &mut JobBuilder<'_, '_>, files: &[FileWanted]) {
+    for file in files {
+        job.file(file.clone());
+    }
+    job.enabled(UNIT);
+    job.reloaded_units(UNIT);
+    let Some(observed) = job.host() else { return };
+    let wanted = Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
+    let state = observed.units.get(UNIT).and_then(Option::as_ref);
+    let (change, why) = match state.filter(|state| state.active == Active::Active) {
+        Some(state) if state.running == wanted => return,
+        Some(_) => (UnitChange::Restart, "so that it uses its new settings"),
+        None => (UnitChange::Start, "Kuboard does not notice a silent etcd member"),
+    };
+    job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, LIMIT);
+}
+
+fn remove(job: &mut JobBuilder<'_, '_>) {
+    let why = "the replica has only one address of etcd";
+    if job.host().is_some_and(|observed| observed.own_text(UNIT_FILE).is_some()) {
+        job.unit(UNIT, UnitChange::DisableNow, &[], Reason::Needed(why.to_owned()), Risk::None, LIMIT);
+    }
+    for path in STAMP {
+        job.no_file(path, why);
+    }
+}

@@ -1,0 +1,6 @@
+# Exits 0 if HAProxy sends requests to a replica. Arguments: health, replica. HAProxy keeps the order of the columns.
+http_limit=2
+state=$(servers "$health" | awk -F , -v replica="$replica" '$1 == "machine replicas" && $2 == replica { print $18 }')
+case $state in UP*) exit 0 ;; esac
+sleep 0.2
+fail "its state in HAProxy is ${state:-unknown}"
