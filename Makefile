@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down test test-ignored check check-images test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -10,6 +10,8 @@ ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:
 	@echo 'make demo        build a highly available Kuboard on eight lab hosts on this machine (Debian 12, root or sudo)'
+	@echo '                 KUBOARD_IMAGE=NAME:TAG runs an image of the local Docker in place of the stand-in'
+	@echo 'make image-test  check the assumptions about Kuboard against KUBOARD_IMAGE'
 	@echo 'make demo-down   remove that lab'
 	@echo 'cargo test       the tests that need only Rust and a C compiler'
 	@echo 'make check       all tests that need no lab, and one lab test'
@@ -19,6 +21,7 @@ help:
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
 	@echo 'make upgrade-test  build a cluster with the released version, and continue with this one'
 	@echo 'make bench       compare with a shell script, pyinfra and Ansible (one hour; see benches/README.md)'
+	@echo 'make bench-failover  measure how long requests fail after each kind of host failure (15 min)'
 	@echo 'make install     install kuboard-ha with cargo'
 	@echo 'make dist        build a static program for amd64 as an archive and a Debian package, in target/dist'
 	@echo 'make dist-test   try both on Debian 11 and on a system without glibc'
@@ -31,11 +34,11 @@ build:
 demo:
 	@$(lab) prepare --packages
 	@$(MAKE) --no-print-directory -j 2 demo-lab demo-build
-	@$(lab) inventory eight > "$$($(lab) dir)/inventory.yaml"
+	@$(lab) inventory eight "$${KUBOARD_IMAGE:-}" > "$$($(lab) dir)/inventory.yaml"
 	$(target)/debug/kuboard-ha up "$$($(lab) dir)/inventory.yaml"
 	@$(target)/debug/kuboard-ha status "$$($(lab) dir)/inventory.yaml"
 	@echo
-	@echo "Open http://$$(sed -n 's/^  address: //p' "$$($(lab) dir)/inventory.yaml")/ (a stand-in for Kuboard answers there)."
+	@echo "Open http://$$(sed -n 's/^  address: //p' "$$($(lab) dir)/inventory.yaml")/ ($${KUBOARD_IMAGE:-a stand-in for Kuboard} answers there)."
 	@echo "Next: $(lab) help, $(target)/debug/kuboard-ha plan $$($(lab) dir)/inventory.yaml. To remove it: make demo-down"
 
 demo-lab:
@@ -76,9 +79,14 @@ test-images:
 test-build: $(tools)/installed
 	cargo test --locked --no-run
 
-upgrade-test:
+small-lab:
 	@$(lab) prepare --packages
 	@$(MAKE) --no-print-directory -j 2 check-images test-build
+
+image-test: small-lab
+	$(ignored_tests) --no-capture -E 'binary(lab) and test(/^image::/)'
+
+upgrade-test: small-lab
 	tests/released/build
 	$(ignored_tests) --no-capture --ignore-default-filter -E 'binary(lab) and test(/^upgrade::/)'
 
@@ -90,10 +98,15 @@ torture: test-lab
 bench:
 	benches/run
 
+bench-failover: small-lab
+	$(ignored_tests) --no-capture --ignore-default-filter -E 'binary(lab) and test(/^failover::benchmark/)'
+
 lint: $(tools)/installed
+	@command -v go > /dev/null || $(lab) prepare --packages
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	$(with_tools) cargo deny check licenses sources bans
+	cd examples/lab/standin && CGO_ENABLED=0 go vet -trimpath .
 	@# Scripts with what they source, and the texts that the program runs on hosts.
 	$(with_tools) shellcheck -x -a $$(git grep -lE '^#!/(usr/)?bin/(env )?(ba)?sh' -- ':!*.rs' ':!*.j2') $$(git ls-files 'src/*.sh' 'tests/lab/*.sh')
 

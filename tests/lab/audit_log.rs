@@ -1,7 +1,9 @@
 //! Replicas while the audit log is down, and an audit log that failed at its first start.
 
-use crate::checks::{built, converged, login_works};
+use crate::checks::{BOOT, built, converged, login_works};
+use crate::etcd::Etcd;
 use crate::lab::Lab;
+use crate::poll::until;
 
 /// The host of QuestDB.
 const HOST: &str = "node-1";
@@ -23,13 +25,17 @@ pub fn first_start_failed(lab: &Lab) {
     converged(lab);
 }
 
-/// While the audit log is down, `up` does not change working replicas until the inventory disables the audit log.
+/// While the audit log is down, `up` starts a stopped replica. It does not change working ones until the inventory disables the audit log.
 pub fn down(lab: &Lab) {
     let running =
         || OTHERS.map(|host| lab.exec(host, "docker inspect -f '{{.Id}} {{.State.StartedAt}}' kuboard"));
-    let (before, inventory) = (running(), lab.inventory.text());
+    let inventory = lab.inventory.text();
     lab.hosts_do("kill", &[HOST]);
     let up = ["up", "--yes", "--without", HOST];
+    lab.exec("node-2", "docker stop kuboard");
+    until(BOOT, "the other members have a leader", || Etcd::is_healthy(lab.address("node-2")));
+    lab.run(&up).exits(0).says("It records nothing");
+    let before = running();
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { KUBOARD_SERVER_LOGRUS_LEVEL: debug }\n");
     let refused = lab.run(&up).exits(5);
     refused.says("kuboard.audit: disabled");

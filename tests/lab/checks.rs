@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::net;
 
@@ -79,4 +80,20 @@ pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>,
         found += text.lines().count();
     }
     found
+}
+
+/// Starts a login, which writes to etcd. Returns the page that redirects to the form.
+pub fn login(address: &str, limit: Duration) -> Result<String, String> {
+    let path = "/sso/auth?client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code&scope=openid&state=%2F&connector_id=default";
+    let answer = net::get(address, 80, path, limit)?;
+    if answer.status == 302 { Ok(answer.body) } else { Err(format!("{address}: {answer:?}")) }
+}
+
+/// The leader of etcd and the last follower.
+pub fn leader_and_follower<'a>(lab: &Lab, members: &[&'a str]) -> (&'a str, &'a str) {
+    let (leaders, followers): (Vec<&str>, Vec<&str>) = members.iter().partition(|member| {
+        let status = Etcd::status(lab.address(member)).unwrap();
+        status["leader"] == status["header"]["member_id"]
+    });
+    (leaders[0], followers[followers.len() - 1])
 }

@@ -56,7 +56,7 @@ pub struct Lab {
 
 impl Lab {
     /// Boots new hosts, from `NETWORK.11` upwards. `write` edits the lab's inventory for the topology before the hosts in it
-    /// are booted.
+    /// are booted. An image of the local Docker may follow the topology, after a space.
     pub fn boot(
         name: &'static str,
         network: &'static str,
@@ -78,7 +78,9 @@ impl Lab {
     ) -> Self {
         let mut lab = Self::prepare(name, network, image);
         lab.disk = disk;
-        let text = lab.lab(&["inventory", topology]).unwrap_or_else(|why| unusable(&why));
+        let text = lab
+            .lab(&Vec::from_iter(["inventory"].into_iter().chain(topology.split(' '))))
+            .unwrap_or_else(|why| unusable(&why));
         // The lab's network does not exist yet, so this inventory has the default subnet.
         let text = text.replace("10.99.16.", &format!("{network}."));
         // The tests connect to etcd and QuestDB from this machine.

@@ -21,8 +21,27 @@ topology_hosts() {
     done
 }
 
+# own_image IMAGE: saves an image of the local Docker in the folder of the lab, and prints its lines of the inventory.
+own_image() {
+    local image=$1 archive
+    archive=$(lab_dir)/kuboard-image.tar.gz
+    need_engine
+    if [ "$image" = slow-standin ]; then
+        # Not `docker load`, which would take the name of the real image.
+        image=kuboard-ha-lab/slow-standin:$kuboard_tag
+        docker rmi "$image" > /dev/null 2>&1 || true
+        tar -xzOf "$(artifacts_dir)/kuboard-standin-$kuboard_tag.tar.gz" layer.tar | docker import -c 'ENTRYPOINT ["/kuboard-standin"]' \
+            -c 'ENV PATH=/bin STANDIN_REAL_TIMING=true' -c 'LABEL kuboard-ha.lab.image=yes' - "$image" > /dev/null
+    fi
+    case ${image##*/} in *@*) die "$image: docker save drops the digest. Use NAME:TAG" ;; *:*) ;; *) die "$image has no tag. Use NAME:TAG" ;; esac
+    docker image inspect "$image" > /dev/null 2>&1 || die "the local Docker has no image $image. Run: docker pull $image"
+    mkdir -p "$(lab_dir)"
+    docker save "$image" | gzip -1 -n > "$archive" || die "cannot save $image to $archive; is the disk full?"
+    printf '  image: %s\n  image_archive:\n    url: %s\n    sha256: { %s: %s }\n' "$image" "$archive" "$(architecture)" "$(digest_of "$archive")"
+}
+
 inventory() {
-    local topology=${1:?no topology given. Choose one of: eight six three one five} subnet_ mirror arch artifacts etcd questdb kuboard balancer='' later
+    local topology=${1:?no topology given. Choose one of: eight six three one five} subnet_ mirror arch artifacts etcd questdb kuboard balancer='' later image_lines
     # If the network does not exist, Docker prints an empty line.
     subnet_=$(subnet) || subnet_=$default_subnet
     mirror=http://$(address "$subnet_" 2)
@@ -42,6 +61,12 @@ inventory() {
         five) etcd='etcd1, etcd2, etcd3, etcd4, etcd5' questdb=questdb kuboard='kuboard-1, kuboard-2' balancer='kuboard-1, kuboard-2' ;;
         *) die "unknown topology: $topology. Choose one of: eight six three one five" ;;
     esac
+
+    image_lines="  image: eipwork/kuboard:$kuboard_tag
+  image_archive:                # a STAND-IN for Kuboard, which is closed source; remove this if the hosts can reach a registry
+    url: $mirror/kuboard-standin-$kuboard_tag.tar.gz
+    sha256: { $arch: $(digest "kuboard-standin-$kuboard_tag.tar.gz") }"
+    [ -z "${2:-}" ] || image_lines=$(own_image "$2")
 
     cat <<YAML
 # Lab $lab, topology $topology. Written by: lab inventory $topology
@@ -67,10 +92,7 @@ ${later}questdb:
     # with: $(digest "questdb-$questdb_version-no-jre-bin.tar.gz")
 kuboard:
   hosts: [$kuboard]
-  image: eipwork/kuboard:$kuboard_tag
-  image_archive:                # a STAND-IN for Kuboard, which is closed source; remove this if the hosts can reach a registry
-    url: $mirror/kuboard-standin-$kuboard_tag.tar.gz
-    sha256: { $arch: $(digest "kuboard-standin-$kuboard_tag.tar.gz") }
+$image_lines
 YAML
     case $balancer in
         '') ;;

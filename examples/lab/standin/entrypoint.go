@@ -23,10 +23,10 @@ const (
 // entrypoint starts the server again whenever it ends, so the container never does.
 func entrypoint() error {
 	log.Printf("this is not Kuboard; it keeps the contract of %s for the lab of kuboard-ha", tag)
-	if _, err := readConfig(os.Getenv); err != nil {
+	if err := ensureAgentKey(agentKeyFile); err != nil {
 		return err
 	}
-	if err := ensureAgentKey(agentKeyFile); err != nil {
+	if _, err := readConfig(os.Getenv); err != nil {
 		return err
 	}
 	self, err := os.Executable()

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::MEMBERS;
-use crate::checks::{BOOT, brief, healthy, is_healthy};
+use super::{MEMBERS, REPLICAS};
+use crate::checks::{BOOT, brief, healthy, is_healthy, leader_and_follower};
 use crate::etcd::Etcd;
+use crate::failover;
 use crate::lab::Lab;
 use crate::poll::until;
 use crate::writer::Writer;
@@ -32,6 +33,11 @@ pub fn paused(lab: &Lab) {
     assert!(error.contains("the host accepted it, but sshd did not answer"), "{retry}");
     lab.hosts_do("unpause", &["questdb"]);
     lab.until_status(BOOT, "healthy after the host answers again", is_healthy);
+}
+
+pub fn silent_follower(lab: &Lab) {
+    let (_, follower) = leader_and_follower(lab, &MEMBERS);
+    failover::silent_member(lab, follower, &REPLICAS, Duration::from_secs(20));
 }
 
 pub fn member(lab: &Lab) {

@@ -40,6 +40,7 @@ fn eight_hosts() {
     course.step("a second up changes nothing, with one connection and one command per host", again::up);
     course.step("status is healthy", again::status);
     course.step("status reports a host that hangs", faults::paused);
+    course.step("logins work although the host of a follower is silent", faults::silent_follower);
     course.step("the host of a member fails during writes, and the member rejoins", faults::member);
     course
         .step("a terminal stays open while etcd loses its leader and its quorum", logins::terminal_survives);

@@ -1,0 +1,131 @@
+//! Faults of all kinds, one after another. A client that knows nothing of kuboard-ha shows what users get. `status --check` must fail and
+//! name the host and the service, and `up` must repair the fault or name its cause.
+
+mod faults;
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::checks::{BOOT, brief, built, converged, holders, is_healthy, leader_and_follower, login};
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::poll::until;
+use crate::{failover, pgwire};
+use faults::{FAULTS, FUNCTIONS, Fault, Harm, Repair};
+
+const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
+/// Kuboard tests etcd every 15 s, and waits 5 s for it.
+const NOTICE: Duration = Duration::from_secs(25);
+const PATIENCE: Duration = Duration::from_secs(2);
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn status_names_every_fault() {
+    let lab = Lab::boot_on("test-health", "10.99.44", Image::Full, Some("2G"), "three", |text| text);
+    let mut course = Course::new(&lab);
+    course.must("up builds the cluster", |lab| {
+        built(lab);
+        until(NOTICE, "the client succeeds", || client(lab));
+    });
+    for fault in &FAULTS {
+        course.step(fault.name, |lab| try_fault(lab, fault));
+    }
+    course.step("logins work although the host with the leader and the floating address is silent", |lab| {
+        let host = failover::lead_on_holder(lab, &NODES);
+        let others: Vec<&str> = NODES.into_iter().filter(|node| *node != host).collect();
+        failover::silent_member(lab, host, &others, Duration::from_secs(30));
+        converged(lab);
+    });
+    course.end();
+}
+
+/// Logs in through each replica and the floating address, once for each etcd member, and looks for the rows in the audit log.
+fn client(lab: &Lab) -> Result<(), String> {
+    let password = lab.exec("node-1", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
+    let user = |address: &str| {
+        for _ in NODES {
+            let page = login(address, PATIENCE)?;
+            let id = &page.split_once("req=").unwrap().1[..32];
+            let (query, started) =
+                (format!("select 1 from audit_events where event = '{id}'"), Instant::now());
+            while pgwire::query(lab.address("node-1"), &password, &query)? == 0 {
+                if started.elapsed() > PATIENCE {
+                    return Err(format!("no audit row for a login at {address}"));
+                }
+                thread::sleep(Duration::from_millis(20));
+            }
+        }
+        Ok(())
+    };
+    lab.hosts.values().chain([&lab.floating()]).try_for_each(|address| user(address))
+}
+
+fn try_fault(lab: &Lab, fault: &Fault) {
+    let host = match fault.host {
+        "holder" => holders(lab, &NODES)[0],
+        "standby" => NODES.into_iter().rfind(|node| holders(lab, &[node]).is_empty()).unwrap(),
+        "follower" => leader_and_follower(lab, &NODES).1,
+        name => name,
+    };
+    lab.exec(host, &format!("{FUNCTIONS}\n{}", fault.apply));
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        if fault.harm == Harm::Users {
+            let failure = until(NOTICE, "the client fails", || client(lab).err().ok_or_else(String::new));
+            eprintln!("  the client: {failure}");
+        }
+        until(NOTICE, "status names the fault", || named(lab, host, fault.words));
+        repair(lab, host, &fault.repair);
+    }));
+    if result.is_err() || matches!(fault.repair, Repair::Names(_) | Repair::Undo) {
+        lab.exec(host, fault.undo);
+    }
+    result.unwrap_or_else(|panic| resume_unwind(panic));
+    until(BOOT, "the client succeeds", || client(lab));
+    lab.until_status(BOOT, "healthy", is_healthy);
+}
+
+/// `status --check` fails, and one reason or difference has the host and all the words.
+fn named(lab: &Lab, host: &str, words: &[&str]) -> Result<(), String> {
+    let outcome = lab.run(&["status", "--check", "-o", "json"]);
+    let status = outcome.document();
+    let lines = ["reasons", "drift"].into_iter().flat_map(|list| status[list].as_array().unwrap());
+    let line = lines
+        .map(Value::to_string)
+        .find(|line| line.contains(host) && words.iter().all(|word| line.contains(word)));
+    let line = line.filter(|_| outcome.code != Some(0)).ok_or_else(|| brief(&status))?;
+    eprintln!("  status: {line}");
+    Ok(())
+}
+
+fn repair(lab: &Lab, host: &str, repair: &Repair) {
+    match repair {
+        Repair::Up => drop(lab.up()),
+        Repair::Names(code) => drop(hint(lab, code)),
+        Repair::Hint(code) => {
+            for command in hint(lab, code).lines().filter_map(|line| line.strip_prefix("  ")) {
+                lab.exec(host, command);
+            }
+            lab.up();
+        }
+        Repair::Undo => {}
+    }
+}
+
+/// Runs `up`, which must fail with this code. Returns its hint.
+fn hint(lab: &Lab, code: &str) -> String {
+    let outcome = lab.run(&["up", "-o", "json"]);
+    assert!(matches!(outcome.code, Some(5 | 6)), "{}", outcome.transcript());
+    let event = outcome.last_event();
+    let list = |name: &str| event[name].as_array().into_iter().flatten();
+    for failure in list("failures") {
+        let seconds = failure["error"].as_str().unwrap().split(' ').find_map(|word| word.parse::<u32>().ok());
+        assert!(seconds.is_some_and(|seconds| seconds <= 60), "a wait must end within 60 s: {failure:#}");
+    }
+    let blockers = list("findings").filter(|finding| finding["severity"] == "blocked");
+    let found =
+        list("failures").map(|failure| &failure["cause"]).chain(blockers).find(|found| found["code"] == code);
+    found.unwrap_or_else(|| panic!("up must name {code}: {event:#}"))["hint"].as_str().unwrap().to_owned()
+}
