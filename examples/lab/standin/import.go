@@ -27,14 +27,29 @@ type object struct {
 		Type           string `yaml:"type"`
 		ConnectionType string `yaml:"connectionType"`
 		Kubeconfig     string `yaml:"kubeconfig"`
-		KubeconfigObj  any    `yaml:"kubeconfigObj"`
+		KubeDisableTLS bool   `yaml:"kubeDisableTls"`
 		Kubeserver     string `yaml:"kubeserver"`
 		Token          string `yaml:"token"`
+		KubeconfigObj  struct {
+			User map[string]string `yaml:"user"`
+		} `yaml:"kubeconfigObj"`
 	} `yaml:"spec"`
 }
 
-// importClusters stores the objects of the import file. Objects that exist are left alone.
+func objectKey(kind, cluster, name string) string {
+	return fmt.Sprintf("/kind/%s/cluster/%s/%s", kind, cluster, name)
+}
+
+// importClusters applies the import file, and then serves the clusters that etcd has.
 func importClusters(etcd *etcd) error {
+	if err := applyImportFile(etcd); err != nil {
+		return err
+	}
+	return loadClusters(etcd)
+}
+
+// applyImportFile stores the objects of the import file. Objects that exist are left alone.
+func applyImportFile(etcd *etcd) error {
 	file, err := os.Open(importFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -74,7 +89,7 @@ func importObject(etcd *etcd, node *yaml.Node) error {
 	if err != nil {
 		return err
 	}
-	key := fmt.Sprintf("/kind/%s/cluster/%s/%s", object.Kind, object.Metadata.Cluster, object.Metadata.Name)
+	key := objectKey(object.Kind, object.Metadata.Cluster, object.Metadata.Name)
 	created, err := etcd.createIfAbsent(key, value)
 	if err == nil {
 		log.Printf("%s: %s", map[bool]string{true: "created", false: "ignored, because it exists"}[created], key)
@@ -93,7 +108,7 @@ func (o *object) missing() string {
 		return ""
 	case o.Spec.Type != "EXISTING" || o.Spec.ConnectionType != "kubeconfig":
 		return "a known connection type"
-	case o.Spec.Kubeconfig == "" || o.Spec.KubeconfigObj == nil || o.Spec.Kubeserver == "":
+	case o.Spec.Kubeconfig == "" || o.Spec.KubeconfigObj.User == nil || o.Spec.Kubeserver == "":
 		return "spec.kubeconfig, spec.kubeconfigObj or spec.kubeserver"
 	}
 	return ""
