@@ -8,6 +8,7 @@ use crate::argv;
 use crate::checks::{BOOT, is_healthy, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
+use crate::net;
 use crate::poison::{Poison, Watch};
 use crate::poll::until;
 
@@ -30,7 +31,7 @@ fn kubernetes_clusters_are_imported() {
     let watch = Watch::start(&words);
     argv::watch(&lab, &REPLICAS);
     course.must("up builds Kuboard and imports the cluster", import);
-    course.step("the tokens in Kuboard have their rights", tokens);
+    course.step("every replica opens it with the rights of each account", |lab| opens(lab, "prod"));
     course.step("agents are counted for each replica", agents);
     let mut before_import = String::new();
     course.step("a killed import of a second cluster is finished by the next up", |lab| {
@@ -43,9 +44,12 @@ fn kubernetes_clusters_are_imported() {
         converged(lab);
     });
     course.step("the credentials are only in etcd", |lab| {
-        let token = lab.exec("node-1", &token("kuboard-admin"));
+        let stored = lab.exec("node-1", &token("kuboard-admin"));
+        let encoded = stored.trim().rsplit(['+', '/', '=']).find(|part| part.len() > 40).unwrap();
+        let token = lab.exec("node-1", &format!("{} | base64 -d", token("kuboard-admin")));
         let signature = token.trim().rsplit(['.', '-', '_']).find(|part| part.len() > 20).unwrap();
-        Poison::new(&[words[0], signature]).assert_not_leaked(lab, &REPLICAS, &watch);
+        Poison::new(&[words[0], signature, &encoded[encoded.len() - 40..]])
+            .assert_not_leaked(lab, &REPLICAS, &watch);
     });
     course.step("a replica that does not start with the import file gets a new container", crash);
     course.step("an apiserver dies", apiserver_dies);
@@ -108,20 +112,22 @@ fn token(account: &str) -> String {
     )
 }
 
-/// Reads the tokens from Kuboard's data and asks Kubernetes what they may do.
-fn tokens(lab: &Lab) {
-    for (account, path, expected) in [
-        ("kuboard-admin", "/api/v1/namespaces/kuboard/secrets", "200"),
-        ("kuboard-viewer", "/api/v1/namespaces/kuboard/secrets", "403"),
-        ("kuboard-viewer", "/api/v1/namespaces/kuboard/pods", "200"),
-    ] {
-        let url = format!("https://{}:6443{path}", lab.address(MASTER));
-        let script = format!(
-            "printf 'header = \"Authorization: Bearer %s\"\\n' \"$({})\" | curl -K - -sk -o /dev/null -w '%{{http_code}}' {url}",
-            token(account)
-        );
-        assert_eq!(lab.exec("node-1", &script).trim(), expected, "{account} {path}");
+/// Asks Kubernetes through every replica, with both accounts.
+fn opens(lab: &Lab, cluster: &str) {
+    let mut failures = Vec::new();
+    for replica in REPLICAS {
+        for (account, resource, expected) in
+            [("admin", "secrets", 200), ("viewer", "secrets", 403), ("viewer", "pods", 200)]
+        {
+            let path =
+                format!("/k8s-api/{cluster}/api/v1/namespaces/kuboard/{resource}?account=kuboard-{account}");
+            let answer = net::get(lab.address(replica), 80, &path, BOOT).unwrap();
+            if answer.status != expected {
+                failures.push(format!("{replica} {path}: {} {}", answer.status, answer.body));
+            }
+        }
     }
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 /// A cluster with an agent first reaches one replica, then both.

@@ -85,9 +85,10 @@ soon() {
 	done
 }
 
-# has_token ACCOUNT : whether Kubernetes has created its token. Sets $token.
+# has_token ACCOUNT : whether Kubernetes has created its token. Sets $token, in Base64 as in the Secret: kuboard-spray gives it to
+# Kuboard in this form.
 has_token() {
-	token=$(ask GET "/api/v1/namespaces/kuboard/secrets/$1-token" | sed -n 's/^  token: //p' | base64 -d)
+	token=$(ask GET "/api/v1/namespaces/kuboard/secrets/$1-token" | sed -n 's/^  token: //p')
 	[ -n "$token" ]
 }
 
@@ -116,7 +117,7 @@ for right in 'kuboard-admin * *' 'kuboard-viewer pods list'; do
 	YAML
 	login=$access/account
 	grep -v -e '^header' -e '^cert ' -e '^key ' "$access/curl" >"$login"
-	printf 'header = "Authorization: Bearer %s"\n' "$token" >>"$login"
+	printf 'header = "Authorization: Bearer %s"\n' "$(printf '%s' "$token" | base64 -d)" >>"$login"
 	soon may "${right% *}" "${right#* }" ||
 		fail "$account has no rights in $name. Delete its binding there, then run kuboard-ha up again: kubectl delete clusterrolebinding $account-crb"
 done
