@@ -44,6 +44,9 @@ pub struct EtcdFacts {
     /// first member reports this.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub agents: BTreeMap<String, bool>,
+    /// The imported clusters with a token that is not in Base64. Only the first member reports this.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub decoded_tokens: BTreeSet<String>,
     /// By peer address of every other member in its list: whether something answers there.
     pub answering: BTreeMap<String, bool>,
     /// Active alarms, such as `NOSPACE`, from loopback.

@@ -12,6 +12,7 @@ use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
 use crate::services::health::Fault;
+use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
 use crate::status::{ClusterState, FurtherBackups, KuboardStatus, PortStatus, Status, Verdict};
 
@@ -36,9 +37,7 @@ pub(super) fn assess(
         questdb(status, &mut reasons);
         replicas(status, inventory, facts, &mut reasons);
         balancer(status, inventory, facts, &mut reasons);
-        for cluster in status.clusters.iter().filter(|cluster| cluster.is_down()) {
-            reasons.add(Verdict::Degraded, format!("no apiserver of {} answers the replicas", cluster.name));
-        }
+        clusters(status, inventory, facts, &mut reasons);
         exposure(status, &mut reasons);
         certificate(status, &mut reasons);
         backups(status, &mut reasons);
@@ -62,6 +61,18 @@ impl Reasons {
         self.0.sort_by_key(|(verdict, _)| std::cmp::Reverse(*verdict));
         let verdict = self.0.first().map_or(Verdict::Healthy, |(verdict, _)| *verdict);
         (verdict, self.0.into_iter().map(|(_, reason)| reason).collect())
+    }
+}
+
+fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
+    for cluster in status.clusters.iter().filter(|cluster| cluster.is_down()) {
+        reasons.add(Verdict::Degraded, format!("no apiserver of {} answers the replicas", cluster.name));
+    }
+    // Only a user can see whether Kuboard opens such a cluster nevertheless.
+    if !inventory.accept.contains(DECODED_TOKENS) {
+        for name in with_decoded_tokens(inventory, facts) {
+            reasons.add(Verdict::Degraded, format!("{name} has decoded tokens and must be imported again"));
+        }
     }
 }
 

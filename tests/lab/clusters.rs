@@ -33,8 +33,9 @@ fn kubernetes_clusters_are_imported() {
     course.must("up builds Kuboard and imports the cluster", import);
     course.step("every replica opens it with the rights of each account", |lab| opens(lab, "prod"));
     course.step("agents are counted for each replica", agents);
+    course.step("status names a cluster with decoded tokens, and the way out", decoded_tokens);
     let mut before_import = String::new();
-    course.step("a killed import of a second cluster is finished by the next up", |lab| {
+    course.step("a killed import of this and a second cluster is finished by the next up", |lab| {
         before_import = crate::sequences::back_up(lab, "node-1");
         killed(lab);
     });
@@ -130,6 +131,23 @@ fn opens(lab: &Lab, cluster: &str) {
     assert!(failures.is_empty(), "{failures:#?}");
 }
 
+/// Stores a token as the released version did, and runs the commands of the hint. The next `up` imports the cluster again.
+fn decoded_tokens(lab: &Lab) {
+    let key = "/kind/KubernetesClusterToken/cluster/prod/kuboard-viewer";
+    let value = r#"{"spec":{"token":"eyJhbGciOiJub25lIn0.poison."}}"#;
+    lab.exec("node-1", &format!("etcdctl put {key} '{value}'"));
+    let path = lab.file("decoded.json");
+    let status = lab.run(&["status", "-o", "json", "--save-facts", path.to_str().unwrap()]).document();
+    assert!(status["reasons"].to_string().contains("prod has decoded tokens"), "{status}");
+    let facts = std::fs::read_to_string(path).unwrap();
+    assert!(!facts.contains("eyJ"), "{facts}");
+    let findings = status["findings"].as_array().unwrap();
+    let finding = findings.iter().find(|finding| finding["code"] == "kubernetes.decoded-tokens").unwrap();
+    for command in finding["hint"].as_str().unwrap().lines().filter(|line| line.starts_with("  ")) {
+        lab.exec("node-1", command);
+    }
+}
+
 /// A cluster with an agent first reaches one replica, then both.
 fn agents(lab: &Lab) {
     let key = "/kind/KubernetesCluster/cluster";
@@ -196,7 +214,8 @@ fn killed(lab: &Lab) {
     running.kill();
     lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
     converged(lab);
-    assert!(lab.exec("node-1", KEYS).contains("/cluster/test/test"));
+    opens(lab, "prod");
+    opens(lab, "test");
     for host in REPLICAS {
         let path = lab.exec(host, "docker inspect -f '{{.GraphDriver.Data.MergedDir}}' kuboard");
         assert_eq!(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-use super::{PENDING, credentials, entry, findings, has_clusters};
+use super::{PENDING, credentials, decoded_tokens, entry, findings, has_clusters};
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
@@ -55,6 +55,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         }
     }
     findings::report(builder, &imported);
+    decoded_tokens::report(builder);
     if !missing.is_empty() && findings::is_last_replica(builder) {
         return;
     }

@@ -2,10 +2,12 @@
 //!
 //! Everything runs on the replicas' hosts, because Kuboard needs the same connections.
 
+mod decoded_tokens;
 mod findings;
 mod import;
 mod probe;
 
+pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
 pub use import::{effects, plan};
 pub use probe::requests;

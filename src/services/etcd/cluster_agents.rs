@@ -1,11 +1,12 @@
-//! Which imported clusters Kuboard reaches through an agent.
+//! Which imported clusters Kuboard reaches through an agent, and which have decoded tokens.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::read::cluster_name;
+use crate::facts::manifest::is_word;
 use crate::inventory::Inventory;
 use crate::shell::Procedure;
 
@@ -13,6 +14,8 @@ use crate::shell::Procedure;
 const CONNECTION: &str = r#""connectionType":""#;
 /// The connections without an agent.
 const DIRECT: [&str; 2] = ["kubeconfig", "token"];
+/// The start of a JSON Web Token that is not wrapped in Base64.
+const DECODED_TOKEN: &str = r#""token":"eyJ"#;
 
 /// Continues with the list of all clusters.
 pub(super) fn procedure(inventory: &Inventory) -> Procedure {
@@ -20,11 +23,14 @@ pub(super) fn procedure(inventory: &Inventory) -> Procedure {
     let managed: Vec<String> = inventory.clusters.keys().map(key).collect();
     let direct: Vec<String> =
         DIRECT.iter().flat_map(|kind| encoded(&format!("{CONNECTION}{kind}\""))).collect();
+    let [start, end] = ['/', '0'].map(|last| STANDARD.encode(format!("/kind/KubernetesClusterToken{last}")));
     let args = [
         ("port", inventory.etcd.client_port.to_string()),
         ("managed", managed.join(" ")),
         ("known", encoded(CONNECTION).join("|")),
         ("direct", direct.join("|")),
+        ("tokens", format!(r#"{{"key":"{start}","range_end":"{end}","serializable":true}}"#)),
+        ("decoded", encoded(DECODED_TOKEN).join("|")),
     ];
     Procedure::new("etcd.agents", include_str!("sh/probe_agents.sh"), args)
 }
@@ -32,10 +38,20 @@ pub(super) fn procedure(inventory: &Inventory) -> Procedure {
 /// Reads lines of `agent KEY` and `direct KEY`.
 pub(super) fn read(output: &str) -> BTreeMap<String, bool> {
     let line = |line: &str| {
-        let (connection, key) = line.split_once(' ')?;
+        let (connection, key) =
+            line.split_once(' ').filter(|(word, _)| matches!(*word, "agent" | "direct"))?;
         Some((cluster_name(key)?, connection == "agent"))
     };
     output.lines().filter_map(line).collect()
+}
+
+/// The clusters in lines of `decoded KEY`. A key ends with `CLUSTER/ACCOUNT`.
+pub(super) fn decoded_tokens(output: &str) -> BTreeSet<String> {
+    let cluster = |line: &str| {
+        let key = String::from_utf8(STANDARD.decode(line.strip_prefix("decoded ")?).ok()?).ok()?;
+        key.rsplit('/').nth(1).filter(|name| is_word(name)).map(str::to_owned)
+    };
+    output.lines().filter_map(cluster).collect()
 }
 
 /// What a longer text contains in Base64 if it contains `text`. That depends on its position, so there are three forms. Characters that
@@ -59,6 +75,16 @@ mod tests {
             assert_eq!(contains(r#""connectionType":"token""#), 1, "{before}");
             assert_eq!(contains(r#""connectionType":"agent""#), 0, "{before}");
         }
+    }
+
+    #[test]
+    fn keys_of_tokens_name_their_cluster() {
+        let key = |name: &str| {
+            STANDARD.encode(format!("/kind/KubernetesClusterToken/cluster/{name}/kuboard-admin"))
+        };
+        let output = format!("decoded {}\ndecoded {}\n", key("prod"), key("a;b"));
+        assert_eq!(decoded_tokens(&output), ["prod".to_owned()].into());
+        assert!(read(&output).is_empty());
     }
 
     #[test]

@@ -93,10 +93,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let others = Procedure::new("etcd.others", OTHERS, [("own", peer_url(inventory, host))]);
     let users = if crate::services::stores_users(inventory) { ANY_USER } else { ANY_OBJECT };
     // One member is enough, and reading the clusters takes time.
-    let agents: Option<(_, Parser)> = (etcd.hosts.first() == Some(host)).then(|| {
-        let procedure = cluster_agents::procedure(inventory);
-        (procedure, (|output, facts| etcd_facts(facts).agents = cluster_agents::read(output)) as Parser)
-    });
+    let agents = (etcd.hosts.first() == Some(host))
+        .then(|| (cluster_agents::procedure(inventory), read_connections as Parser));
     requests.http.extend([
         ask(
             "etcd.status",
@@ -138,6 +136,12 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             etcd_facts(facts).health = Observed::Known(read::health(&answer(output)));
         }),
     ]);
+}
+
+fn read_connections(output: &str, facts: &mut HostFacts) {
+    let etcd = etcd_facts(facts);
+    etcd.agents = cluster_agents::read(output);
+    etcd.decoded_tokens = cluster_agents::decoded_tokens(output);
 }
 
 fn etcd_facts(facts: &mut HostFacts) -> &mut EtcdFacts {

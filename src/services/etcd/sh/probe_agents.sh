@@ -12,3 +12,15 @@
 		if [[ $answer =~ $direct ]]; then echo "direct $key"; elif [[ $answer =~ $known ]]; then echo "agent $key"; fi
 	done
 ) &
+# Prints `decoded KEY` for each token in the range $tokens that matches $decoded. etcd writes a key before its value, and only keys start
+# with /kind/.
+if [[ $answer == *'"key"'* ]]; then
+	(
+		ask 127.0.0.1 "$port" /v3/kv/range "$tokens"
+		set -f
+		IFS='"'
+		for word in $answer; do
+			if [[ $word == L2tpbmQv* ]]; then key=$word; elif [[ $word =~ $decoded ]]; then echo "decoded $key"; fi
+		done
+	) &
+fi
