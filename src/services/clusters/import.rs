@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-use super::{PENDING, credentials, decoded_tokens, entry, findings, has_clusters};
+use super::{PENDING, credentials, decoded_tokens, entry, findings, has_clusters, restart};
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
@@ -18,7 +18,7 @@ use crate::secret::SecretId;
 use crate::services::{Service, etcd, hosts_that_served, kuboard};
 use crate::shell::{Procedure, SUPPLIED, TITLE};
 
-const STAGE: &str = "clusters";
+pub(super) const STAGE: &str = "clusters";
 /// The procedure that gives the import file to a replica.
 const IMPORT: &str = "clusters.import";
 /// The procedure that deletes it.
@@ -27,7 +27,7 @@ const FINISH: &str = "clusters.finish";
 const FILE: &str = "/init-etcd-scripts/import-cluster-once.yaml";
 
 const PREPARE: Duration = Duration::from_mins(3);
-const RESTART: Duration = Duration::from_mins(2);
+pub(super) const RESTART: Duration = Duration::from_mins(2);
 const MOMENT: Duration = Duration::from_secs(30);
 const READY: Duration = Duration::from_mins(5);
 
@@ -63,13 +63,14 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         builder.job_ids().into_iter().filter(|job| job.as_str().starts_with("kuboard.")).collect();
     // One after another, because each import restarts a replica.
     for (host, names) in &missing {
-        before.push(import(builder, host, names, &before));
+        before = vec![import(builder, host, names, &before)];
     }
     for host in &inventory.kuboard.hosts {
         if !missing.contains_key(host) {
-            clean(builder, host, &before);
+            before.extend(clean(builder, host, &before));
         }
     }
+    restart::plan(builder, missing.keys().next_back(), &before);
 }
 
 /// The clusters that Kuboard has; `None` if this is unknown.
@@ -104,7 +105,7 @@ fn host_for(builder: &PlanBuilder<'_>, name: &str) -> Option<HostName> {
 /// Adds the job that imports these clusters through the replica on `host`.
 fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], before: &[JobId]) -> JobId {
     let inventory = builder.inventory;
-    let serves = hosts_that_served(inventory, builder.observed).contains(&host);
+    let risk = restart_risk(builder, host);
     let members = etcd::observed_hosts(builder);
     let imports = imports(builder, names);
     let mut job = builder.job("clusters.import", STAGE, host);
@@ -135,6 +136,8 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], bef
             PREPARE,
         );
     }
+    let mut new_entries = restart::entries(inventory, host);
+    new_entries.retain(|entry| job.record(entry, PENDING));
     let list = names.iter().map(|name| name.as_str()).collect::<Vec<_>>();
     let args = [
         ("container", kuboard::CONTAINER.to_owned()),
@@ -142,25 +145,42 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], bef
         ("clusters", list.join(" ")),
         (TITLE, format!("restart the replica with the import file of {}", list.join(", "))),
     ];
-    let restart = Procedure::new(IMPORT, include_str!("import.sh"), args);
+    let restart =
+        Procedure::new(IMPORT, concat!(include_str!("import.sh"), include_str!("restart.sh")), args);
     let reason = Reason::Needed("Kuboard reads new clusters only when it starts".to_owned());
-    let risk = if serves { Risk::Restart } else { Risk::None };
     job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, RESTART);
-    let undo = undo(&job, names);
+    let undo = undo(&job, names, new_entries);
     job.undo(undo);
     let imported = job.done();
-    // In the stage of Kuboard, so that a failure is explained as that of a replica.
-    let mut job = builder.job("clusters.ready", Service::Kuboard.stage(), host);
-    job.after([&imported]);
-    let ready = kuboard::ready(inventory, host, &members, true);
-    let reason = Reason::Needed("it must answer and accept logins".to_owned());
-    job.wait(ResourceId::new("kuboard", "replica"), ready, reason, READY);
+    let mut job = await_replica(builder, "clusters.ready", host, &imported);
     finish(&mut job, &members, imports);
     job.done()
 }
 
-/// The steps for a replica that does not start with the import file: a new container, which does not have the file.
-fn undo(job: &JobBuilder<'_, '_>, names: &[&String]) -> Vec<Step> {
+/// A restart interrupts nobody if this plan creates the replica.
+pub(super) fn restart_risk(builder: &PlanBuilder<'_>, host: &HostName) -> Risk {
+    let serves = hosts_that_served(builder.inventory, builder.observed).contains(&host);
+    if serves { Risk::Restart } else { Risk::None }
+}
+
+/// Starts a job that waits for a restarted replica. It is in the stage of Kuboard, so that a failure is explained as that of a replica.
+pub(super) fn await_replica<'b, 'a>(
+    builder: &'b mut PlanBuilder<'a>,
+    what: &str,
+    host: &HostName,
+    restarted: &JobId,
+) -> JobBuilder<'b, 'a> {
+    let ready = kuboard::ready(builder.inventory, host, &etcd::observed_hosts(builder), true);
+    let mut job = builder.job(what, Service::Kuboard.stage(), host);
+    job.after([restarted]);
+    let reason = Reason::Needed("it must answer and accept logins".to_owned());
+    job.wait(ResourceId::new("kuboard", "replica"), ready, reason, READY);
+    job
+}
+
+/// The steps for a replica that does not start with the import file: a new container, which does not have the file. The
+/// `restarts` that this import has recorded are cancelled.
+fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> Vec<Step> {
     let (inventory, host) = (job.inventory(), job.host_name());
     let step = |resource, action, limit| Step {
         resource,
@@ -172,14 +192,22 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String]) -> Vec<Step> {
     let refused = |name: &&String| (entry(name), fingerprint(job.facts(), name));
     let entries = names.iter().map(refused).collect();
     let renew = kuboard::renew(inventory, host, job.host());
-    vec![
+    let mut steps = vec![
         step(ResourceId::new("manifest", "imports"), Action::Record { entries }, MOMENT),
         step(ResourceId::new("container", kuboard::CONTAINER), renew, RESTART),
-    ]
+    ];
+    for entry in restarts {
+        steps.push(step(
+            ResourceId::new("manifest", entry.replace(' ', "/")),
+            Action::Forget { entry },
+            MOMENT,
+        ));
+    }
+    steps
 }
 
 /// Adds a precondition: this is not the last replica that serves.
-fn guard_others(job: &mut JobBuilder<'_, '_>) {
+pub(super) fn guard_others(job: &mut JobBuilder<'_, '_>) {
     let inventory = job.inventory();
     let kuboard = &inventory.kuboard;
     let others = kuboard.hosts.iter().filter(|host| *host != job.host_name());
@@ -212,20 +240,20 @@ fn finish(job: &mut JobBuilder<'_, '_>, members: &[HostName], imports: String) {
 }
 
 /// Deletes the import file of a run that was interrupted.
-fn clean(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) {
-    let Some(observed) = builder.observed.host(host) else { return };
+fn clean(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> Option<JobId> {
+    let observed = builder.observed.host(host)?;
     let pending = observed.manifest.iter().filter(|(_, value)| *value == PENDING);
     let names: Vec<String> =
         pending.filter_map(|(entry, _)| entry.strip_prefix("imported ").map(str::to_owned)).collect();
     if names.is_empty() {
-        return;
+        return None;
     }
     let imports = imports(builder, &names.iter().collect::<Vec<_>>());
     let members = etcd::observed_hosts(builder);
     let mut job = builder.job("clusters.clean", STAGE, host);
     job.after(before);
     finish(&mut job, &members, imports);
-    job.done();
+    Some(job.done())
 }
 
 /// For each cluster a line with its name, the value to record, and the request that counts its keys in etcd.

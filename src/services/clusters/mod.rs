@@ -1,4 +1,4 @@
-//! Kubernetes clusters that are imported into Kuboard. A replica reads them from a file when it starts, so one replica is restarted.
+//! Kubernetes clusters that are imported into Kuboard. A replica reads them from a file when it starts, so the replicas restart in turn.
 //!
 //! Everything runs on the replicas' hosts, because Kuboard needs the same connections.
 
@@ -6,6 +6,7 @@ mod decoded_tokens;
 mod findings;
 mod import;
 mod probe;
+mod restart;
 
 pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;

@@ -1,0 +1,73 @@
+//! Restarts the other replicas after an import. Kuboard's nginx has a port for each cluster (eip-work/kuboard-press, issue 616), and no
+//! source says that a running replica adds one for a cluster from a file.
+//!
+//! The importing host records each restart that is due. So a later run finds it, also for a replica that is unreachable now.
+
+use super::import::{RESTART, STAGE, await_replica, guard_others, restart_risk};
+use crate::inventory::Inventory;
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{JobId, Reason};
+use crate::resource::{HostName, ResourceId};
+use crate::services::kuboard;
+use crate::shell::{Procedure, TITLE};
+
+const ENTRY: &str = "restart-after-import ";
+
+/// The manifest entries for the replicas that must restart after an import on `importer`.
+pub(super) fn entries(inventory: &Inventory, importer: &HostName) -> Vec<String> {
+    inventory.kuboard.hosts.iter().filter(|host| *host != importer).map(entry).collect()
+}
+
+fn entry(replica: &HostName) -> String {
+    format!("{ENTRY}{replica}")
+}
+
+/// Adds the restarts that are due, one after another. The `last_importer` of this plan starts with all clusters anyway.
+pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostName>, before: &[JobId]) {
+    let inventory = builder.inventory;
+    let mut before = before.to_vec();
+    let mut unreachable = Vec::new();
+    for host in &inventory.kuboard.hosts {
+        let is_due =
+            inventory.hosts.keys().any(|importer| recorded(builder, importer).contains(&entry(host)));
+        let Some(runs) = builder.facts.host(host).map(kuboard::runs) else {
+            unreachable.push(entry(host));
+            continue;
+        };
+        if is_due && runs && Some(host) != last_importer {
+            before = vec![restart(builder, host, &before)];
+        }
+    }
+    for importer in inventory.hosts.keys() {
+        let mut finished = recorded(builder, importer);
+        finished.retain(|entry| !unreachable.contains(entry));
+        if finished.is_empty() {
+            continue;
+        }
+        let mut job = builder.job("clusters.end", STAGE, importer);
+        job.after(&before);
+        for entry in finished {
+            job.forget(&entry, Reason::Needed("this replica needs no further restart".to_owned()));
+        }
+        job.done();
+    }
+}
+
+/// The entries on `importer` after the jobs so far.
+fn recorded(builder: &PlanBuilder<'_>, importer: &HostName) -> Vec<String> {
+    let entries = builder.facts.host(importer).into_iter().flat_map(|observed| observed.manifest.keys());
+    entries.filter(|entry| entry.starts_with(ENTRY)).cloned().collect()
+}
+
+fn restart(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> JobId {
+    let risk = restart_risk(builder, host);
+    let mut job = builder.job("clusters.restart", STAGE, host);
+    job.after(before);
+    guard_others(&mut job);
+    let args = [("container", kuboard::CONTAINER.to_owned()), (TITLE, "restart the replica".to_owned())];
+    let restart = Procedure::new("clusters.restart", include_str!("restart.sh"), args);
+    let reason = Reason::Needed("it may not serve the imported clusters until it restarts".to_owned());
+    job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, RESTART);
+    let restarted = job.done();
+    await_replica(builder, "clusters.restarted", host, &restarted).done()
+}
