@@ -17,7 +17,7 @@ use crate::secret::Secret;
 pub struct KubernetesCluster {
     /// The URLs of its apiservers: `https://10.99.15.11:6443`.
     pub apiservers: Vec<String>,
-    /// The client certificate as PEM, which is public; `None` with a token.
+    /// The client certificate as PEM, which is public; `None` with only a token.
     pub certificate: Option<String>,
     /// Its kubeconfig with one cluster and one user. Each value is on a line of its own, so that a shell can read it.
     pub kubeconfig: Secret<String>,
@@ -54,6 +54,7 @@ impl Access {
 }
 
 const CONTENT: &str = "kubectl config view --raw --flatten --minify";
+const CREDENTIALS_HINT: &str = "use a client certificate, or import the cluster with a token on Kuboard's web page. See `kuboard-ha explain kubernetes.credentials`";
 
 /// Reads the current context of the kubeconfig at `path`. Paths in it start at its folder.
 pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueError> {
@@ -114,35 +115,39 @@ fn credentials(
     context: &Context<'_>,
 ) -> Result<Credentials, ValueError> {
     let file = file_name(path);
-    let for_kuboard = "use a client certificate or the token of a service account. kuboard-ha explain kubernetes.credentials shows how";
     if let Some(key) = ["exec", "auth-provider"].into_iter().find(|key| user.get(&[key]).is_some()) {
         let message =
             format!("{file} gets its credentials from a program (`{key}`), which Kuboard does not have");
-        return Err(ValueError::new(message, for_kuboard));
+        return Err(ValueError::new(message, CREDENTIALS_HINT));
     }
     let token = match (value(user, "token"), value(user, "tokenFile")) {
         (Some(token), _) => Some(token.to_owned()),
         (None, Some(named)) => Some((context.read)(&beside(path, named)).map_err(|why| {
             ValueError::new(
                 format!("{file} names {named} as `tokenFile`, which cannot be read: {why}"),
-                for_kuboard,
+                CREDENTIALS_HINT,
             )
         })?),
         (None, None) => None,
     };
-    if let Some(token) = token {
-        let token = token.trim();
-        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte))
-        {
-            return Err(ValueError::new(format!("the token in {file} is not valid"), for_kuboard));
-        }
-        return Ok((None, vec![("token", Secret::new(token.to_owned()))]));
+    let key_pair = key_pair(&file, user, pem);
+    let Some(token) = token else { return key_pair };
+    let token = token.trim();
+    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte)) {
+        return Err(ValueError::new(format!("the token in {file} is not valid"), CREDENTIALS_HINT));
     }
+    // Kuboard needs the certificate. The token is enough to log in, so an unusable certificate only leads to advice.
+    let (certificate, mut lines) = key_pair.unwrap_or_default();
+    lines.push(("token", Secret::new(token.to_owned())));
+    Ok((certificate, lines))
+}
+
+fn key_pair(file: &str, user: &Node, pem: &PemReader<'_>) -> Result<Credentials, ValueError> {
     let (certificate, key) = (pem(user, "client-certificate")?, pem(user, "client-key")?);
     let Some((certificate, key)) = certificate.zip(key) else {
         return Err(ValueError::new(
             format!("{file} has neither a client certificate with its key nor a token"),
-            for_kuboard,
+            CREDENTIALS_HINT,
         ));
     };
     if !key.contains("PRIVATE KEY-----") || key.contains("ENCRYPTED") {
@@ -239,6 +244,17 @@ mod tests {
         // The result is a kubeconfig too.
         let again = super::tests::access(text).unwrap();
         assert_eq!(again.kubeconfig("prod", "https://10.0.0.9:6443").reveal(), text);
+    }
+
+    #[test]
+    fn a_token_does_not_displace_the_client_certificate() {
+        let both =
+            access(&kubeconfig("", "token: abc, client-certificate: client.crt, client-key: client.key"))
+                .unwrap();
+        let keys: Vec<_> = both.user.iter().map(|(key, _)| *key).collect();
+        assert_eq!(keys, ["client-certificate-data", "client-key-data", "token"]);
+        let unreadable = access(&kubeconfig("", "token: abc, client-certificate: other.crt")).unwrap();
+        assert_eq!(unreadable.certificate, None);
     }
 
     #[test]

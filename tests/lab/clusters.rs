@@ -77,7 +77,10 @@ fn converged(lab: &Lab) {
 fn kubernetes(lab: &Lab) {
     let script = include_str!("clusters.sh");
     lab.exec(MASTER, &format!("set -- {} {NETWORK}.2\n{script}", lab.address(MASTER)));
-    std::fs::write(lab.file("prod.kubeconfig"), lab.exec(MASTER, "cat /srv/kubernetes/admin.conf")).unwrap();
+    let kubeconfig = lab.exec(MASTER, "cat /srv/kubernetes/admin.conf");
+    std::fs::write(lab.file("prod.kubeconfig"), &kubeconfig).unwrap();
+    std::fs::write(lab.file("test.kubeconfig"), format!("{kubeconfig}\n    token: beside-the-certificate\n"))
+        .unwrap();
     lab.inventory.edit(&format!("  {MASTER}: {}\n", lab.address(MASTER)), "");
     lab.inventory.edit(
         "kuboard:\n  audit",
@@ -198,7 +201,7 @@ fn killed(lab: &Lab) {
     lab.inventory.edit(
         "kuboard:\n  audit",
         &format!(
-            "  test:\n    kubeconfig: {{ file: prod.kubeconfig }}\n    apiservers: [https://{address}:6443, https://{address}:6444]\nkuboard:\n  \
+            "  test:\n    kubeconfig: {{ file: test.kubeconfig }}\n    apiservers: [https://{address}:6443, https://{address}:6444]\nkuboard:\n  \
              audit"
         ),
     );

@@ -44,10 +44,23 @@ pub(super) fn clusters(
         if let Some((access, first)) = access.zip(apiservers.first()) {
             let kubeconfig = access.kubeconfig(&entry.key, first);
             let certificate = access.certificate;
+            if certificate.is_none() {
+                advise_certificate(reading, &entry.key, &path);
+            }
             clusters.insert(entry.key.clone(), KubernetesCluster { apiservers, certificate, kubeconfig });
         }
     }
     clusters
+}
+
+/// Kuboard builds a key pair from a kubeconfig, and fails without one (eip-work/kuboard-press, issue 304).
+fn advise_certificate(reading: Reading<'_>, name: &str, path: &str) {
+    reading.report.advise(
+        format!("{path}/kubeconfig"),
+        "kubernetes.token-only",
+        format!("the kubeconfig of {name} has a token but no usable client certificate: Kuboard probably cannot open this cluster"),
+        "use a kubeconfig with a client certificate, or remove this entry and import the cluster with a token on Kuboard's web page",
+    );
 }
 
 /// The apiservers in the list at `path`.

@@ -11,11 +11,8 @@ access() {
 		printf '%s\n' silent show-error globoff 'noproxy = "*"' 'connect-timeout = 2'
 		[ -z "$(access_value insecure-skip-tls-verify)" ] || echo insecure
 		[ ! -s "$access/certificate-authority" ] || printf 'cacert = "%s"\n' "$access/certificate-authority"
-		if [ -n "$access_token" ]; then
-			printf 'header = "Authorization: Bearer %s"\n' "$access_token"
-		else
-			printf 'cert = "%s"\nkey = "%s"\n' "$access/client-certificate" "$access/client-key"
-		fi
+		[ -z "$access_token" ] || printf 'header = "Authorization: Bearer %s"\n' "$access_token"
+		[ ! -s "$access/client-key" ] || printf 'cert = "%s"\nkey = "%s"\n' "$access/client-certificate" "$access/client-key"
 	} >"$access/curl"
 	access_token=
 }
