@@ -34,6 +34,7 @@ pub use published::check_secret_value;
 pub use service::Service;
 pub use tree::LARGEST;
 pub use validate::is_owned_variable;
+pub(crate) use validate::{callback_url, callback_variable};
 
 use problem::Report;
 use read::Reading;

@@ -43,6 +43,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     url(inventory, report);
     env(kuboard, report);
     login::check(&kuboard.env, report);
+    login::check_callback(kuboard, report);
 }
 
 fn replicas(inventory: &Inventory, report: &Report) {

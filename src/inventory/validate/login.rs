@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::inventory::model::EnvValue;
+use crate::inventory::model::{EnvValue, Kuboard};
 use crate::inventory::problem::Report;
 use crate::inventory::read::{closest, listed};
 
@@ -65,6 +65,34 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
             path,
             format!("login type `{kind}` also needs {}", listed(&missing).replace(" or ", " and ")),
             "add them to `kuboard.env`: KUBOARD_ROOT_USER is Kuboard's administrator; write a secret as `{ env: NAME }`",
+        );
+    }
+}
+
+/// The variable with the address to which the provider of this login type sends users back.
+pub(crate) fn callback_variable(login_type: &str) -> Option<&'static str> {
+    match login_type {
+        "gitlab" | "github" => Some("SSO_REDIRECT_URI"),
+        "oidc" => Some("UPSTREAM_OIDC_REDIRECT_URI"),
+        _ => None,
+    }
+}
+
+/// That address for Kuboard at `url`. Its login server compares the whole text (eip-work/kuboard-press, issue 546).
+pub(crate) fn callback_url(url: &str) -> String {
+    format!("{url}/sso/callback")
+}
+
+pub(super) fn check_callback(kuboard: &Kuboard, report: &Report) {
+    let Some(EnvValue::Text(kind)) = kuboard.env.get("KUBOARD_LOGIN_TYPE") else { return };
+    let Some(name) = callback_variable(kind) else { return };
+    let derived = callback_url(&kuboard.url);
+    if matches!(kuboard.env.get(name), Some(EnvValue::Text(given)) if *given != derived) {
+        report.advise(
+            format!("kuboard/env/{name}"),
+            "kuboard.login-callback",
+            format!("{name} does not match kuboard.url, so logins probably fail"),
+            format!("remove it, and register {derived} with your login provider"),
         );
     }
 }

@@ -15,6 +15,7 @@ mod questdb;
 mod sections;
 
 pub use kuboard::is_owned_variable;
+pub(crate) use login::{callback_url, callback_variable};
 
 use super::model::Inventory;
 use super::problem::Report;

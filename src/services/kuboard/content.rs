@@ -6,14 +6,15 @@ use minijinja::context;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::inventory::{Inventory, callback_url, callback_variable};
 use crate::render::{RenderError, Template, render};
 use crate::resource::{Content, HostName};
 use crate::secret::SecretId;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, socket};
+use crate::services::kuboard::requests::login_type;
 use crate::template;
 
 const ENV: Template = template!("kuboard/kuboard.env");
@@ -43,8 +44,11 @@ pub fn env(inventory: &Inventory) -> Result<Content, RenderError> {
             }
         })
         .collect();
+    let callback = callback_variable(login_type(inventory)).filter(|name| !kuboard.env.contains_key(*name));
     let values = context! {
         endpoint => &kuboard.url,
+        callback_variable => callback.unwrap_or_default(),
+        callback_url => callback_url(&kuboard.url),
         sso_secret => SecretId::SSO_SECRET,
         agent_port => kuboard.agent_port,
         agent_endpoints => agent_endpoints(inventory).join(","),
@@ -91,6 +95,29 @@ fn endpoint(address: &str, port: u16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn callbacks(variables: &[(&str, &str)]) -> Vec<String> {
+        let mut inventory = crate::inventory::sample::manual();
+        for &(name, value) in variables {
+            inventory.kuboard.env.insert(name.to_owned(), EnvValue::Text(value.to_owned()));
+        }
+        let text = env(&inventory).unwrap().masked();
+        text.lines().filter(|line| line.contains("REDIRECT_URI")).map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn callback_of_a_login_provider_follows_the_url_unless_it_is_given() {
+        for (kind, name) in [
+            ("gitlab", "SSO_REDIRECT_URI"),
+            ("github", "SSO_REDIRECT_URI"),
+            ("oidc", "UPSTREAM_OIDC_REDIRECT_URI"),
+        ] {
+            let login = ("KUBOARD_LOGIN_TYPE", kind);
+            assert_eq!(callbacks(&[login]), [format!("{name}=http://10.99.16.20/sso/callback")]);
+            assert_eq!(callbacks(&[login, (name, "given")]), [format!("{name}=given")]);
+        }
+        assert!(callbacks(&[("KUBOARD_LOGIN_TYPE", "ldap")]).is_empty());
+    }
 
     #[test]
     fn endpoint_accepts_names_and_addresses() {

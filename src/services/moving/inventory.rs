@@ -6,8 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use crate::catalog;
 use crate::facts::existing::{ExistingContainer, ExistingKuboard};
 use crate::facts::model::HostFacts;
-use crate::inventory::is_owned_variable;
 use crate::inventory::text::{numbered, quoted, row};
+use crate::inventory::{callback_url, callback_variable, is_owned_variable};
 use crate::resource::HostName;
 
 /// A machine that was observed.
@@ -118,6 +118,29 @@ impl HandBuilt {
             addresses.iter().filter_map(|address| self.names.get(address)).map(String::as_str).collect();
         format!("[{}]", names.join(", "))
     }
+}
+
+/// The variables for `kuboard.env`, without secrets.
+fn variables(found: &ExistingKuboard) -> BTreeMap<&str, &str> {
+    let mut variables: BTreeMap<&str, &str> =
+        found.env.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    let login_type = variables.get("KUBOARD_LOGIN_TYPE").copied().unwrap_or("default");
+    // These are the defaults of the image. An inventory must state who administers Kuboard.
+    if login_type != "default" {
+        variables.entry("KUBOARD_ROOT_USER").or_insert("admin");
+    }
+    if login_type == "gitlab" {
+        variables.entry("GITLAB_BASE_URL").or_insert("https://gitlab.com");
+    }
+    // A migration may change the URL. Without the variable, the callback follows it.
+    if found.is_single()
+        && let Some(name) = callback_variable(login_type)
+        && found.env.get(name) == found.env.get("KUBOARD_ENDPOINT").map(|url| callback_url(url)).as_ref()
+    {
+        variables.remove(name);
+    }
+    variables.retain(|name, _| !is_owned_variable(name));
+    variables
 }
 
 /// The address in `10.99.16.16:8812`.
@@ -263,7 +286,7 @@ impl InventoryText {
         if let Some(port) = agent_port.filter(|port| *port != 10081) {
             self.row(&format!("  agent_port: {port}"), "KUBOARD_AGENT_SERVER_TCP_PORT");
         }
-        let variables: Vec<_> = found.env.iter().filter(|(name, _)| !is_owned_variable(name)).collect();
+        let variables = variables(found);
         let secrets: Vec<_> = found.secrets.iter().filter(|name| !is_owned_variable(name)).collect();
         if variables.is_empty() && secrets.is_empty() {
             return;

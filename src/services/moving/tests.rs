@@ -235,3 +235,22 @@ fn inventory_of_a_cluster_has_all_its_hosts() {
     "##]]
     .assert_eq(&written(existing));
 }
+
+fn with_variables(variables: &[(&str, &str)]) -> ExistingKuboard {
+    let mut existing = single();
+    existing.env.extend(variables.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())));
+    existing
+}
+
+#[test]
+fn gitlab_login_keeps_the_defaults_of_the_image_but_not_the_old_callback() {
+    let mut existing = with_variables(&[
+        ("KUBOARD_LOGIN_TYPE", "gitlab"),
+        ("GITLAB_APPLICATION_ID", "abc"),
+        ("SSO_REDIRECT_URI", "http://10.99.16.5:80/sso/callback"),
+    ]);
+    existing.secrets.insert("GITLAB_CLIENT_SECRET".to_owned());
+    let text = written(existing);
+    assert!(text.contains("KUBOARD_ROOT_USER: admin") && text.contains("https://gitlab.com"), "{text}");
+    assert!(!text.contains("SSO_REDIRECT_URI"), "{text}");
+}
