@@ -34,7 +34,7 @@ pub use published::check_secret_value;
 pub use service::Service;
 pub use tree::LARGEST;
 pub use validate::is_owned_variable;
-pub(crate) use validate::{callback_url, callback_variable};
+pub(crate) use validate::{callback_url, callback_variable, url_port};
 
 use problem::Report;
 use read::Reading;

@@ -31,6 +31,12 @@ const OWNED: &[(&str, &str)] = &[
     ("ETCD_PEER_PORT", "write `etcd.peer_port`"),
 ];
 
+/// The ports above 1023 that Chrome or Firefox refuse to open.
+const BLOCKED_PORTS: [u16; 19] = [
+    1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669, 6679,
+    6697, 10080,
+];
+
 /// Whether kuboard-ha sets this environment variable of Kuboard itself.
 pub fn is_owned_variable(name: &str) -> bool {
     OWNED.iter().any(|(owned, _)| *owned == name)
@@ -82,6 +88,7 @@ fn url(inventory: &Inventory, report: &Report) {
             );
         }
     }
+    port(inventory, report);
     if url.starts_with("http://") {
         // `tls` works only with a managed balancer.
         let way = match &inventory.load_balancer {
@@ -98,6 +105,41 @@ fn url(inventory: &Inventory, report: &Report) {
             format!(
                 "{way}; decide now, because after a change of the URL all clusters must be imported again"
             ),
+        );
+    }
+}
+
+/// The port of a URL without a path, or the default of its scheme.
+pub(crate) fn url_port(url: &str) -> Option<u16> {
+    let (scheme, rest) = url.split_once("://")?;
+    let default = if scheme == "https" { 443 } else { 80 };
+    split_port(rest).1.map_or(Some(default), |port| port.parse().ok())
+}
+
+fn port(inventory: &Inventory, report: &Report) {
+    let (path, url) = ("kuboard/url", inventory.kuboard.url.as_str());
+    let Some(port) = url_port(url) else { return };
+    if BLOCKED_PORTS.contains(&port) {
+        let message = format!("browsers refuse to open {url}, because they block port {port}");
+        report.advise(path, "kuboard.url-blocked-port", message, "use another port, such as 80 or 8080");
+        return;
+    }
+    let (served, way) = match (&inventory.load_balancer, url.starts_with("https://")) {
+        (None, false) => (inventory.kuboard.http_port, format!("set `kuboard.http_port` to {port}")),
+        (Some(balancer), false) if !balancer.hosts.is_empty() => {
+            (balancer.port, format!("set `load_balancer.port` to {port}"))
+        }
+        (Some(balancer), true) if balancer.tls.is_some() => (443, "remove the port from the URL".to_owned()),
+        // The user's own balancer or proxy answers at the URL.
+        _ => return,
+    };
+    if port != served {
+        let message = format!("{url} uses port {port}, but Kuboard is served on port {served}");
+        report.advise(
+            path,
+            "kuboard.url-port",
+            message,
+            format!("{way}, unless a proxy in front forwards this port"),
         );
     }
 }

@@ -15,6 +15,7 @@ mod questdb;
 mod sections;
 
 pub use kuboard::is_owned_variable;
+pub(crate) use kuboard::url_port;
 pub(crate) use login::{callback_url, callback_variable};
 
 use super::model::Inventory;

@@ -7,7 +7,7 @@ use crate::catalog;
 use crate::facts::existing::{ExistingContainer, ExistingKuboard};
 use crate::facts::model::HostFacts;
 use crate::inventory::text::{numbered, quoted, row};
-use crate::inventory::{callback_url, callback_variable, is_owned_variable};
+use crate::inventory::{callback_url, callback_variable, is_owned_variable, url_port};
 use crate::resource::HostName;
 
 /// A machine that was observed.
@@ -195,11 +195,15 @@ impl InventoryText {
         self.row("  kuboard-3: 192.0.2.13", "CHANGE to the IP address of your third host");
         self.line("\nload_balancer:");
         self.row("  address: 192.0.2.10", "CHANGE to a free IP address in the network of the hosts");
-        self.line("  hosts: [kuboard-1, kuboard-2, kuboard-3]\n\nkuboard:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]");
         let endpoint =
             found.env.get("KUBOARD_ENDPOINT").map(|url| url.trim_end_matches('/')).unwrap_or_default();
         let host = endpoint.split_once("://").map_or("", |(_, rest)| rest);
-        if host.is_empty() || address(host).is_some() {
+        let url_changes = host.is_empty() || address(host).is_some();
+        if !url_changes {
+            self.balancer_port(endpoint);
+        }
+        self.line("  hosts: [kuboard-1, kuboard-2, kuboard-3]\n\nkuboard:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]");
+        if url_changes {
             self.row("  # url:", &format!("now {endpoint}; later the address of the load balancer"));
         } else {
             self.row(
@@ -239,6 +243,7 @@ impl InventoryText {
                     .row(&format!("  address: {address}"), "KUBOARD_ENDPOINT; your own load balancer stays"),
                 None => self.row("  address: 192.0.2.10", "CHANGE to the address of your load balancer"),
             }
+            self.balancer_port(endpoint.trim_end_matches('/'));
         }
         self.line("\nkuboard:");
         self.row(&format!("  hosts: {}", cluster.list(&cluster.replicas)), "KUBOARD_AGENT_ENDPOINT");
@@ -260,6 +265,12 @@ impl InventoryText {
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");
             self.row(&format!("  host: {host}"), "KUBOARD_QUEST_DB_URI");
+        }
+    }
+
+    fn balancer_port(&mut self, endpoint: &str) {
+        if let Some(port) = url_port(endpoint).filter(|port| *port != 80 && endpoint.starts_with("http://")) {
+            self.row(&format!("  port: {port}"), "the port in KUBOARD_ENDPOINT");
         }
     }
 

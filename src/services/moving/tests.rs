@@ -254,3 +254,10 @@ fn gitlab_login_keeps_the_defaults_of_the_image_but_not_the_old_callback() {
     assert!(text.contains("KUBOARD_ROOT_USER: admin") && text.contains("https://gitlab.com"), "{text}");
     assert!(!text.contains("SSO_REDIRECT_URI"), "{text}");
 }
+
+#[test]
+fn balancer_listens_on_the_port_of_a_url_that_stays() {
+    let has_port = |url| written(with_variables(&[("KUBOARD_ENDPOINT", url)])).contains("\n  port: 8080 ");
+    assert!(has_port("http://kuboard.example.com:8080"));
+    assert!(!has_port("http://10.99.16.5:8080") && !has_port("https://kuboard.example.com:8080"));
+}
