@@ -2,12 +2,12 @@
 //! is only read, and its data becomes a backup, which `up --restore` restores like any other.
 
 mod decision;
+mod findings;
 mod inventory;
 mod read;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use crate::facts::backup::Backup;
@@ -34,8 +34,6 @@ const STAGE: &str = "moving";
 const STOP: Duration = Duration::from_mins(1);
 /// Enough to copy 8 GiB, the largest etcd of the image, from a slow disk.
 const SAVE: Duration = Duration::from_mins(30);
-/// Earlier versions store clusters in another way, and 3.5.0.0 to 3.5.0.2 lost some of them in the upgrade.
-const OLDEST: [u32; 4] = [3, 5, 0, 3];
 
 /// Count the users and the clusters: keys below `/kind/KuboardAuthUser/` and `/kind/KubernetesCluster/`.
 const USERS: &str = r#"{"key":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyLw==","range_end":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyMA==","count_only":true,"serializable":true}"#;
@@ -66,7 +64,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "The present Kuboard");
     for host in builder.inventory.hosts.keys() {
         let Some(observed) = builder.observed.host(host) else { continue };
-        match usable(builder.inventory, host, observed) {
+        match findings::usable(builder.inventory, host, observed) {
             Ok(found) => move_out(builder, host, observed, found),
             Err(finding) => builder.find(finding),
         }
@@ -126,94 +124,6 @@ pub fn way_back(inventory: &Inventory, host: &HostName, observed: &HostFacts) ->
     commands
 }
 
-/// The existing Kuboard, or why it cannot be moved.
-fn usable<'o>(
-    inventory: &Inventory,
-    host: &HostName,
-    observed: &'o HostFacts,
-) -> Result<&'o ExistingKuboard, Finding> {
-    let blocked = |code, message: String, hint: String| {
-        Err(Finding::on(host, Severity::Blocked, code, message).hint(hint))
-    };
-    let Some(found) = &observed.existing else {
-        let message =
-            "This host has no Kuboard that was started with `docker run`, and no data of one.".to_owned();
-        let hint = "use the host on which this prints a container:\n  docker ps -a | grep kuboard".to_owned();
-        return blocked("moving.not-found", message, hint);
-    };
-    if !found.is_single() {
-        let message =
-            "Kuboard on this host does not store its data itself: it is a replica of a cluster.".to_owned();
-        let hint = "write the inventory of that cluster, and take it over in place:\n  kuboard-ha init HOST > inventory.yaml\n  \
-                    kuboard-ha up --adopt"
-            .to_owned();
-        return blocked("moving.not-single", message, hint);
-    }
-    if let Some(pod) = found.pod.as_ref().filter(|_| found.container.is_none()) {
-        let message = "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.".to_owned();
-        let hint = format!(
-            "stop it on the host, then run the same command again, which continues:\n  mv {pod} /root/\nto start it again, move the \
-             file back"
-        );
-        return blocked("moving.static-pod", message, hint);
-    }
-    if found.running && found.container.is_none() {
-        let message = "The static pod of Kuboard still runs.".to_owned();
-        return blocked(
-            "moving.static-pod",
-            message,
-            "wait a moment, then run the same command again".to_owned(),
-        );
-    }
-    let Some(folder) = &found.folder else {
-        let message =
-            "The folder with the data of Kuboard was not found, or its name has unusual characters."
-                .to_owned();
-        let hint = "check the mount of /data:\n  docker inspect -f '{{json .Mounts}}' kuboard".to_owned();
-        return blocked("moving.not-found", message, hint);
-    };
-    if inventory.kuboard.hosts.contains(host) && inventory.kuboard.data_dir == *folder {
-        let message =
-            format!("kuboard.data_dir is {folder}, the folder of the present Kuboard, which is only read.");
-        return blocked(
-            "moving.same-folder",
-            message,
-            "set kuboard.data_dir to another directory".to_owned(),
-        );
-    }
-    if let Some(version) = old_version(found) {
-        let message = format!("Kuboard {version} is too old: its data has another form.");
-        let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
-        let image = &inventory.kuboard.image;
-        let hint = format!(
-            "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
-             {image}, and log in once. Then run the same command again\n  docker pull {image}\n  docker stop {name} && docker rename \
-             {name} {name}-old"
-        );
-        return blocked("moving.too-old", message, hint);
-    }
-    let needed = 2 * found.etcd_bytes + (256 << 20);
-    if found.free_bytes < needed {
-        let message = format!(
-            "A copy of the data needs {} in /var/lib/kuboard-ha, but only {} are free.",
-            size(needed),
-            size(found.free_bytes)
-        );
-        return blocked("moving.no-space", message, "free some space on this host".to_owned());
-    }
-    Ok(found)
-}
-
-/// The version, if it is too old.
-fn old_version(found: &ExistingKuboard) -> Option<&str> {
-    let tag = || found.container.as_ref()?.image.rsplit_once(':').map(|(_, tag)| tag);
-    let version = found.version.as_deref().or_else(tag)?;
-    let numbers: Option<Vec<u32>> =
-        version.trim_start_matches('v').split('.').map(|part| part.parse().ok()).collect();
-    // The tag `v3` is always the newest version.
-    numbers.filter(|numbers| numbers.len() == OLDEST.len() && numbers[..] < OLDEST[..]).map(|_| version)
-}
-
 fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts, found: &ExistingKuboard) {
     let name = backup_name(host, found);
     let container = found.container.as_ref().filter(|container| found.running || container.name != KEPT);
@@ -222,7 +132,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
     }
     // A user who confirmed that the container stops has seen this.
     if container.is_some() || !observed.manifest.contains_key(MIGRATED_CONTAINER) {
-        builder.find(announcement(host, found));
+        builder.find(findings::announcement(host, found));
     }
     let Some((programs, installed)) = install_etcd(builder, host) else { return };
     if let Some(container) = container {
@@ -284,32 +194,4 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
     let reason = Reason::Needed("the new cluster takes its place".to_owned());
     job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, STOP);
     job.done();
-}
-
-fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding {
-    let mut message = "The data of Kuboard".to_owned();
-    if let Some(container) = &found.container {
-        let version = found.version.as_ref().map(|version| format!(", {version}")).unwrap_or_default();
-        let _ = write!(message, " in the container {} ({}{version})", container.name, container.image);
-    }
-    message.push_str(" moves to the new cluster: ");
-    if let (Some(users), Some(clusters)) = (found.users, found.clusters) {
-        let _ = write!(message, "{users} users, {clusters} clusters, ");
-    }
-    let _ = write!(message, "{} in etcd, {} of audit log.", size(found.etcd_bytes), size(found.audit_bytes));
-    if found.running {
-        message.push_str(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.");
-    }
-    let folder = found.folder.as_deref().unwrap_or_default();
-    let _ = write!(message, " The container and its folder {folder} are kept, and the folder is only read.");
-    Finding::on(host, Severity::Warning, "moving.plan", message)
-}
-
-/// `122 MiB`
-fn size(bytes: u64) -> String {
-    match bytes {
-        0..0x10_0000 => format!("{} KiB", bytes >> 10),
-        0x10_0000..0x4000_0000 => format!("{} MiB", bytes >> 20),
-        _ => format!("{}.{} GiB", bytes >> 30, (bytes >> 20) % 1024 / 103),
-    }
 }
