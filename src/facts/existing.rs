@@ -11,8 +11,10 @@ use serde::{Deserialize, Serialize};
 pub struct ExistingKuboard {
     /// Its container; `None` if it is a static pod, or only its folder is left.
     pub container: Option<ExistingContainer>,
-    /// The manifest of its static pod.
+    /// The manifest of its static pod, while the kubelet reads it.
     pub pod: Option<String>,
+    /// The content of that manifest, also after it was moved to `/root`.
+    pub pod_settings: Option<ExistingPod>,
     /// Whether it runs.
     pub running: bool,
     /// The folder on the host that is mounted as `/data`.
@@ -57,10 +59,36 @@ pub struct ExistingContainer {
     pub ports: BTreeMap<u16, u16>,
 }
 
+/// The static pod of an existing Kuboard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExistingPod {
+    /// The present path of its manifest.
+    pub(crate) manifest: String,
+    pub(crate) image: String,
+    /// Ports of the host, by port of the container.
+    pub(crate) ports: BTreeMap<u16, u16>,
+}
+
 impl ExistingKuboard {
     /// Whether its data is in etcd and QuestDB of its own.
     pub fn is_single(&self) -> bool {
-        let is_default = |endpoints: &String| endpoints == "127.0.0.1:2379";
-        self.env.get("KUBOARD_ETCD_ENDPOINTS").is_none_or(is_default) && self.written > 0
+        !self.has_external_etcd() && self.written > 0
+    }
+
+    pub(crate) fn has_external_etcd(&self) -> bool {
+        self.env.get("KUBOARD_ETCD_ENDPOINTS").is_some_and(|endpoints| endpoints != "127.0.0.1:2379")
+    }
+
+    /// The image of its container or pod.
+    pub(crate) fn image(&self) -> Option<&str> {
+        let of_pod = self.pod_settings.as_ref().map(|pod| pod.image.as_str());
+        self.container.as_ref().map(|container| container.image.as_str()).or(of_pod)
+    }
+
+    /// The port of the host on which its container or pod serves pages.
+    pub(crate) fn http_port(&self) -> Option<u16> {
+        let of_pod = self.pod_settings.as_ref().map(|pod| &pod.ports);
+        self.container.as_ref().map(|container| &container.ports).or(of_pod)?.get(&80).copied()
     }
 }

@@ -3,9 +3,9 @@
 # only old revisions.
 set -eu
 programs=/srv/old-kuboard/debian/usr/bin
-mkdir -p /usr/share/kuboard/etcd-data /etc/kubernetes/manifests
-chmod 700 /usr/share/kuboard/etcd-data
-"$programs/etcd" --name=kuboard-01 --data-dir=/usr/share/kuboard/etcd-data --initial-cluster-token=tkn \
+mkdir -p /var/lib/kuboard/etcd-data /etc/kubernetes/manifests
+chmod 700 /var/lib/kuboard/etcd-data
+"$programs/etcd" --name=kuboard-01 --data-dir=/var/lib/kuboard/etcd-data --initial-cluster-token=tkn \
 	--listen-client-urls=http://0.0.0.0:2379 --advertise-client-urls=http://0.0.0.0:2379 --listen-peer-urls=http://0.0.0.0:2380 \
 	--initial-advertise-peer-urls=http://0.0.0.0:2380 --initial-cluster=kuboard-01=http://0.0.0.0:2380 --snapshot-count=10000 \
 	--quota-backend-bytes=16777216 >/srv/old-kuboard/pod.log 2>&1 &
@@ -23,4 +23,3 @@ head -c 1000000 /dev/zero | tr '\0' x >/srv/old-kuboard/large
 while "$programs/etcdctl" put /sso/authrequest/1 </srv/old-kuboard/large; do :; done
 "$programs/etcdctl" alarm list | grep NOSPACE
 kill -9 $etcd
-printf 'spec:\n  containers:\n  - image: eipwork/kuboard:v3\n' >/etc/kubernetes/manifests/kuboard.yaml

@@ -13,7 +13,7 @@ use crate::lab::{Image, Lab};
 use crate::net;
 use crate::pgwire;
 use crate::sequences::MANAGED;
-use crate::tool::Running;
+use crate::tool::{Outcome, Running};
 
 const NETWORK: &str = "10.99.53";
 const OLD: &str = "node-1";
@@ -91,12 +91,17 @@ fn run_container(lab: &Lab) {
     );
 }
 
+fn init(lab: &Lab, host: &str) -> Outcome {
+    let ssh_config = lab.file("ssh_config");
+    let arguments = ["init", host, "--ssh-config", ssh_config.to_str().unwrap()];
+    let printed = Running::start(&arguments, &BTreeMap::new()).finish();
+    lab.record(&printed);
+    printed
+}
+
 /// `init` names the old host, and its output is a valid inventory.
 fn inventory(lab: &Lab) {
-    let ssh_config = lab.file("ssh_config");
-    let arguments = ["init", OLD, "--ssh-config", ssh_config.to_str().unwrap()];
-    let printed = Running::start(&arguments, &BTreeMap::new()).finish().exits(0);
-    lab.record(&printed);
+    let printed = init(lab, OLD).exits(0);
     assert!(printed.stdout.contains(lab.address(OLD)), "{}", printed.stdout);
     assert!(printed.stdout.contains("image: eipwork/kuboard:v3.5.2.9"), "{}", printed.stdout);
     let file = lab.file("printed.yaml");
@@ -161,6 +166,27 @@ fn moves(lab: &Lab) -> Vec<String> {
 /// `up` never stops a static pod. Its data is saved when it has stopped, although the first attempt is killed.
 fn static_pod(lab: &Lab) {
     lab.exec(OLD, include_str!("full_pod.sh"));
+    lab.exec(
+        OLD,
+        concat!(
+            "cat >/etc/kubernetes/manifests/kuboard.yaml <<'YAML'\n",
+            include_str!("static_pod.yaml"),
+            "YAML"
+        ),
+    );
+    let printed = init(lab, OLD).exits(0);
+    let data_dir = "data_dir: /var/lib/kuboard-replica";
+    for line in [
+        data_dir,
+        " port: 8080",
+        "http_port: 8080",
+        "LDAP_BIND_DN: \"cn=kuboard\"",
+        "{ file: LDAP_BIND_PASSWORD }",
+    ] {
+        printed.says(line);
+    }
+    assert!(!printed.stdout.contains("pod-poison"));
+    lab.inventory.edit("\nkuboard:\n", &format!("\nkuboard:\n  {data_dir}\n"));
     let restore = ["up", "--yes", "-o", "json", "--restore", OLD];
     let refused = lab.run(&restore).exits(5);
     refused.says("mv /etc/kubernetes/manifests/kuboard.yaml /root/");
@@ -182,7 +208,7 @@ fn static_pod(lab: &Lab) {
         $etcd/etcd --data-dir /tmp/restored --log-level error &
         until $etcd/etcdctl put /works yes 2>/dev/null; do sleep 0.1; done
         kill $!
-        rm -rf /tmp/restored /usr/share/kuboard";
+        rm -rf /tmp/restored /var/lib/kuboard /root/kuboard.yaml";
     let saved = lab.exec(OLD, check);
     let number = |name: &str| -> u64 {
         saved.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim().parse().unwrap()

@@ -34,22 +34,6 @@ pub(super) fn usable<'o>(
             .to_owned();
         return blocked("moving.not-single", message, hint);
     }
-    if let Some(pod) = found.pod.as_ref().filter(|_| found.container.is_none()) {
-        let message = "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.".to_owned();
-        let hint = format!(
-            "stop it on the host, then run the same command again, which continues:\n  mv {pod} /root/\nto start it again, move the \
-             file back"
-        );
-        return blocked("moving.static-pod", message, hint);
-    }
-    if found.running && found.container.is_none() {
-        let message = "The static pod of Kuboard still runs.".to_owned();
-        return blocked(
-            "moving.static-pod",
-            message,
-            "wait a moment, then run the same command again".to_owned(),
-        );
-    }
     let Some(folder) = &found.folder else {
         let message =
             "The folder with the data of Kuboard was not found, or its name has unusual characters."
@@ -68,14 +52,7 @@ pub(super) fn usable<'o>(
     }
     if let Some(version) = old_version(found) {
         let message = format!("Kuboard {version} is too old: its data has another form.");
-        let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
-        let image = &inventory.kuboard.image;
-        let hint = format!(
-            "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
-             {image}, and log in once. Then run the same command again\n  docker pull {image}\n  docker stop {name} && docker rename \
-             {name} {name}-old"
-        );
-        return blocked("moving.too-old", message, hint);
+        return blocked("moving.too-old", message, upgrade_hint(found, &inventory.kuboard.image));
     }
     let needed = 2 * found.etcd_bytes + (256 << 20);
     if found.free_bytes < needed {
@@ -86,12 +63,44 @@ pub(super) fn usable<'o>(
         );
         return blocked("moving.no-space", message, "free some space on this host".to_owned());
     }
+    // Last, so that nobody stops the pod for a migration that is then refused.
+    if let Some(pod) = found.pod.as_ref().filter(|_| found.container.is_none()) {
+        let message = "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.".to_owned();
+        let hint = format!(
+            "stop it on the host, then run the same command again, which continues:\n  mv {pod} /root/\nto start it again, move the \
+             file back"
+        );
+        return blocked("moving.static-pod", message, hint);
+    }
+    if found.running && found.container.is_none() {
+        let message = "The static pod of Kuboard still runs.".to_owned();
+        return blocked(
+            "moving.static-pod",
+            message,
+            "wait a moment, then run the same command again".to_owned(),
+        );
+    }
     Ok(found)
+}
+
+fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {
+    if let Some(pod) = &found.pod_settings {
+        return format!(
+            "upgrade it first: write the image {image} into {}, let the pod start, and log in once. Then run the same command again",
+            pod.manifest
+        );
+    }
+    let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
+    format!(
+        "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
+         {image}, and log in once. Then run the same command again\n  docker pull {image}\n  docker stop {name} && docker rename \
+         {name} {name}-old"
+    )
 }
 
 /// The version, if it is too old.
 fn old_version(found: &ExistingKuboard) -> Option<&str> {
-    let tag = || found.container.as_ref()?.image.rsplit_once(':').map(|(_, tag)| tag);
+    let tag = || found.image()?.rsplit_once(':').map(|(_, tag)| tag);
     let version = found.version.as_deref().or_else(tag)?;
     let numbers: Option<Vec<u32>> =
         version.trim_start_matches('v').split('.').map(|part| part.parse().ok()).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use crate::catalog;
-use crate::facts::existing::{ExistingContainer, ExistingKuboard};
+use crate::facts::existing::ExistingKuboard;
 use crate::facts::model::HostFacts;
 use crate::inventory::text::{numbered, quoted, row};
 use crate::inventory::{callback_url, callback_variable, is_owned_variable, url_port};
@@ -211,6 +211,9 @@ impl InventoryText {
                 "KUBOARD_ENDPOINT; let this name point to the load balancer",
             );
         }
+        if found.folder.as_deref() == Some("/var/lib/kuboard") {
+            self.row("  data_dir: /var/lib/kuboard-replica", "the old Kuboard has the default directory");
+        }
         self.kuboard(login, found);
         self.line(&format!(
             "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n\nquestdb:\n  host: kuboard-1",
@@ -274,22 +277,27 @@ impl InventoryText {
         }
     }
 
-    /// What the container shows: image, ports and login.
+    /// What the container or pod shows: image, ports and login.
     fn kuboard(&mut self, login: &str, found: &ExistingKuboard) {
-        let ExistingContainer { name, image, ports, .. } = &found.container.clone().unwrap_or_default();
+        let origin = match (&found.container, &found.pod_settings) {
+            (Some(container), _) => format!("the container {}", container.name),
+            (None, Some(pod)) => format!("the pod in {}", pod.manifest),
+            (None, None) => return,
+        };
+        let image = found.image().unwrap_or_default();
         let repository =
             image.split('@').next().and_then(|name| name.rsplit_once(':')).map(|(repository, _)| repository);
         match (repository, &found.version) {
             (Some(repository), Some(version)) => self.row(
                 &format!("  image: {repository}:{version}"),
-                &format!("the container {name}; its tag was {}", &image[repository.len() + 1..]),
+                &format!("{origin}; its tag was {}", &image[repository.len() + 1..]),
             ),
             _ => self.row(
                 "  # image:",
-                &format!("the container {name} has {image}; the default is the newest tested version"),
+                &format!("{origin} has {image}; the default is the newest tested version"),
             ),
         }
-        if let Some(port) = ports.get(&80).filter(|port| **port != 80) {
+        if let Some(port) = found.http_port().filter(|port| *port != 80) {
             self.row(&format!("  http_port: {port}"), "the published port of the container");
         }
         let agent_port =
@@ -302,14 +310,18 @@ impl InventoryText {
         if variables.is_empty() && secrets.is_empty() {
             return;
         }
-        self.row("  env:", &format!("the environment of the container {name} on {login}"));
+        self.row("  env:", &format!("the environment of {origin} on {login}"));
         for (name, value) in variables {
             self.line(&format!("    {name}: {}", quoted(value)));
         }
         for secret in secrets {
+            let source = match &found.container {
+                Some(container) => format!("docker exec {} printenv {secret}", container.name),
+                None => format!("read {origin}"),
+            };
             self.row(
                 &format!("    {secret}: {{ file: {secret} }}"),
-                &format!("CHANGE: write this file. To see the value, on {login}: docker exec {name} printenv {secret}"),
+                &format!("CHANGE: write this file. To see the value, on {login}: {source}"),
             );
         }
     }

@@ -42,7 +42,8 @@ const CLUSTERS: &str = r#"{"key":"L2tpbmQvS3ViZXJuZXRlc0NsdXN0ZXIv","range_end":
 /// The probe that finds an existing Kuboard.
 pub fn probe(state: &str) -> Probe {
     let args = [("state", state.to_owned()), ("users", USERS.to_owned()), ("clusters", CLUSTERS.to_owned())];
-    let procedure = Procedure::new("moving.existing", include_str!("probe.sh"), args);
+    let procedure =
+        Procedure::new("moving.existing", concat!(include_str!("pod.sh"), include_str!("probe.sh")), args);
     Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read::read }
 }
 
@@ -118,8 +119,10 @@ pub fn way_back(inventory: &Inventory, host: &HostName, observed: &HostFacts) ->
             format!("docker update --restart={policy} {name}"),
             format!("docker start {name}"),
         ]),
-        // The user has moved it there.
-        None => commands.push("mv /root/*kuboard*.yaml /etc/kubernetes/manifests/".to_owned()),
+        None => commands.push(match observed.existing.as_ref().and_then(|found| found.pod_settings.as_ref()) {
+            Some(pod) => format!("mv {} /etc/kubernetes/manifests/", pod.manifest),
+            None => "# start the old Kuboard again; for a static pod, move its manifest to /etc/kubernetes/manifests".to_owned(),
+        }),
     }
     commands
 }

@@ -1,5 +1,6 @@
 # Observes a Kuboard that kuboard-ha did not install: `KEY VALUE` lines. Values of secrets stay on the host. Arguments: state, users, clusters
 # (requests to its etcd).
+secret_names='PASS|SECRET|TOKEN|KEY|CREDENTIAL'
 # Containers of the image, without those of kuboard-ha and of Kubernetes. A running one comes first, then the one that an earlier run has
 # stopped.
 containers() {
@@ -19,7 +20,7 @@ environment() {
 		docker image inspect --format "$lines" "$(docker inspect --format '{{.Image}}' "$1")"
 		echo own
 		docker inspect --format "$lines" "$1"
-	} | awk '
+	} | awk -v secret_names="$secret_names" '
 		$0 == "own" { own = 1; next }
 		!own { baked[$0] = 1; next }
 		$0 == "" || $0 in baked { next }
@@ -27,15 +28,23 @@ environment() {
 			name = substr($0, 2)
 			sub(/=.*/, "", name)
 			if (name == "KUBOARD_QUEST_DB_URI") { sub(/.*@/, ""); sub(/["\/].*/, ""); print "questdb " $0 }
-			else print (name ~ /PASS|SECRET|TOKEN|KEY|CREDENTIAL/ ? "secret " name : "env " $0)
+			else print (name ~ secret_names ? "secret " name : "env " $0)
 		}'
 }
 # body : the body of an HTTP answer in one line.
 body() { tr -d '\r\n' | sed 's/^[^{]*//'; }
 
-folder=/usr/share/kuboard address='' variables=''
-pod=$(grep -lsE 'image:.*[/ ]kuboard[:@]' /etc/kubernetes/manifests/*.y*ml | head -n 1)
+address='' variables='' pod_settings=''
+pod=$(pod_manifest /etc/kubernetes/manifests)
+# The user stops a static pod by moving its manifest to /root.
+pod_file=${pod:-$(pod_manifest /root)}
+[ -z "$pod_file" ] || pod_settings=$(read_pod "$pod_file")
+folder=$(printf '%s\n' "$pod_settings" | sed -n 's/^volume //p')
+: "${folder:=/usr/share/kuboard}"
 container=$(containers | sed -n '1s/.* //p')
+stopped=${container:+$(docker inspect --format '{{if not .State.Running}}{{.State.FinishedAt}}{{end}}' "$container")}
+# A container that a pod has replaced has outdated data.
+if [ -n "$pod_file" ] && [ -n "$stopped" ] && find "$folder/etcd-data" -type f -newermt "$stopped" | grep -q .; then container=; fi
 if [ -n "$container" ]; then
 	docker inspect --format 'name {{slice .Name 1}}
 running {{.State.Running}}
@@ -48,8 +57,8 @@ restart {{.HostConfig.RestartPolicy.Name}}
 	folder=$(docker inspect --format '{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}' "$container")
 	: "${folder:=$(docker inspect --format '{{index .GraphDriver.Data "UpperDir"}}' "$container")/data}"
 	address=$(docker inspect --format '{{range .NetworkSettings.Networks}}{{println .IPAddress}}{{end}}' "$container" | head -n 1)
-elif [ -n "$pod" ]; then
-	echo "pod $pod"
+elif [ -n "$pod_file" ]; then
+	printf '%s\n' "pod $pod" "manifest $pod_file" "$pod_settings"
 fi
 [ -d "$folder" ] || folder=
 if [ -n "$folder" ]; then

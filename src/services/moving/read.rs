@@ -6,12 +6,13 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde_json::Value;
 
-use crate::facts::existing::{ExistingContainer, ExistingKuboard};
+use crate::facts::existing::{ExistingContainer, ExistingKuboard, ExistingPod};
 use crate::facts::model::HostFacts;
 
 /// Adds the output to the facts.
 pub(super) fn read(output: &str, facts: &mut HostFacts) {
     let (mut found, mut container) = (ExistingKuboard::default(), ExistingContainer::default());
+    let mut manifest = None;
     for (key, value) in output.lines().filter_map(|line| line.split_once(' ')) {
         let number = || value.parse().unwrap_or_default();
         match key {
@@ -21,6 +22,8 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "port" => container.ports.extend(port(value)),
             "running" => found.running = value == "true",
             "pod" => found.pod = path(value),
+            "manifest" => manifest = path(value),
+            "pod-env" => found.env.extend(pod_variable(value)),
             "folder" => found.folder = path(value),
             "env" => found.env.extend(variable(value)),
             "secret" if is_plain(value) => drop(found.secrets.insert(value.to_owned())),
@@ -37,7 +40,12 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             _ => {}
         }
     }
-    found.container = Some(container).filter(|container| !container.name.is_empty());
+    if container.name.is_empty() {
+        let ExistingContainer { image, ports, .. } = container;
+        found.pod_settings = manifest.map(|manifest| ExistingPod { manifest, image, ports });
+    } else {
+        found.container = Some(container);
+    }
     let exists =
         found.container.is_some() || found.pod.is_some() || found.written > 0 || !found.members.is_empty();
     facts.existing = exists.then_some(found);
@@ -64,6 +72,16 @@ fn port(text: &str) -> Option<(u16, u16)> {
 fn variable(text: &str) -> Option<(String, String)> {
     let text: String = serde_json::from_str(text).ok()?;
     let (name, value) = text.split_once('=')?;
+    checked_variable(name, value)
+}
+
+/// `NAME VALUE`, with the value as YAML.
+fn pod_variable(text: &str) -> Option<(String, String)> {
+    let (name, value) = text.split_once(' ')?;
+    checked_variable(name, &serde_saphyr::from_str::<String>(value).ok()?)
+}
+
+fn checked_variable(name: &str, value: &str) -> Option<(String, String)> {
     let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     (is_name && !value.chars().any(char::is_control)).then(|| (name.to_owned(), value.to_owned()))
 }

@@ -261,3 +261,28 @@ fn balancer_listens_on_the_port_of_a_url_that_stays() {
     assert!(has_port("http://kuboard.example.com:8080"));
     assert!(!has_port("http://10.99.16.5:8080") && !has_port("https://kuboard.example.com:8080"));
 }
+
+fn observed(probe_output: &str) -> HostFacts {
+    let mut facts = HostFacts::default();
+    read::read(probe_output, &mut facts);
+    facts
+}
+
+/// The findings and steps for this output of the probe.
+fn planned_from(probe_output: &str) -> String {
+    planned(|existing, _| *existing = observed(probe_output).existing.unwrap())
+}
+
+#[test]
+fn a_pod_keeps_running_if_the_migration_has_another_obstacle() {
+    let pod = "pod /etc/k.yaml\nmanifest /etc/k.yaml\nwritten 5\nrunning true\nfolder /srv/k\n";
+    assert_eq!(planned_from(pod), "Blocked moving.no-space\n");
+    assert_eq!(planned_from(&format!("{pod}image eipwork/kuboard:v3.4.1.0\n")), "Blocked moving.too-old\n");
+}
+
+#[test]
+fn rollback_of_a_pod_moves_only_its_manifest() {
+    let commands =
+        way_back(&manual(), &HostName::new("old"), &observed("manifest /root/ui.yml\nwritten 5\n"));
+    assert_eq!(commands, ["mv /root/ui.yml /etc/kubernetes/manifests/"]);
+}
