@@ -28,6 +28,7 @@ fn one_container_becomes_a_cluster() {
         lab.exec(OLD, &format!("set -- {NETWORK}.2\n{}", include_str!("old_kuboard.sh")));
     });
     course.early("a static pod with a full database is saved once it is stopped", static_pod);
+    course.early("the data of a container without a volume is saved", without_volume);
     let mut before = BTreeMap::new();
     course.must("Kuboard runs in one container", |lab| {
         run_container(lab);
@@ -193,13 +194,7 @@ fn static_pod(lab: &Lab) {
     lab.exec(OLD, "mv /etc/kubernetes/manifests/kuboard.yaml /root/");
     // The step ends although the first run is killed. The second one is killed before the data replaces anything.
     for (kind, job) in [("step-started", "moving.save@node-1"), ("job-started", "etcd.unpack@node-1")] {
-        let mut run = lab.start(&restore);
-        while let Some(event) = run.next_event() {
-            if event["kind"] == kind && event["job"] == job {
-                run.kill();
-            }
-        }
-        run.finish();
+        kill_migration_at(lab, kind, job);
     }
     let check = "cd /var/lib/kuboard-ha/kuboard/backups/*Z-node-1
         cat info
@@ -215,4 +210,32 @@ fn static_pod(lab: &Lab) {
     };
     assert_eq!((number("users "), number("clusters ")), (3, 1));
     assert!(number("size ") < 2_000_000, "old revisions are saved too: {saved}");
+}
+
+fn kill_migration_at(lab: &Lab, kind: &str, job: &str) {
+    let mut run = lab.start(&["up", "--yes", "-o", "json", "--restore", OLD]);
+    while let Some(event) = run.next_event() {
+        if event["kind"] == kind && event["job"] == job {
+            run.kill();
+        }
+    }
+    let killed = run.finish();
+    assert_eq!(killed.code, None, "the run ended before {job}: {}", killed.stdout);
+}
+
+/// A wrapper imitates containerd's image store, with which `docker inspect` has no `GraphDriver`.
+fn without_volume(lab: &Lab) {
+    lab.exec(
+        OLD,
+        r#"printf '%s\n' '#!/bin/sh' 'case $* in *GraphDriver*) exit 1 ;; esac' 'exec /usr/bin/docker "$@"' >/usr/local/bin/docker
+        chmod 755 /usr/local/bin/docker
+        docker run -d --name=kuboard -p 80:80 eipwork/kuboard:v3"#,
+    );
+    cold::wait_for_login(lab.address(OLD), 80);
+    kill_migration_at(lab, "job-finished", "moving.save@node-1");
+    lab.exec(
+        OLD,
+        "docker rm kuboard-before-ha && rm /usr/local/bin/docker && cd /var/lib/kuboard-ha/kuboard &&
+        test -d old-kuboard/*/etcd-data && grep -x 'users 1' backups/*/info",
+    );
 }

@@ -5,7 +5,7 @@ set -eu
 mirror=$1
 arch=$(dpkg --print-architecture)
 work=/srv/old-kuboard
-mkdir -p $work/disk && cd $work
+mkdir -p $work/disk/data && cd $work
 curl -sSf "http://$mirror/kuboard-standin-v3.5.2.9.tar.gz" | docker load
 docker create --name source eipwork/kuboard:v3.5.2.9
 docker cp source:/kuboard-standin disk/

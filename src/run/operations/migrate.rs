@@ -102,8 +102,8 @@ pub(super) async fn check(
         preview.add("prepare", "Prepare the new hosts", &preparation(inventory, old), &mut predicted);
     }
     let mut on_old_host = old.facts.clone();
-    // It stops first. Its data is saved from new facts.
-    for _ in 0..2 {
+    // Stopping it, copying its data out of a container without a volume, and saving the data each need new facts.
+    for _ in 0..3 {
         preview.add("moving", "Stop the old Kuboard and save its data", &old.phase, &mut on_old_host);
     }
     if let Some(archive) = expected_archive(inventory, old) {

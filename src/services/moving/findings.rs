@@ -54,7 +54,8 @@ pub(super) fn usable<'o>(
         let message = format!("Kuboard {version} is too old: its data has another form.");
         return blocked("moving.too-old", message, upgrade_hint(found, &inventory.kuboard.image));
     }
-    let needed = 2 * found.etcd_bytes + (256 << 20);
+    let copied = if found.needs_copy { found.etcd_bytes + found.audit_bytes } else { 0 };
+    let needed = copied + 2 * found.etcd_bytes + (256 << 20);
     if found.free_bytes < needed {
         let message = format!(
             "A copy of the data needs {} in /var/lib/kuboard-ha, but only {} are free.",
@@ -122,8 +123,13 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
     if found.running {
         message.push_str(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.");
     }
-    let folder = found.folder.as_deref().unwrap_or_default();
-    let _ = write!(message, " The container and its folder {folder} are kept, and the folder is only read.");
+    if found.needs_copy {
+        message.push_str(" The container is kept, and its data is only read.");
+    } else {
+        let folder = found.folder.as_deref().unwrap_or_default();
+        let _ =
+            write!(message, " The container and its folder {folder} are kept, and the folder is only read.");
+    }
     Finding::on(host, Severity::Warning, "moving.plan", message)
 }
 

@@ -29,6 +29,7 @@ pub use inventory::{ObservedMachine, inventory};
 /// The name that the old container gets.
 pub const KEPT: &str = "kuboard-before-ha";
 const STOP_CONTAINER: &str = "moving.stop";
+const COPY_DATA: &str = "moving.copy";
 
 const STAGE: &str = "moving";
 const STOP: Duration = Duration::from_mins(1);
@@ -41,7 +42,8 @@ const CLUSTERS: &str = r#"{"key":"L2tpbmQvS3ViZXJuZXRlc0NsdXN0ZXIv","range_end":
 
 /// The probe that finds an existing Kuboard.
 pub fn probe(state: &str) -> Probe {
-    let args = [("state", state.to_owned()), ("users", USERS.to_owned()), ("clusters", CLUSTERS.to_owned())];
+    let args =
+        [("backups", state.to_owned()), ("users", USERS.to_owned()), ("clusters", CLUSTERS.to_owned())];
     let procedure =
         Procedure::new("moving.existing", concat!(include_str!("pod.sh"), include_str!("probe.sh")), args);
     Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read::read }
@@ -74,12 +76,15 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 
 /// Applies the effects of a step.
 pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
-    if matches!(&step.action, Action::Call(call) if call.name == STOP_CONTAINER)
-        && let Some(existing) = facts.host_mut(host).and_then(|observed| observed.existing.as_mut())
-        && let Some(container) = &mut existing.container
-    {
-        existing.running = false;
-        KEPT.clone_into(&mut container.name);
+    let Action::Call(call) = &step.action else { return };
+    let Some(existing) = facts.host_mut(host).and_then(|observed| observed.existing.as_mut()) else { return };
+    match (call.name, &mut existing.container) {
+        (STOP_CONTAINER, Some(container)) => {
+            existing.running = false;
+            KEPT.clone_into(&mut container.name);
+        }
+        (COPY_DATA, _) => existing.needs_copy = false,
+        _ => {}
     }
 }
 
@@ -143,6 +148,10 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
         builder.end_part(Rest::CheckedLater);
         return stop(builder, host, container, &installed);
     }
+    if found.needs_copy {
+        builder.end_part(Rest::CheckedLater);
+        return copy(builder, host, found);
+    }
     let users = backup::users_prefix(builder.inventory).to_owned();
     let mut job = builder.job("moving.save", STAGE, host);
     job.after([&installed]);
@@ -196,5 +205,18 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
     let stop = Procedure::new(STOP_CONTAINER, include_str!("stop.sh"), args);
     let reason = Reason::Needed("the new cluster takes its place".to_owned());
     job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, STOP);
+    job.done();
+}
+
+fn copy(builder: &mut PlanBuilder<'_>, host: &HostName, found: &ExistingKuboard) {
+    let mut job = builder.job(COPY_DATA, STAGE, host);
+    let args = [
+        ("container", KEPT.to_owned()),
+        ("folder", found.folder.clone().unwrap_or_default()),
+        (TITLE, "copy its data out of the container".to_owned()),
+    ];
+    let copy = Procedure::new(COPY_DATA, include_str!("copy.sh"), args);
+    let reason = Reason::Needed("the container has no volume".to_owned());
+    job.call(ResourceId::new("container", KEPT), copy, reason, Risk::None, SAVE);
     job.done();
 }

@@ -1,4 +1,4 @@
-# Observes a Kuboard that kuboard-ha did not install: `KEY VALUE` lines. Values of secrets stay on the host. Arguments: state, users, clusters
+# Observes a Kuboard that kuboard-ha did not install: `KEY VALUE` lines. Values of secrets stay on the host. Arguments: backups, users, clusters
 # (requests to its etcd).
 secret_names='PASS|SECRET|TOKEN|KEY|CREDENTIAL'
 # Containers of the image, without those of kuboard-ha and of Kubernetes. A running one comes first, then the one that an earlier run has
@@ -31,6 +31,31 @@ environment() {
 			else print (name ~ secret_names ? "secret " name : "env " $0)
 		}'
 }
+# data_in_container : sets $folder for a container without a volume. containerd's image store does not name the directory of a container's
+# layer, so `up` makes a copy. Its path has the time of the stop, because a rollback makes it outdated.
+data_in_container() {
+	layer=$(docker inspect --format '{{index .GraphDriver.Data "UpperDir"}}' "$container")
+	case $layer in /*) folder=$layer/data && return ;; esac
+	folder=$STATE/old-kuboard/$(printf %s "$stopped" | tr -cd 0-9)
+	[ -z "$stopped" ] || [ ! -d "$folder" ] || return 0
+	printf '%s\n' "folder $folder" 'needs-copy true'
+	if [ -n "$stopped" ]; then
+		docker inspect --size --format 'etcd {{.SizeRw}}' "$container"
+		date -d "$stopped" '+written %s'
+	else
+		sizes "/proc/$(docker inspect --format '{{.State.Pid}}' "$container")/root/data"
+	fi
+	folder=
+}
+# sizes FOLDER : prints the sizes of both databases, and when etcd last wrote.
+sizes() {
+	# find does not follow links, which the container can create.
+	find "$1" -ignore_readdir_race -type f -printf '%s %T@ %P\n' 2>/dev/null | awk '
+		$3 ~ /^etcd-data\// { etcd += $1 }
+		$3 ~ /^etcd-data\/member\/wal\/.*\.wal$/ && $2 > written { written = $2 }
+		$3 ~ /^questdb-data\/db\// { audit += $1 }
+		END { printf "etcd %.0f\naudit %.0f\nwritten %.0f\n", etcd, audit, written }'
+}
 # body : the body of an HTTP answer in one line.
 body() { tr -d '\r\n' | sed 's/^[^{]*//'; }
 
@@ -55,7 +80,7 @@ restart {{.HostConfig.RestartPolicy.Name}}
 	variables=$(environment "$container")
 	printf '%s\n' "$variables"
 	folder=$(docker inspect --format '{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}' "$container")
-	: "${folder:=$(docker inspect --format '{{index .GraphDriver.Data "UpperDir"}}' "$container")/data}"
+	[ -n "$folder" ] || data_in_container
 	address=$(docker inspect --format '{{range .NetworkSettings.Networks}}{{println .IPAddress}}{{end}}' "$container" | head -n 1)
 elif [ -n "$pod_file" ]; then
 	printf '%s\n' "pod $pod" "manifest $pod_file" "$pod_settings"
@@ -65,15 +90,10 @@ if [ -n "$folder" ]; then
 	echo "folder $folder"
 	# A pod that was deleted runs a little longer.
 	if [ -z "$container" ] && grep -qsa 'data-dir=/data/etcd-data' /proc/[0-9]*/cmdline; then echo 'running true'; fi
-	# find does not follow links, which the container can create.
-	find "$folder" -ignore_readdir_race -type f -printf '%s %T@ %P\n' 2>/dev/null | awk '
-		$3 ~ /^etcd-data\// { etcd += $1 }
-		$3 ~ /^etcd-data\/member\/wal\/.*\.wal$/ && $2 > written { written = $2 }
-		$3 ~ /^questdb-data\/db\// { audit += $1 }
-		END { printf "etcd %.0f\naudit %.0f\nwritten %.0f\n", etcd, audit, written }'
-	until [ -d "$state" ]; do state=${state%/*}; done
-	df -Pk "$state" | awk 'NR == 2 { printf "free %.0f\n", $4 * 1024 }'
+	sizes "$folder"
 fi
+until [ -d "$backups" ]; do backups=${backups%/*}; done
+df -Pk "$backups" | awk 'NR == 2 { printf "free %.0f\n", $4 * 1024 }'
 # etcd of a cluster built by hand, on this host or where the replica finds it.
 endpoint=$(printf '%s\n' "$variables" | sed -n 's/^env "KUBOARD_ETCD_ENDPOINTS=\([^,"]*\).*/\1/p')
 if [ "${container:-$pod}" = '' ]; then endpoint=127.0.0.1:2379; fi

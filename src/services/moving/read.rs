@@ -21,6 +21,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "restart" if is_plain(value) => value.clone_into(&mut container.restart),
             "port" => container.ports.extend(port(value)),
             "running" => found.running = value == "true",
+            "needs-copy" => found.needs_copy = true,
             "pod" => found.pod = path(value),
             "manifest" => manifest = path(value),
             "pod-env" => found.env.extend(pod_variable(value)),

@@ -286,3 +286,10 @@ fn rollback_of_a_pod_moves_only_its_manifest() {
         way_back(&manual(), &HostName::new("old"), &observed("manifest /root/ui.yml\nwritten 5\n"));
     assert_eq!(commands, ["mv /root/ui.yml /etc/kubernetes/manifests/"]);
 }
+
+#[test]
+fn data_in_a_container_is_copied_before_it_is_saved() {
+    let plan =
+        planned_from(&format!("name {KEPT}\nfolder /copy\nneeds-copy true\nwritten 5\nfree 999999999\n"));
+    assert!(plan.contains("moving.copy@") && !plan.contains("moving.save@"), "{plan}");
+}
