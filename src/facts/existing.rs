@@ -15,6 +15,10 @@ pub struct ExistingKuboard {
     pub pod: Option<String>,
     /// The content of that manifest, also after it was moved to `/root`.
     pub pod_settings: Option<ExistingPod>,
+    /// What runs it, if Docker's service has no container of it.
+    pub runtime: Option<OtherRuntime>,
+    /// The cluster of kuboard-ha to which this host belongs.
+    pub managed_by: Option<String>,
     /// Whether it runs.
     pub running: bool,
     /// The folder on the host that is mounted as `/data`.
@@ -59,6 +63,21 @@ pub struct ExistingContainer {
     pub restart: String,
     /// Ports of the host, by port of the container.
     pub ports: BTreeMap<u16, u16>,
+}
+
+/// A container runtime in which kuboard-ha stops nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OtherRuntime {
+    /// A pod, static or not.
+    Kubernetes,
+    /// Podman.
+    Podman,
+    /// Docker from a snap.
+    Snap,
+    /// Another runtime, or an image with another name.
+    Unknown,
 }
 
 /// The static pod of an existing Kuboard.

@@ -27,6 +27,7 @@ fn one_container_becomes_a_cluster() {
     course.must("an image like Kuboard's exists", |lab| {
         lab.exec(OLD, &format!("set -- {NETWORK}.2\n{}", include_str!("old_kuboard.sh")));
     });
+    course.early("init names installations that cannot be migrated", unsupported);
     course.early("a static pod with a full database is saved once it is stopped", static_pod);
     course.early("the data of a container without a volume is saved", without_volume);
     let mut before = BTreeMap::new();
@@ -51,6 +52,11 @@ fn one_container_becomes_a_cluster() {
         let after = lab.exec(OLD, &format!("cd {FOLDER} && find questdb-data -type f | sort | xargs md5sum"));
         assert_eq!(after, folder, "the old folder must only be read");
         converged(lab);
+    });
+    course.step("init says that kuboard-ha manages a host", |lab| {
+        let path = "/var/lib/kuboard-ha/kuboard/inventory.yaml";
+        init(lab, "node-2").exits(5).says(path);
+        lab.exec("node-2", &format!("test -s {path}"));
     });
     course.must("the same command changes nothing later", |lab| {
         MANAGED.add(lab, "later");
@@ -238,4 +244,17 @@ fn without_volume(lab: &Lab) {
         "docker rm kuboard-before-ha && rm /usr/local/bin/docker && cd /var/lib/kuboard-ha/kuboard &&
         test -d old-kuboard/*/etcd-data && grep -x 'users 1' backups/*/info",
     );
+}
+
+/// A process with the name of Kuboard's server imitates its container, in a cgroup with the name that each runtime gives it.
+fn unsupported(lab: &Lab) {
+    lab.exec(OLD, "cp /bin/sleep /srv/kuboard-server");
+    for (unit, words) in
+        [("kubepods-1", "inside Kubernetes"), ("libpod-1", "Podman"), ("snap.docker.dockerd", "from a snap")]
+    {
+        lab.exec(OLD, &format!("systemd-run -q --unit {unit}.service /srv/kuboard-server 600"));
+        let printed = init(lab, OLD);
+        lab.exec(OLD, &format!("systemctl stop {unit}.service"));
+        printed.exits(5).says(words);
+    }
 }

@@ -19,7 +19,7 @@ use crate::plan::goal::Goal;
 use crate::resource::HostName;
 use crate::run::operations::NamedHost;
 use crate::run::{Secrets, started_by};
-use crate::services::moving::{ObservedMachine, inventory};
+use crate::services::moving::{ObservedMachine, inventory, other_installation};
 
 /// How to log in. `~/.ssh/config` decides what is not given.
 #[derive(Debug, Args)]
@@ -97,15 +97,30 @@ pub(super) async fn run(
             None => {}
         }
     }
-    let Some(text) = inventory(&machines, &settings) else {
-        let error = CliError::new(Exit::Blocked, format!("found no Kuboard on {}", names.join(", ")));
-        return Err(error.hint(
-            "name the host of its container, or one host with a replica of a cluster. For a new Kuboard:\n  \
-                               kuboard-ha init > inventory.yaml",
-        ));
-    };
+    let text = inventory(&machines, &settings).ok_or_else(|| no_inventory(&machines, names))?;
     console.result(&valid(text))?;
     Ok(Exit::Ok)
+}
+
+/// Says what the machines run instead of a Kuboard that can be migrated or adopted.
+fn no_inventory(machines: &[ObservedMachine<'_>], names: &[String]) -> CliError {
+    for machine in machines {
+        let Some(found) = &machine.observed.existing else { continue };
+        let login = machine.login;
+        if let Some(finding) = other_installation(&machine.name, found) {
+            let error =
+                CliError::new(Exit::Blocked, format!("{login}: {}", finding.message.trim_end_matches('.')));
+            return finding.hint.into_iter().fold(error, CliError::hint);
+        }
+        if found.container.is_some() || found.pod.is_some() {
+            return CliError::new(Exit::Blocked, format!("found Kuboard on {login}, but not its data"))
+                .hint("check the folder that it mounts as /data. For a replica, start the first member in KUBOARD_ETCD_ENDPOINTS");
+        }
+    }
+    CliError::new(Exit::Blocked, format!("found no Kuboard on {}", names.join(", "))).hint(
+        "name the host of its container, or one host with a replica of a cluster. Docker must run there. For a new Kuboard:\n  \
+         kuboard-ha init > inventory.yaml",
+    )
 }
 
 /// The address of the host in its own network, if it was named in another way.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::facts::existing::ExistingKuboard;
+use crate::facts::existing::{ExistingKuboard, OtherRuntime};
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
@@ -20,13 +20,14 @@ pub(super) fn usable<'o>(
     let blocked = |code, message: String, hint: String| {
         Err(Finding::on(host, Severity::Blocked, code, message).hint(hint))
     };
-    let Some(found) = &observed.existing else {
-        let message =
-            "This host has no Kuboard that was started with `docker run`, and no data of one.".to_owned();
-        let hint = "use the host on which this prints a container:\n  docker ps -a | grep kuboard".to_owned();
-        return blocked("moving.not-found", message, hint);
-    };
+    let Some(found) = &observed.existing else { return Err(not_found(host)) };
+    if let Some(finding) = other_installation(host, found) {
+        return Err(finding);
+    }
     if !found.is_single() {
+        if !found.has_external_etcd() && found.members.is_empty() {
+            return Err(not_found(host));
+        }
         let message =
             "Kuboard on this host does not store its data itself: it is a replica of a cluster.".to_owned();
         let hint = "write the inventory of that cluster, and take it over in place:\n  kuboard-ha init HOST > inventory.yaml\n  \
@@ -82,6 +83,46 @@ pub(super) fn usable<'o>(
         );
     }
     Ok(found)
+}
+
+fn not_found(host: &HostName) -> Finding {
+    let message = "This host has no data of a Kuboard that was started with `docker run` or as a static pod.";
+    let hint = "use the host on which this prints a container:\n  docker ps -a | grep kuboard\nif you have stopped a static pod, move its \
+                manifest to /root";
+    Finding::on(host, Severity::Blocked, "moving.not-found", message).hint(hint)
+}
+
+/// Reports a Kuboard that kuboard-ha manages already, or that it can neither migrate nor adopt.
+pub(crate) fn other_installation(host: &HostName, found: &ExistingKuboard) -> Option<Finding> {
+    let is_pod = matches!(found.runtime, None | Some(OtherRuntime::Kubernetes));
+    let has_usable_data = found.is_single() && (is_pod || !found.running);
+    if found.container.is_some() || found.pod.is_some() || has_usable_data {
+        return None;
+    }
+    let place = match found.runtime {
+        None => return found.managed_by.as_deref().map(|cluster| managed(host, cluster)),
+        Some(OtherRuntime::Kubernetes) => return Some(inside_kubernetes(host)),
+        Some(OtherRuntime::Podman) => "in Podman",
+        Some(OtherRuntime::Snap) => "in Docker from a snap",
+        Some(OtherRuntime::Unknown) => "outside Docker's service, or from an image that is not named kuboard",
+    };
+    let message = format!("Kuboard runs {place}, so kuboard-ha cannot read or stop its container.");
+    let hint = "stop the container, copy the FOLDER that it mounts as /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard";
+    Some(Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint))
+}
+
+fn inside_kubernetes(host: &HostName) -> Finding {
+    let message = "Kuboard is installed inside Kubernetes, with its etcd in other pods. kuboard-ha cannot migrate this kind.";
+    let hint = "build a new Kuboard, and import your clusters there:\n  kuboard-ha init > inventory.yaml";
+    Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint)
+}
+
+fn managed(host: &HostName, cluster: &str) -> Finding {
+    let message = format!("kuboard-ha already manages this host, in the cluster {cluster}.");
+    let hint = format!(
+        "to print the inventory of the last `up`, run this on the host:\n  cat /var/lib/kuboard-ha/{cluster}/inventory.yaml"
+    );
+    Finding::on(host, Severity::Blocked, "moving.managed", message).hint(hint)
 }
 
 fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {

@@ -24,6 +24,7 @@ use crate::services::{backup, etcd};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use decision::{MigrationDecision, decide};
+pub(crate) use findings::other_installation;
 pub use inventory::{ObservedMachine, inventory};
 
 /// The name that the old container gets.

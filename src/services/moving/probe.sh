@@ -108,3 +108,14 @@ if [ -n "$address" ]; then
 	echo "clusters $(http_post "$address" 2379 /v3/kv/range "$clusters" | body)"
 	echo "version $(http_get "$address" 80 /kuboard-resources/version.json | body)"
 fi
+# What else runs here, to explain why nothing can be migrated.
+grep -ls '^file ' /var/lib/kuboard-ha/*/manifest | awk -F / '{ print "managed " $5 }'
+if [ -z "$container" ]; then
+	server=$(grep -lsx kuboard-server /proc/[0-9]*/comm | head -n 1)
+	case ${server:+$(cat "${server%comm}cgroup")} in
+	'') if [ -d /usr/share/kuboard/etcd ]; then echo 'runtime kubernetes'; fi ;;
+	*kubepods*) echo 'runtime kubernetes' ;;
+	*libpod*) echo 'runtime podman' ;;
+	*) if is_active snap.docker.dockerd.service; then echo 'runtime snap'; else echo 'runtime unknown'; fi ;;
+	esac
+fi

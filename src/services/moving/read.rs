@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde_json::Value;
 
-use crate::facts::existing::{ExistingContainer, ExistingKuboard, ExistingPod};
+use crate::facts::existing::{ExistingContainer, ExistingKuboard, ExistingPod, OtherRuntime};
+use crate::facts::manifest::is_word;
 use crate::facts::model::HostFacts;
 
 /// Adds the output to the facts.
@@ -22,6 +23,8 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "port" => container.ports.extend(port(value)),
             "running" => found.running = value == "true",
             "needs-copy" => found.needs_copy = true,
+            "runtime" => found.runtime = serde_json::from_value(value.into()).ok(),
+            "managed" if is_word(value) => found.managed_by = Some(value.to_owned()),
             "pod" => found.pod = path(value),
             "manifest" => manifest = path(value),
             "pod-env" => found.env.extend(pod_variable(value)),
@@ -47,8 +50,16 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
     } else {
         found.container = Some(container);
     }
-    let exists =
-        found.container.is_some() || found.pod.is_some() || found.written > 0 || !found.members.is_empty();
+    if found.managed_by.is_some() && found.runtime == Some(OtherRuntime::Unknown) {
+        // This is the replica of kuboard-ha.
+        found.runtime = None;
+    }
+    let exists = found.container.is_some()
+        || found.pod.is_some()
+        || found.written > 0
+        || !found.members.is_empty()
+        || found.runtime.is_some()
+        || found.managed_by.is_some();
     facts.existing = exists.then_some(found);
 }
 

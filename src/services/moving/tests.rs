@@ -293,3 +293,19 @@ fn data_in_a_container_is_copied_before_it_is_saved() {
         planned_from(&format!("name {KEPT}\nfolder /copy\nneeds-copy true\nwritten 5\nfree 999999999\n"));
     assert!(plan.contains("moving.copy@") && !plan.contains("moving.save@"), "{plan}");
 }
+
+#[test]
+fn other_kinds_of_installation_are_named() {
+    for (output, code) in [
+        ("runtime kubernetes", "unsupported"),
+        ("runtime podman\nwritten 5\nrunning true", "unsupported"),
+        ("runtime snap", "unsupported"),
+        ("runtime unknown", "unsupported"),
+        ("runtime unknown\nmanaged prod", "managed"),
+        ("name kuboard", "not-found"),
+    ] {
+        assert_eq!(planned_from(output), format!("Blocked moving.{code}\n"), "{output}");
+    }
+    let copied = planned_from("managed prod\nfolder /usr/share/kuboard\nwritten 5\nfree 999999999");
+    assert!(copied.contains("moving.save@"), "{copied}");
+}
