@@ -25,6 +25,8 @@ pub struct ExistingKuboard {
     pub folder: Option<String>,
     /// Whether its data is only in the container, and must be copied to `folder` after the container has stopped.
     pub needs_copy: bool,
+    /// Whether it publishes a UDP port.
+    pub publishes_udp: bool,
     /// Its version: `v3.5.2.9`. Only known while it runs.
     pub version: Option<String>,
     /// Its environment, without secrets and without what the image sets.

@@ -201,6 +201,9 @@ pub struct ManualReplica {
     pub environment: BTreeMap<String, String>,
     /// The key of its agents; `None` if it is not 32 letters and digits.
     pub agent_key: Option<Fingerprint>,
+    /// Whether it publishes a UDP port.
+    #[serde(default)]
+    pub publishes_udp: bool,
 }
 
 /// How an apiserver of Kubernetes answered this host, with the credentials of the inventory.

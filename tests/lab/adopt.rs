@@ -117,7 +117,9 @@ fn init_through_a_bastion(lab: &Lab) {
 }
 
 fn refuse(lab: &Lab) {
-    lab.run(&["up", "--adopt", "-o", "plain"]).exits(5).says("--yes");
+    let unconfirmed = lab.run(&["up", "--adopt", "-o", "plain"]).exits(5);
+    unconfirmed.says("--yes");
+    unconfirmed.says("accepts agents over UDP");
     let url = format!("http://{NETWORK}.20:80");
     lab.inventory.edit(&format!("url: {url}"), &format!("url: http://{NETWORK}.20"));
     lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(5).says(&format!("Set kuboard.url to {url}"));

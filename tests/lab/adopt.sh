@@ -1,5 +1,6 @@
 # shellcheck shell=sh
 # The commands of Kuboard's manual for QuestDB and a replica. Arguments: what, mirror, network, tag of the image.
+# Only older installations publish the UDP port.
 set -e
 mirror=$2 network=$3 tag=$4
 case $1 in
@@ -27,6 +28,7 @@ replica)
 		--name=kuboard \
 		-p 80:80/tcp \
 		-p 10081:10081/tcp \
+		-p 10081:10081/udp \
 		-e KUBOARD_SSO_CLIENT_SECRET="7e5514b1a1c70c779c7a32b9" \
 		-e KUBOARD_ENDPOINT="http://${loadbalancer_ip}:80" \
 		-e KUBOARD_AGENT_SERVER_TCP_PORT="10081" \

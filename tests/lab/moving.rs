@@ -82,7 +82,7 @@ fn run_container(lab: &Lab) {
     lab.exec(
         OLD,
         &format!(
-            "docker run -d --restart=unless-stopped --name=kuboard -p 80:80/tcp -p 10081:10081/tcp \
+            "docker run -d --restart=unless-stopped --name=kuboard -p 80:80/tcp -p 10081:10081/tcp -p 10081:10081/udp \
              -e KUBOARD_ENDPOINT=http://{}:80 -e KUBOARD_AGENT_SERVER_TCP_PORT=10081 -v {FOLDER}:/data eipwork/kuboard:v3",
             lab.address(OLD)
         ),
@@ -134,6 +134,7 @@ fn moves(lab: &Lab) -> Vec<String> {
     for part in ["stop the container kuboard", "Restore its data on the new hosts", "Start the new cluster"] {
         preview.says(part);
     }
+    preview.says("accepts agents over UDP");
     let arguments = ["up", "-o", "plain", "--restore", OLD];
     lab.run(&arguments).exits(5).says("--yes");
     login_works(lab.address(OLD), 80);

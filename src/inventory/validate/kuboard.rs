@@ -20,7 +20,7 @@ const OWNED: &[(&str, &str)] = &[
     ("KUBOARD_DISABLE_AUDIT", "write `kuboard.audit`"),
     ("KUBOARD_AGENT_ENDPOINT", "remove it: it is derived from `kuboard.hosts` and their `agent_address`"),
     ("KUBOARD_AGENT_SERVER_TCP_PORT", "write `kuboard.agent_port`"),
-    ("KUBOARD_AGENT_SERVER_UDP_PORT", "remove it: Kuboard v3.5 has no UDP port"),
+    ("KUBOARD_AGENT_SERVER_UDP_PORT", "remove it: the replicas accept agents only over TCP"),
     ("KUBOARD_AGENT_KEY", "remove it: one key is generated for all replicas"),
     ("KUBOARD_SERVER_NODE_PORT", "remove it: with it, Kuboard assumes that it runs inside Kubernetes"),
     ("KUBOARD_TLS_CERT", "write `load_balancer.tls`"),

@@ -13,10 +13,10 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::{Fingerprint, Secret, SecretId};
-use crate::services::Service;
 use crate::services::kuboard::content::{agent_endpoints, etcd_endpoints};
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
 use crate::services::kuboard::plan::STAGE;
+use crate::services::{Service, clusters};
 use crate::shell::{Procedure, TITLE};
 
 /// The name of the step that takes a container over.
@@ -46,6 +46,9 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
         }
         found.push(host.clone());
         let replica = facts.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref());
+        if replica.is_some_and(|replica| replica.publishes_udp) {
+            builder.find(clusters::udp_agents(host));
+        }
         let why = match replica {
             Some(replica) => refusal(builder.inventory, replica),
             None => Some("Docker did not print its settings".to_owned()),

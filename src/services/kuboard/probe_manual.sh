@@ -34,3 +34,4 @@ $line
 		;;
 	esac
 done
+timeout 9 docker inspect --type container --format '{{range $port, $bound := .HostConfig.PortBindings}}{{println "port" $port}}{{end}}' "$container"

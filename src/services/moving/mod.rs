@@ -20,7 +20,7 @@ use crate::inventory::release::etcd_artifact;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::resource::{Arch, HostName, ResourceId};
-use crate::services::{backup, etcd};
+use crate::services::{backup, clusters, etcd};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use decision::{MigrationDecision, decide};
@@ -142,6 +142,9 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
     // A user who confirmed that the container stops has seen this.
     if container.is_some() || !observed.manifest.contains_key(MIGRATED_CONTAINER) {
         builder.find(findings::announcement(host, found));
+        if found.publishes_udp {
+            builder.find(clusters::udp_agents(host));
+        }
     }
     let Some((programs, installed)) = install_etcd(builder, host) else { return };
     if let Some(container) = container {

@@ -20,6 +20,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "name" if is_plain(value) => value.clone_into(&mut container.name),
             "image" if is_plain(value) => value.clone_into(&mut container.image),
             "restart" if is_plain(value) => value.clone_into(&mut container.restart),
+            "port" if value.contains("/udp ") => found.publishes_udp = true,
             "port" => container.ports.extend(port(value)),
             "running" => found.running = value == "true",
             "needs-copy" => found.needs_copy = true,
