@@ -44,9 +44,8 @@ fn one_container_becomes_a_cluster() {
         way_back = moves(lab);
         assert_eq!(stored(&lab.exec("node-2", "etcdctl get --prefix /kind/ -w json")), before);
         let password = lab.exec(OLD, "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
-        pgwire::query(lab.address(OLD), &password, "select event from audit_events").unwrap();
-        let compare = "cmp audit_events/*/event.d /var/lib/questdb/db/audit_events/*/event.d";
-        lab.exec(OLD, &format!("cd {FOLDER}/questdb-data/db && {compare}"));
+        let old_events = "select * from audit_events where event = 'an event of the old Kuboard'";
+        assert_eq!(pgwire::query(lab.address(OLD), &password, old_events), Ok(1));
         let key = "/var/lib/kuboard-ha/kuboard/secrets/agent-key";
         lab.exec("node-3", &format!("grep -qx 32b7d6572c6255211b4eec9009e4a816 {key}"));
         let after = lab.exec(OLD, &format!("cd {FOLDER} && find questdb-data -type f | sort | xargs md5sum"));
