@@ -67,6 +67,7 @@
 //!    changed after another, and the holder of the floating address last. Then each balancer host waits until Kuboard answers at
 //!    this address.
 //! 7. **Kubernetes clusters.** One replica at a time restarts and imports the clusters of the inventory that Kuboard does not have.
+//!    Then the other replicas restart in turn.
 //! 8. **Lost roles.** Hosts that are no longer Kuboard or QuestDB hosts stop the service and delete its secrets.
 //! 9. **Access lists.** Addresses that are no longer needed are removed from the access lists of etcd and QuestDB. If this locks
 //!    out a client that needs access, the previous list is restored.

@@ -10,6 +10,7 @@
 //! | `etcd bootstrap`, `etcd cluster-id`, `etcd disk` | the cluster of the member, and its disk |
 //! | `kuboard served`, `questdb …`, `adopted SERVICE` | that a service has worked, or was adopted |
 //! | `imported CLUSTER` | the import of a Kubernetes cluster |
+//! | `restart-after-import HOST` | that the replica on this other host must still restart |
 //! | `moving container` | the former name and restart policy of a migrated container |
 //! | `shown CODE` | the digest of a finding that `up` has shown |
 //! | `backup restore`, `rotation SECRET`, `adoption begun` | operations in format 2; they are read and then removed |

@@ -24,6 +24,7 @@ use crate::planner::undone::undone_changes;
 use crate::resource::HostName;
 use crate::secret::{Fingerprint, Secret, SecretId};
 use crate::services::clusters::expired_certificates;
+use crate::services::kuboard::check_admin_password;
 use crate::services::load_balancer::check_certificate;
 
 pub use archives::{Archives, BACKUP};
@@ -87,6 +88,9 @@ impl Target<'_> {
         planning.findings.extend(expired_certificates(self.inventory, now));
         if let Some(key) = self.secrets.supplied.get(&SecretId::new(SecretId::TLS_KEY)) {
             planning.findings.extend(check_certificate(self.inventory, facts, key, now));
+        }
+        if let Some(password) = self.secrets.supplied.get(&SecretId::new(SecretId::ADMIN_PASSWORD)) {
+            planning.findings.extend(check_admin_password(self.inventory, facts, self.goal, password));
         }
         if !planning.plan.is_empty() {
             planning.findings.extend(self.undone_changes(facts));

@@ -219,7 +219,7 @@ fn services_import_only_the_listed_ones() {
         health: etcd kuboard load_balancer questdb
         kuboard: clusters etcd etcd_proxy
         load_balancer: kuboard
-        moving: backup etcd
+        moving: backup clusters etcd
         questdb: access etcd load_balancer
     "#]]
     .assert_eq(&lines);

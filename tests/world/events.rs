@@ -338,6 +338,7 @@ fn by_hand(world: &mut World, host: &HostName) {
         ];
         let public = Secret::new("32b7d6572c6255211b4eec9009e4a816".to_owned());
         kuboard.by_hand = Some(ManualReplica {
+            publishes_udp: false,
             environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
             agent_key: Some(Fingerprint::of(
                 &inventory.cluster,

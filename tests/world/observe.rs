@@ -62,6 +62,7 @@ impl World {
             users: Observed::Unknown("nothing listens on the client port".to_owned()),
             kubernetes: Observed::Known(false),
             agents: BTreeMap::new(),
+            decoded_tokens: [].into(),
             clusters: Vec::new(),
             answering: BTreeMap::new(),
             alarms: Vec::new(),

@@ -39,6 +39,7 @@ func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 		http.Redirect(w, r, "/sso/auth/default?req="+url.QueryEscape(id), http.StatusFound)
 	})
 	mux.Handle("/sso/healthz", watchStorage(etcd))
+	mux.HandleFunc("/k8s-api/", serveClusters(etcd))
 	mux.HandleFunc("/terminal", serveTerminal)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" {

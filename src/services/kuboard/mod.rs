@@ -1,5 +1,6 @@
 //! Kuboard: one replica per host, in a Docker container. Replicas keep their state in etcd and their audit log in QuestDB.
 
+mod admin_password;
 mod adoption;
 mod agents;
 mod audit_log;
@@ -18,6 +19,7 @@ mod replica;
 mod requests;
 mod store;
 
+pub(crate) use admin_password::check_admin_password;
 pub use adoption::{adopt, by_hand};
 pub use agents::{agent_addresses, agent_command, has_agent, lost_agents};
 pub use causes::cause;

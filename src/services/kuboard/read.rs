@@ -57,6 +57,7 @@ pub fn read_manual(output: &str, facts: &mut HostFacts) {
             ("env", Some((name, value))) => {
                 found.environment.insert(name.to_owned(), value.to_owned());
             }
+            ("port", _) => found.publishes_udp |= value.ends_with("/udp"),
             ("key", _) => found.agent_key = Some(Fingerprint::observed(value)),
             _ => {}
         }
