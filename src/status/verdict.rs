@@ -11,8 +11,8 @@ use crate::inventory::{Inventory, Service};
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
-use crate::services::health::Fault;
 use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
+use crate::services::health::Fault;
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
 use crate::status::{ClusterState, FurtherBackups, KuboardStatus, PortStatus, Status, Verdict};
 

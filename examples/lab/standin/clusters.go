@@ -49,7 +49,7 @@ func askApiserver(etcd *etcd, name, account, resource string) (int, error) {
 	}
 	cluster, clusterErr := storedObject(etcd, objectKey("KubernetesCluster", name, name))
 	login, loginErr := storedObject(etcd, objectKey("KubernetesClusterToken", name, account))
-	if err := errors.Join(clusterErr, loginErr); err != nil {
+	if err := firstError(clusterErr, loginErr); err != nil {
 		return 0, err
 	}
 	if err := cluster.checkKeyPair(); err != nil {
@@ -92,5 +92,5 @@ func (o *object) checkKeyPair() error {
 	certificate, certificateErr := base64.StdEncoding.DecodeString(user["client-certificate-data"])
 	key, keyErr := base64.StdEncoding.DecodeString(user["client-key-data"])
 	_, err := tls.X509KeyPair(certificate, key)
-	return errors.Join(certificateErr, keyErr, err)
+	return firstError(certificateErr, keyErr, err)
 }

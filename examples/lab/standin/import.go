@@ -74,7 +74,7 @@ func applyImportFile(etcd *etcd) error {
 func importObject(etcd *etcd, node *yaml.Node) error {
 	var object object
 	var content map[string]any
-	if err := errors.Join(node.Decode(&object), node.Decode(&content)); err != nil {
+	if err := firstError(node.Decode(&object), node.Decode(&content)); err != nil {
 		log.Printf("%s: %v", importFile, err)
 		return nil
 	}

@@ -40,6 +40,16 @@ func must(err error) {
 	}
 }
 
+// firstError replaces errors.Join, which the Go of Debian 12 does not have.
+func firstError(all ...error) error {
+	for _, err := range all {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 type config struct {
 	endpoint      string
 	etcdEndpoints []string

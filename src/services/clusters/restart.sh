@@ -1,3 +1,3 @@
 # Restarts the replica on this host. Arguments: container.
-docker stop -t 20 "$container" >/dev/null
+docker stop -t 1 "$container" >/dev/null
 container_start "$container"

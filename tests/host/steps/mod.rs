@@ -342,7 +342,7 @@ fn retired_host_keeps_data_and_loses_secrets() {
             scratch.run(&format!("{STUBS}{arguments}{retire}")).unwrap();
             let output = fs::read_to_string(scratch.path("calls")).unwrap();
             assert!(output.contains("systemctl disable --quiet --now a.service"), "{output}");
-            assert_eq!(output.contains("docker stop -t 20 kuboard\ndocker rm kuboard"), ours, "{output}");
+            assert_eq!(output.contains("docker stop -t 1 kuboard\ndocker rm kuboard"), ours, "{output}");
             assert!(!scratch.path("kuboard.env").exists() && scratch.path("theirs.env").exists());
             let secrets = scratch.state().join("secrets");
             assert!(!secrets.join("sso-secret").exists() && secrets.join("tls-key").exists());
