@@ -32,12 +32,13 @@ impl Neighbour<'_> {
         })
     }
 
-    /// Whether the host of the replica cannot connect to it either.
-    fn is_closed_to(&self, observed: &HostFacts) -> bool {
-        observed.kuboard.as_ref().is_some_and(|kuboard| match self.service {
-            Service::Questdb => kuboard.questdb == Some(false),
-            _ => kuboard.etcd.get(self.host) == Some(&false),
-        })
+    /// Whether the host of the replica can connect to it. The proxy accepts only the container.
+    fn is_open_to(&self, observed: &HostFacts) -> Option<bool> {
+        let kuboard = observed.kuboard.as_ref()?;
+        match self.service {
+            Service::Questdb => kuboard.questdb,
+            _ => kuboard.etcd.get(self.host).copied(),
+        }
     }
 }
 
@@ -59,34 +60,33 @@ pub(super) fn targets<'i>(
         .chain(inventory.audit_log().map(|log| target(Service::Questdb, &log.host, QUESTDB_PORT)))
 }
 
-/// For each running replica: the cause on its host if there is evidence for one, or else each connection that fails.
 pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
-    let mut faults = Vec::new();
-    for host in &inventory.kuboard.hosts {
-        let is_ours =
-            |observed: &&HostFacts| kuboard::runs(observed) && observed.has_written(kuboard::ENV_FILE);
-        let Some(observed) = facts.host(host).filter(is_ours) else { continue };
-        let health = &observed.health;
-        let cut: Vec<Neighbour<'_>> = targets(inventory, host)
-            .filter(|target| health.unreachable.contains(&target.socket) && target.answers(facts))
-            .collect();
-        if health.lacks_forwarding && inventory.address(host).is_ipv4() {
-            faults.push(no_forwarding(host));
-        } else if health.lacks_docker_rules && cut.iter().any(|target| !target.is_closed_to(observed)) {
-            // Without the rules, a container that `up` stops could not start again.
-            faults.push(broken(
-                host,
-                "Docker's firewall rules are missing".to_owned(),
-                kuboard::missing_rules(),
-                Remedy::Block,
-            ));
-        } else {
-            faults.extend(cut.iter().map(|target| unreachable(host, observed, target)));
-            faults.extend(health.is_untested.then(|| untested(host)));
-            if observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.web == Observed::Known(true)) {
-                faults.extend(unused(inventory, facts, host));
-            }
-        }
+    let replicas = inventory.kuboard.hosts.iter().filter_map(|host| Some((host, facts.host(host)?)));
+    let ours = replicas.filter(|(_, observed)| observed.has_written(kuboard::ENV_FILE));
+    ours.flat_map(|(host, observed)| faults_of(inventory, facts, host, observed)).collect()
+}
+
+/// The cause on the host of a replica if there is evidence for one, or else each connection that fails.
+fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &HostFacts) -> Vec<Fault> {
+    let health = &observed.health;
+    let cut: Vec<_> =
+        targets(inventory, host).filter(|target| health.unreachable.contains(&target.socket)).collect();
+    if health.lacks_docker_rules && cut.iter().any(|target| target.is_open_to(observed) == Some(true)) {
+        // Without the rules, a container that `up` stops could not start again.
+        let reason = "Docker's firewall rules are missing".to_owned();
+        return vec![broken(host, reason, kuboard::missing_rules(), Remedy::Block)];
+    }
+    if !kuboard::runs(observed) {
+        return Vec::new();
+    }
+    if health.lacks_forwarding && inventory.address(host).is_ipv4() {
+        return vec![no_forwarding(host)];
+    }
+    let answering = cut.iter().filter(|target| target.answers(facts));
+    let mut faults: Vec<Fault> = answering.map(|target| unreachable(host, observed, target)).collect();
+    faults.extend(health.is_untested.then(|| untested(host)));
+    if observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.web == Observed::Known(true)) {
+        faults.extend(unused(inventory, facts, host));
     }
     faults
 }
@@ -108,14 +108,14 @@ fn no_forwarding(host: &HostName) -> Fault {
 
 fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) -> Fault {
     let (socket, name) = (target.socket, format!("{} on {}", target.service.title(), target.host));
-    let hint = if target.is_closed_to(observed) {
+    let hint = if target.is_open_to(observed) == Some(false) {
         format!(
             "{host} itself cannot connect either. Open port {} on {} for the Kuboard hosts",
             socket.port(),
             target.host
         )
     } else {
-        "the host itself can connect. Check the network of the container and the firewall:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S".to_owned()
+        "check the network of the container, and the firewall of its host:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S".to_owned()
     };
     let message = format!(
         "The container of the replica cannot connect to {name} ({socket}), which answers on its own host."
