@@ -56,7 +56,8 @@ fn secrets() -> BTreeMap<&'static str, String> {
     let poisoned = |name| format!("-poison{name} {}", nasty());
     BTreeMap::from([
         ("LAB_QUESTDB", poisoned("Questdb")),
-        ("LAB_ADMIN", poisoned("Admin")),
+        // Two spaces in a row are refused, because Kuboard's image would store one.
+        ("LAB_ADMIN", poisoned("Admin").replace("  ", " ")),
         ("LAB_ENV", format!("{} é漢", poisoned("Env"))),
         ("LAB_GONE", poisoned("Gone")),
         ("LAB_REGISTRY", poisoned("Registry")),
