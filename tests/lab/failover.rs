@@ -107,9 +107,7 @@ fn benchmark_of_shared_hosts() {
     built(lab);
     let silence = |host: &str, fails| lab.hosts_do(if fails { "cut" } else { "mend" }, &[host]);
     let freeze = |host: &str, fails| {
-        drop(
-            lab.exec(host, if fails { "systemctl kill -s STOP etcd" } else { "systemctl kill -s CONT etcd" }),
-        )
+        lab.exec(host, if fails { "systemctl kill -s STOP etcd" } else { "systemctl kill -s CONT etcd" });
     };
     measure(lab, "a host that runs everything", || lead_on_holder(lab, &NODES), silence);
     measure(lab, "a frozen etcd follower", || leader_and_follower(lab, &NODES).1, freeze);

@@ -79,7 +79,7 @@ impl Lab {
         let mut lab = Self::prepare(name, network, image);
         lab.disk = disk;
         let text = lab
-            .lab(&Vec::from_iter(["inventory"].into_iter().chain(topology.split(' '))))
+            .lab(&["inventory"].into_iter().chain(topology.split(' ')).collect::<Vec<_>>())
             .unwrap_or_else(|why| unusable(&why));
         // The lab's network does not exist yet, so this inventory has the default subnet.
         let text = text.replace("10.99.16.", &format!("{network}."));

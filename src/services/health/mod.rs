@@ -116,7 +116,7 @@ fn frozen(facts: &Facts) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
         for (name, processes) in &observed.health.frozen {
-            let processes = Vec::from_iter(processes.iter().map(u32::to_string)).join(" ");
+            let processes = processes.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
             let args = [("processes", processes), (TITLE, format!("let {name} continue"))];
             faults.push(Fault {
                 host: host.clone(),

@@ -51,7 +51,7 @@ fn read(output: &str, facts: &mut HostFacts) {
     for line in output.lines() {
         match *line.split(' ').collect::<Vec<_>>() {
             ["frozen", name, pid] => {
-                health.frozen.entry(name.to_owned()).or_default().extend(pid.parse::<u32>())
+                health.frozen.entry(name.to_owned()).or_default().extend(pid.parse::<u32>());
             }
             ["forwards", value] => health.lacks_forwarding = value == "0",
             ["untested"] => health.is_untested = true,

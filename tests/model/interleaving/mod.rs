@@ -5,11 +5,7 @@
 //! On a toy, every interleaving is visited. On the model of hosts (`tests/world`) with the real planner, random schedules of
 //! up to [`BEATS`] beats are tested and shrunk. A beat is a fault or up to [`MOVES`] moves of one run.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and prints statistics"
-)]
+#![expect(clippy::print_stderr, reason = "a test prints statistics")]
 
 mod interrupted_plans;
 mod model;
