@@ -10,7 +10,7 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::services::backup::{MOMENT, SCRIPT, STAGE, audit_log, members};
-use crate::services::{data_history, users_prefix};
+use crate::services::{data_history, etcd, users_prefix};
 use crate::shell::{Procedure, TITLE};
 
 const NAME_INSTALLATION: &str = "backup.installation";
@@ -68,7 +68,9 @@ impl DataIdentity {
         );
     }
 
-    pub(super) fn record_baseline(&self, job: &mut JobBuilder<'_, '_>) {
+    pub(super) fn record_baseline(&self, job: &mut JobBuilder<'_, '_>, host: &HostName) {
+        // A member that cannot join yet gets the baseline from the others in a later run.
+        let can_read = !job.inventory().etcd.is_present() || etcd::serves(job.inventory(), job.facts(), host);
         let generation = self.journal.generation();
         let prefix = users_prefix(job.inventory());
         let own = job.host().and_then(HostFacts::baseline);
@@ -78,7 +80,8 @@ impl DataIdentity {
             (Some(baseline), Some(own)) if own.lineage == baseline.lineage => {}
             (Some(baseline), _) => drop(job.record(BASELINE, &baseline.to_string())),
             (None, Some(_)) if !self.has_users => {}
-            (None, _) => read_baseline(job, generation),
+            (None, _) if can_read => read_baseline(job, generation),
+            (None, _) => {}
         }
     }
 }

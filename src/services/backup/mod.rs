@@ -257,7 +257,7 @@ fn schedule(
     let installed = job.done();
     let mut job = builder.job("backup.schedule", STAGE, host);
     job.after([&installed]).after_milestone(Milestone::ReplicaReady);
-    identity.record_baseline(&mut job);
+    identity.record_baseline(&mut job, host);
     start(&mut job, TIMER, &format!("to take a backup every {} h", inventory.backup.every));
     job.done();
 }

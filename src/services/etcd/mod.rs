@@ -149,6 +149,11 @@ pub fn healthy_member(builder: &PlanBuilder<'_>) -> Option<HostName> {
     healthy.into_iter().min_by_key(|host| Some(host) == assessment.leader.as_ref())
 }
 
+/// Whether the member on a host answers reads.
+pub(crate) fn serves(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
+    MemberView::of(inventory, facts, host).is_healthy()
+}
+
 /// The etcd hosts that were observed.
 pub fn observed_hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     let hosts = builder.inventory.etcd.hosts.iter();

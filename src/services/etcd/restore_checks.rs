@@ -7,7 +7,7 @@ use super::assessment::MemberState;
 use super::findings::FindingContext;
 use super::member_view::MemberView;
 use super::{assess, immutable_settings};
-use crate::facts::operations::Journal;
+use crate::facts::operations::{Journal, OperationRecord};
 use crate::plan::builder::PlanBuilder;
 use crate::resource::HostName;
 
@@ -62,7 +62,11 @@ pub(crate) fn replaced_members<'a>(builder: &PlanBuilder<'a>, journal: &Journal)
         ours.partition(|view| was_replaced(view, journal));
     // A majority may have served users since, and a user may have returned to the old data by hand. Then only the user can choose.
     let has_successor = current.iter().any(|view| view.has_wal() && view.recorded_cluster().is_some());
-    if !has_successor || replaced.len() > views.len() / 2 {
+    let has_majority = replaced.iter().any(|view| {
+        let peers = replaced.iter().filter(|other| other.recorded_cluster() == view.recorded_cluster());
+        peers.filter(|other| other.has_wal()).count() > views.len() / 2
+    });
+    if !has_successor || has_majority {
         return Vec::new();
     }
     let is_current = |view: &MemberView<'_>| {
@@ -77,9 +81,22 @@ pub(crate) fn has_replaced_data(builder: &PlanBuilder<'_>, journal: &Journal, ho
 }
 
 fn was_replaced(view: &MemberView<'_>, journal: &Journal) -> bool {
-    journal.done().any(|record| {
+    journal.done().filter(|record| !has_later_data(view, journal, record)).any(|record| {
         let has_missed_it = record.left_out.contains(view.host.as_str())
             && view.reached.is_some_and(|observed| !observed.knows(record));
         has_missed_it || view.recorded_cluster().is_some_and(|id| record.replaced.contains(id))
+    })
+}
+
+/// Whether the member got its data in or after a later restore. If that one was interrupted, the host may still not know this one.
+fn has_later_data(view: &MemberView<'_>, journal: &Journal, record: &OperationRecord) -> bool {
+    let Some(cluster) = view.data_cluster().filter(|id| !record.replaced.contains(*id)) else { return false };
+    journal.records().iter().any(|later| {
+        let has_taken_part = !later.left_out.contains(view.host.as_str())
+            && view.reached.is_some_and(|observed| observed.knows(later));
+        later.sequence > record.sequence
+            && later.host.is_some()
+            && has_taken_part
+            && !later.replaced.contains(cluster)
     })
 }

@@ -41,10 +41,11 @@ fn rules_hold_with_etcd_alone() {
 /// These seeds interrupt restores at points that few histories reach.
 #[test]
 fn rules_hold_in_rare_histories() {
-    for (setup, seed) in
-        [(Setup::OnlyEtcd, 237), (Setup::OnlyEtcd, 494), (Setup::OnlyEtcd, 512), (Setup::Managed, 168)]
-    {
-        Operator::new(setup, seed).work();
+    for seed in [237, 494, 512, 12790] {
+        Operator::new(Setup::OnlyEtcd, seed).work();
+    }
+    for seed in [168, 10246, 10254, 10377, 10608, 12384] {
+        Operator::new(Setup::Managed, seed).work();
     }
 }
 

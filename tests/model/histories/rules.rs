@@ -230,7 +230,9 @@ impl History {
         assert!(self.site.failure.is_none() || *command == Command::Backup, "a step failed");
         let has_stopped = self.site.jobs.iter().any(|job| job.starts_with("restore.begin"));
         // A member without quorum cannot tell beforehand that its data was deleted.
-        let is_empty = before.is_none() && self.users().is_some_and(|users| users.is_empty());
+        let is_from_member = matches!(command, Command::Restore(source) | Command::RestoreAgain(source) if source.starts_with("node-"));
+        let is_empty = before.as_ref().is_none_or(|users| is_from_member && users.is_empty())
+            && self.users().is_some_and(|users| users.is_empty());
         assert!(
             !has_stopped || outcome.result != RunResult::Blocked || is_empty,
             "a restore was refused halfway"
@@ -394,13 +396,11 @@ impl History {
     pub fn recovers(&mut self) {
         self.boot();
         let outcome = self.run(&Command::Up);
-        if outcome
-            .planning
-            .findings
-            .iter()
-            .any(|finding| ["etcd.data-lost", "etcd.emptied"].contains(&&*finding.code))
-        {
+        let has = |code: &str| outcome.planning.findings.iter().any(|finding| finding.code == code);
+        if has("etcd.data-lost") || has("etcd.emptied") {
             self.succeeds(&Command::Accept);
+        } else if has("backup.unusable") {
+            self.succeeds(&Command::RestoreAgain("newest".to_owned()));
         }
         self.succeeds(&Command::Backup);
         let status = self.status();
