@@ -1,5 +1,6 @@
 //! A session: one resident shell on a host that handles one request at a time.
 
+mod ahead;
 mod download;
 mod lease;
 mod stream;
@@ -45,6 +46,8 @@ pub struct Session {
     clock: Option<ClockSample>,
     deadlines: Box<Deadlines>,
     watchdog: Duration,
+    /// How many requests were sent ahead, and their answers not read yet.
+    unread: usize,
 }
 
 impl Session {
@@ -63,6 +66,7 @@ impl Session {
             clock: None,
             deadlines: Box::new(options.deadlines),
             watchdog: options.watchdog,
+            unread: 0,
         })
     }
 
@@ -100,9 +104,7 @@ impl Session {
 
     /// Runs a read-only script. It creates no files and needs no lease.
     pub async fn gather(&mut self, script: &str, limit: Duration) -> Result<Observation, HostError> {
-        let text = format!("{script}{END}");
-        let head = format!("gather {} {}\n{text}", seconds(limit), text.len());
-        let _input = self.send(&head).await?;
+        let _input = self.send(&gather_request(script, limit)).await?;
         with_timeout(limit + self.deadlines.answer, async {
             match self.answer().await? {
                 Frame::Gathered(_, size, _) if size > MAX_OBSERVATION => {
@@ -183,8 +185,7 @@ impl Session {
 
     /// Sends the value of a secret for a later step that stores it.
     pub async fn put_secret(&mut self, id: &SecretId, value: &Secret<String>) -> Result<(), HostError> {
-        let value = value.reveal();
-        let _input = self.send(&format!("store-secret {id} {}\n{value}", value.len())).await?;
+        let _input = self.send(&secret_request(id, value)).await?;
         with_timeout(self.deadlines.answer, async {
             match self.answer().await? {
                 Frame::Stored => Ok(()),
@@ -290,10 +291,13 @@ impl Session {
     }
 
     async fn next_frame(&mut self) -> Result<Frame, HostError> {
-        match self.frames.next().await {
-            Ok(Some(frame)) => Ok(frame),
-            Ok(None) => Err(self.disconnected("the connection ended")),
-            Err(error) => Err(self.disconnected(&error.message)),
+        loop {
+            match self.frames.next().await {
+                Ok(Some(Frame::Stored | Frame::Gathered(_, 0, _))) if self.unread > 0 => self.unread -= 1,
+                Ok(Some(frame)) => return Ok(frame),
+                Ok(None) => return Err(self.disconnected("the connection ended")),
+                Err(error) => return Err(self.disconnected(&error.message)),
+            }
         }
     }
 
@@ -336,6 +340,14 @@ impl Drop for Session {
 
 /// The time limit of a precondition.
 const PRECONDITION_LIMIT: Duration = Duration::from_secs(30);
+
+fn gather_request(script: &str, limit: Duration) -> String {
+    format!("gather {} {}\n{script}{END}", seconds(limit), script.len() + END.len())
+}
+
+fn secret_request(id: &SecretId, value: &Secret<String>) -> String {
+    format!("store-secret {id} {}\n{}", value.reveal().len(), value.reveal())
+}
 
 fn job_text(script: &JobScript) -> String {
     let mut text = String::new();

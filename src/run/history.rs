@@ -64,7 +64,8 @@ impl OpenRecord {
             result: None,
         };
         // If this fails, the record is written at the end of the run.
-        write(sessions, &record, applied).await;
+        let text = format!("set -eu\n{}", script(&record, applied));
+        join_all(sessions.values_mut().map(|session| session.run_ahead(&text, LIMIT))).await;
         let earlier_inventory = (!target.goal.applies_inventory()).then_some(before);
         Self { record, earlier_inventory, start: Instant::now() }
     }
@@ -92,20 +93,23 @@ async fn last_inventory(sessions: &mut BTreeMap<HostName, Session>) -> String {
     inventories.max().unwrap_or_default().1
 }
 
-/// Returns the hosts on which this failed, and why.
-async fn write(
-    sessions: &mut BTreeMap<HostName, Session>,
-    record: &RunRecord,
-    inventory: &str,
-) -> BTreeMap<HostName, String> {
+fn script(record: &RunRecord, inventory: &str) -> String {
     let time = record.started.replace(['-', ':'], "");
     let args = [
         ("name", format!("{time}-{}-{}.json", record.run, inventory_digest(inventory))),
         ("record", serde_json::to_string(record).unwrap_or_default() + "\n"),
         ("inventory", inventory.to_owned()),
     ];
-    let text = Procedure::new("history.record", include_str!("record.sh"), args).script();
-    let step = StepScript { text, limit: LIMIT, waits: false };
+    Procedure::new("history.record", include_str!("record.sh"), args).script()
+}
+
+/// Returns the hosts on which this failed, and why.
+async fn write(
+    sessions: &mut BTreeMap<HostName, Session>,
+    record: &RunRecord,
+    inventory: &str,
+) -> BTreeMap<HostName, String> {
+    let step = StepScript { text: script(record, inventory), limit: LIMIT, waits: false };
     let job = &JobScript { id: "history".to_owned(), guards: Vec::new(), steps: vec![step] };
     let writing = sessions.iter_mut().map(|(host, session)| async move {
         // The host may have been connected again since the changes.

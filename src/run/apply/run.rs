@@ -218,7 +218,7 @@ impl<'a> Run<'a> {
                     return Ok(end);
                 }
                 for (id, value) in &secrets {
-                    session.put_secret(id, value).await?;
+                    session.put_secret_ahead(id, value).await?;
                 }
                 let mut on_frame = |frame: &_| writer.write(frame);
                 let end = match request {

@@ -1,4 +1,4 @@
-//! Each request is a round trip to a host, and each session is three.
+//! Each request is a round trip to a host unless it is sent ahead, and each session is three.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
@@ -103,5 +103,5 @@ async fn record_of_a_run_uses_the_lease_that_it_has() {
         Target { inventory, text: "", started_by: "", advice: &[], secrets, goal, shows_findings: true };
     let record = OpenRecord::start(&mut sessions, &target, "up".to_owned()).await;
     assert!(record.end(&mut sessions, &target, 0, 0).await.is_empty());
-    assert_eq!(requests(&sandbox, "b"), ["session", "lease", "gather", "job", "job"]);
+    assert_eq!(requests(&sandbox, "b"), ["session", "lease", "gather", "gather", "job"]);
 }
