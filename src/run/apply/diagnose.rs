@@ -15,8 +15,8 @@ use crate::services::{self, Service};
 
 /// The time limit for collecting evidence.
 const LIMIT: Duration = Duration::from_secs(12);
-/// The time from the start of a wait until its first diagnosis.
-const FIRST: Duration = Duration::from_secs(4);
+/// The time from the start of a wait until its first diagnosis. An earlier one would slow down a normal start of QuestDB.
+const FIRST: Duration = Duration::from_secs(5);
 /// The time between two diagnoses of a wait.
 const INTERVAL: Duration = Duration::from_secs(4);
 /// For how long a wait may be hindered before it ends. With the diagnoses, it ends within 60 s.

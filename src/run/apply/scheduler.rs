@@ -94,13 +94,20 @@ impl<'a> Scheduler<'a> {
             })
     }
 
-    /// Whether the host of a job has other unfinished jobs.
+    /// Whether the host of a job has other unfinished jobs that do not wait for it.
     pub(super) fn has_other_jobs(&self, index: usize) -> bool {
-        let host = &self.job(index).host;
-        (0..self.jobs.len()).any(|other| {
-            other != index
-                && self.job(other).host == *host
-                && !matches!(self.jobs[other].state, JobState::Done | JobState::Abandoned)
+        let own = self.job(index);
+        let mut held_back = BTreeSet::from([&own.id]);
+        // A job comes after those that it waits for.
+        for job in &self.plan.jobs {
+            if job.after.iter().any(|id| held_back.contains(id)) {
+                held_back.insert(&job.id);
+            }
+        }
+        self.plan.jobs.iter().zip(&self.jobs).any(|(job, run)| {
+            job.host == own.host
+                && !held_back.contains(&job.id)
+                && !matches!(run.state, JobState::Done | JobState::Abandoned)
         })
     }
 
@@ -198,5 +205,33 @@ impl<'a> Scheduler<'a> {
             .iter()
             .position(|job| job.id == *id)
             .is_none_or(|index| self.jobs[index].state == JobState::Done)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::samples::waiting;
+
+    #[test]
+    fn jobs_behind_a_wait_do_not_need_its_shell() {
+        let mut plan = waiting().plan;
+        let wait = plan.jobs[0].clone();
+        let job = |what, host: &HostName, after: &[&Job]| Job {
+            id: JobId::new(what, host),
+            host: host.clone(),
+            after: after.iter().map(|job| job.id.clone()).collect(),
+            ..wait.clone()
+        };
+        let elsewhere = job("next", &HostName::new("elsewhere"), &[&wait]);
+        let last = job("last", &wait.host, &[&elsewhere]);
+        plan.jobs = vec![wait.clone(), elsewhere, last];
+        assert!(!Scheduler::new(&plan).has_other_jobs(0));
+
+        plan.jobs.push(job("independent", &wait.host, &[]));
+        let mut scheduler = Scheduler::new(&plan);
+        assert!(scheduler.has_other_jobs(0));
+        scheduler.advance(3, wait.steps.len());
+        assert!(!scheduler.has_other_jobs(0));
     }
 }

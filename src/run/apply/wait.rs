@@ -32,7 +32,7 @@ while :; do
     if [ \"$wait_code\" = 0 ] || [ \"$wait_now\" -ge \"$wait_end\" ]; then break; fi
     sleep 0.05
 done
-printf '%s\\n' \"$wait_output\"
+[ -z \"$wait_output\" ] || printf '%s\\n' \"$wait_output\"
 [ \"$wait_code\" = 0 ] || exit {NOT_YET}",
         script.steps[step].text,
         length.as_millis() / 10,
