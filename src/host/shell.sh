@@ -329,11 +329,11 @@ archive() { tar -c -f - -C "${1%/*}" -- "${1##*/}" 2>/dev/null; }
 # no read -t. The sleeps are short because killing the watchdog with -9 leaves its last sleep running.)
 start_watchdog() {
     (
-        last='' seconds=0
-        while sleep 1 && kill -0 "$$"; do
+        last='' seconds=0 pause=$(((watchdog_limit + 9) / 10))
+        while sleep "$pause" && kill -0 "$$"; do
             read -r request <"$WORK/waiting" || request=''
             if [ -z "$request" ] || [ "$request" != "$last" ]; then seconds=0; fi
-            last=$request seconds=$((seconds + 1))
+            last=$request seconds=$((seconds + pause))
             [ "$seconds" -le "$watchdog_limit" ] || kill -TERM "$$"
         done
     ) </dev/null >/dev/null 2>&1 3>&- 4<&- 9>&- &

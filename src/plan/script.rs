@@ -146,11 +146,14 @@ fn write_file(path: &str, mode: u32, owner: &str, content: &Content, check: &str
     if !check.is_empty() {
         let _ = writeln!(text, "{check}");
     }
-    let _ = write!(text, "end_file {} {}", quote(path), &content.skeleton().as_str()[..32]);
-    for id in content.secrets() {
-        let _ = write!(text, " {}", quote(id.as_str()));
+    let (path, skeleton, secrets) = (quote(path), content.skeleton(), content.secrets());
+    let key = &skeleton.as_str()[..32];
+    // Without secrets, the skeleton is the content.
+    if secrets.is_empty() {
+        return format!("{text}place_file {path} {key} {skeleton}");
     }
-    text
+    let ids: Vec<String> = secrets.iter().map(ToString::to_string).collect();
+    format!("{text}end_file {path} {key}{}", words(&ids))
 }
 
 fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {

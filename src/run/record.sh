@@ -1,6 +1,6 @@
 # Stores the record of this run, and the inventory that it applies. At every moment, each file has its old or its new content.
 folder=$STATE/history
-mkdir -p "$folder"
+[ -d "$folder" ] || mkdir -p "$folder"
 trap 'rm -f "$folder/new.record" "$folder/new.inventory"' EXIT
 # cat reports a full disk, but the printf of some shells does not.
 printf '%s' "$record" | cat >"$folder/new.record"
@@ -9,6 +9,7 @@ sync "$folder/new.record" "$folder/new.inventory" 2>/dev/null || sync
 # The name of the record says that this is the inventory. A run that applies none may not know the last one.
 [ -z "$inventory" ] || mv -f "$folder/new.inventory" "$STATE/inventory.yaml"
 mv -f "$folder/new.record" "$folder/$name"
+[ -z "$inventory" ] || trap - EXIT
 set -- "$folder"/*.json
 while [ "$#" -gt 100 ]; do
 	rm -f "$1"

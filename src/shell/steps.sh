@@ -95,7 +95,7 @@ fingerprint() {
 
 # secret_generate ID LENGTH : generates letters and digits.
 secret_generate() {
-	mkdir -p "$STATE/secrets"
+	[ -d "$STATE/secrets" ] || mkdir -p "$STATE/secrets"
 	tr -dc 'A-Za-z0-9' </dev/urandom | head -c "$2" >"$STATE/secrets/.$1.new"
 	[ "$(wc -c <"$STATE/secrets/.$1.new")" -eq "$2" ] || fail "could not read $2 characters from /dev/urandom"
 	secret_store "$1"
@@ -103,7 +103,7 @@ secret_generate() {
 
 # secret_put ID : stores the value that kuboard-ha has sent.
 secret_put() {
-	mkdir -p "$STATE/secrets"
+	[ -d "$STATE/secrets" ] || mkdir -p "$STATE/secrets"
 	[ -s "$WORK/secret.$1" ] || fail "the value of the secret $1 did not arrive"
 	cat "$WORK/secret.$1" >"$STATE/secrets/.$1.new"
 	rm -f "$WORK/secret.$1"
@@ -149,9 +149,7 @@ with_parents() {
 # text STRING : prints it unchanged.
 text() { printf '%s' "$1"; }
 
-# end_file PATH SKELETON [SECRET...] : records the new content, then renames the file into place. If power is
-# lost between the two, the old file has the new record. That reads as "not intact", so the file is written
-# again.
+# end_file PATH SKELETON [SECRET...] : place_file for a content whose digest only the host knows.
 end_file() {
 	end_path=$1
 	end_key=$2
@@ -160,14 +158,20 @@ end_file() {
 		end_key="$end_key.$(fingerprint "$end_secret")"
 	done
 	end_sum=$(sha256sum <"$new")
+	place_file "$end_path" "$end_key" "${end_sum%% *}"
+}
+
+# place_file PATH KEY SHA256 : records the new content, then renames the file into place. If power is lost
+# between the two, the old file has the new record. That reads as "not intact", so the file is written again.
+place_file() {
 	# The default configuration of a package, which `down --uninstall` puts back.
-	if [ -f "$end_path" ] && [ -z "$(recorded "file $end_path")" ]; then
-		mkdir -p "$STATE/originals${end_path%/*}"
-		cp -p "$end_path" "$STATE/originals$end_path"
+	if [ -f "$1" ] && [ -z "$(recorded "file $1")" ]; then
+		mkdir -p "$STATE/originals${1%/*}"
+		cp -p "$1" "$STATE/originals$1"
 	fi
-	record_with "$new" "file $end_path" "$end_key ${end_sum%% *}"
-	mv -f "$new" "$end_path"
-	sync "${end_path%/*}" 2>/dev/null || sync
+	record_with "$new" "file $1" "$2 $3"
+	mv -f "$new" "$1"
+	sync "${1%/*}" 2>/dev/null || sync
 }
 
 # adopt_file PATH KEY : keeps a copy of a file that a user wrote, then records the file as ours.
@@ -377,6 +381,7 @@ promised() {
 			fail "$2 was installed without an error, but there is no command $promised_command; install the package that contains it, then run kuboard-ha up again"
 		;;
 	unit)
+		for promised_link in /etc/systemd/system/*.wants/"$2"; do [ ! -e "$promised_link" ] || return 0; done
 		promised_state=$(systemctl is-enabled "$2" 2>&1) || true
 		[ "$promised_state" = enabled ] ||
 			fail "$2 was enabled without an error, but systemd reports: ${promised_state:-nothing}"
@@ -476,6 +481,25 @@ check_version() {
 	esac
 }
 
+# inflate FILE : like gzip -dc. Python's zlib needs a third less time than GNU gzip.
+inflate() {
+	python3 -I -S -c 'import zlib' 2>/dev/null || {
+		gzip -dc "$1"
+		return
+	}
+	python3 -I -S -c '
+import sys, zlib
+data, member = b"", None
+while True:
+    data = data or sys.stdin.buffer.read(65536)
+    if not data:
+        break
+    if not member or member.eof:
+        member = zlib.decompressobj(31)
+    sys.stdout.buffer.write(member.decompress(data))
+    data = member.unused_data' <"$1" 2>/dev/null
+}
+
 # unpack SHA256 DIRECTORY PROGRAM VERSION [MEMBER...] : unpacks an archive into a new directory, checks its
 # version (see check_version), and moves it into place in one rename.
 unpack() {
@@ -491,7 +515,7 @@ unpack() {
 	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
 	unpack_syncs=$!
 	unpack_failed=0
-	gzip -dc "$STATE/stage/$unpack_sha" |
+	inflate "$STATE/stage/$unpack_sha" |
 		tar -x -f - -C "$unpack_dir.new" --no-same-owner --strip-components=1 || unpack_failed=$?
 	kill "$unpack_syncs" 2>/dev/null || true
 	[ "$unpack_failed" = 0 ] || exit "$unpack_failed"
@@ -546,7 +570,7 @@ stamp_unit() {
 		stamp_value=${stamp_value%% *}
 		stamp_keys="$stamp_keys${stamp_keys:++}${stamp_value:-absent}"
 	done
-	mkdir -p "/run/kuboard-ha.stamps/$CLUSTER"
+	[ -d "/run/kuboard-ha.stamps/$CLUSTER" ] || mkdir -p "/run/kuboard-ha.stamps/$CLUSTER"
 	printf '%s %s\n' "$(systemctl show -p InvocationID --value "$stamp_name")" "$stamp_keys" \
 		>"/run/kuboard-ha.stamps/$CLUSTER/$stamp_name"
 }

@@ -7,16 +7,16 @@ use crate::lab::Lab;
 use crate::poll::until;
 
 const CODE: &str = "etcd.slow-disk";
-const DD: &str = "/usr/local/bin/dd";
+const PYTHON: &str = "/usr/local/bin/python3";
 /// Reports 30 ms for each synced write, and notes its file. Other calls are passed on.
-const SLOW_DD: &str = r#"#!/bin/sh
-case $* in *conv=fsync) ;; *) exec /bin/dd "$@" ;; esac
-readlink /proc/$$/fd/5 2>&1 | cat >>/run/synced
-{ /bin/dd "$@" 2>&1 >&5 | sed "s/copied, [^ ]*/copied, 0.03/"; } >&2"#;
+const SLOW_PYTHON: &str = r#"#!/bin/sh
+case $* in *os.fsync*) ;; *) exec /usr/bin/python3 "$@" ;; esac
+readlink /proc/$$/fd/5 >>/run/synced
+/usr/bin/python3 "$@" | sed "s/copied, [^ ]*/copied, 0.03/""#;
 
 /// Builds the cluster on a host whose disk seems slow.
 pub fn up_warns_once(lab: &Lab, host: &str) {
-    lab.exec(host, &format!(": >/run/synced; printf '%s\\n' '{SLOW_DD}' >{DD}; chmod +x {DD}"));
+    lab.exec(host, &format!(": >/run/synced; printf '%s\\n' '{SLOW_PYTHON}' >{PYTHON}; chmod +x {PYTHON}"));
     for command in [&["check"][..], &["plan"], &["up", "--dry-run"], &["status"]] {
         lab.run(command).exits(0);
     }
@@ -29,7 +29,11 @@ pub fn up_warns_once(lab: &Lab, host: &str) {
         "/var/lib/aside-fsync-test (deleted)\n"
     );
     lab.up();
-    assert_eq!(lab.exec(host, &format!("cat /run/synced; rm {DD}")), "", "the disk of a member was tested");
+    assert_eq!(
+        lab.exec(host, &format!("cat /run/synced; rm {PYTHON}")),
+        "",
+        "the disk of a member was tested"
+    );
 }
 
 pub fn status_warns_from_metrics(lab: &Lab, host: &str) {

@@ -111,9 +111,12 @@ fn test_uses_the_nearest_directory_and_leaves_no_file() {
     let procedure = test_procedure(data.join("missing/etcd").to_str().unwrap());
     // The disk of this machine may be slow.
     let no_limit = stub("timeout", "shift; exec \"$@\"");
-    let times = read_test(&run(folder.path(), &no_limit, &procedure));
-    assert!(matches!(&times, Some(FsyncTimes::Test { micros, timed_out: false }) if micros.len() == 100));
-    assert_eq!(std::fs::read_dir(&data).unwrap().count(), 0);
+    // The stubs stay for the later runs.
+    for stubs in [no_limit.clone(), no_limit.clone() + &stub("python3", "exit 127")] {
+        let times = read_test(&run(folder.path(), &stubs, &procedure));
+        assert!(matches!(&times, Some(FsyncTimes::Test { micros, timed_out: false }) if micros.len() == 100));
+        assert_eq!(std::fs::read_dir(&data).unwrap().count(), 0);
+    }
 
     let output = run(
         folder.path(),
@@ -126,10 +129,13 @@ fn test_uses_the_nearest_directory_and_leaves_no_file() {
 
 #[test]
 fn test_ends_if_a_write_hangs() {
-    let folder = tempfile::tempdir().unwrap();
-    let procedure = test_procedure(folder.path().to_str().unwrap());
-    let output = run(folder.path(), &stub("dd", "exec sleep 600"), &procedure);
-    assert_eq!(read_test(&output), Some(test(&[], true)));
+    for python in ["exec sleep 600", "exit 127"] {
+        let folder = tempfile::tempdir().unwrap();
+        let procedure = test_procedure(folder.path().to_str().unwrap());
+        let output =
+            run(folder.path(), &(stub("python3", python) + &stub("dd", "exec sleep 600")), &procedure);
+        assert_eq!(read_test(&output), Some(test(&[], true)));
+    }
 }
 
 #[test]

@@ -474,7 +474,7 @@ fn step_without_result_fails() {
                 "is not a link",
             ),
             (
-                "end_file() { :; }",
+                "place_file() { :; }",
                 Action::WriteFile {
                     path: missing.clone(),
                     mode: 0o600,
