@@ -240,8 +240,13 @@ fn schedule(
     files: [FileWanted; 3],
     identity: &identity::DataIdentity,
 ) {
+    let is_new = !builder.milestone(Milestone::StoreStarting).is_empty();
     let mut job = builder.job("backup.install", STAGE, host);
     job.after_milestone(Milestone::StoreReady);
+    if is_new {
+        // There is no data yet. The first replica waits for QuestDB, whose start may need the same processors.
+        job.after_milestone(Milestone::AuditReady);
+    }
     let inventory = job.inventory();
     let services = [Service::Kuboard, Service::Questdb, Service::LoadBalancer].into_iter();
     job.secret_copies(services.flat_map(|service| service.hosts(inventory)));

@@ -8,10 +8,10 @@ use minijinja::context;
 use crate::facts::model::{Active, Observed};
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
-use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::stamp_key;
-use crate::plan::model::{Finding, JobId, Reason, Risk, UnitChange};
+use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
@@ -29,23 +29,25 @@ pub(super) fn requests(requests: &mut FactRequests) {
     requests.units.insert(UNIT.to_owned(), STAMP.map(str::to_owned).to_vec());
 }
 
-/// Adds a job for each replica, after the job that starts it. The proxy to etcd has its own checks.
+/// Adds a job for each replica, after a job that has written its environment file.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>, replicas: &[(HostName, JobId)]) {
-    let inventory = builder.inventory;
-    let files = match files(inventory) {
-        Ok(files) => files,
-        Err(error) => return builder.find(Finding::defect(None, "kuboard.template", &error)),
-    };
-    for (host, started) in replicas {
+    for (host, before) in replicas {
         let mut job = builder.job("kuboard.watch", STAGE, host);
-        job.after([started]);
-        if inventory.etcd.hosts.len() > 1 && !inventory.uses_etcd_proxy() {
-            install(&mut job, &files);
+        // The unit would act on members that have not started yet.
+        job.after([before]).after_milestone(Milestone::StoreReady);
+        if is_needed(job.inventory()) {
+            install(&mut job);
+            start(&mut job);
         } else {
             remove(&mut job);
         }
         job.done();
     }
+}
+
+/// The proxy to etcd has its own checks.
+fn is_needed(inventory: &Inventory) -> bool {
+    inventory.etcd.hosts.len() > 1 && !inventory.uses_etcd_proxy()
 }
 
 fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
@@ -64,12 +66,23 @@ fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
     ])
 }
 
-fn install(job: &mut JobBuilder<'_, '_>, files: &[FileWanted]) {
+/// Adds the steps that install the unit without starting it, if it is needed.
+pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
+    if !is_needed(job.inventory()) {
+        return;
+    }
+    let files = match files(job.inventory()) {
+        Ok(files) => files,
+        Err(error) => return job.defect("kuboard.template", &error),
+    };
     for file in files {
-        job.file(file.clone());
+        job.file(file);
     }
     job.enabled(UNIT);
     job.reloaded_units(UNIT);
+}
+
+fn start(job: &mut JobBuilder<'_, '_>) {
     let Some(observed) = job.host() else { return };
     let wanted = Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
     let state = observed.units.get(UNIT).and_then(Option::as_ref);

@@ -71,11 +71,14 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     adoption::public_key(builder);
     let mut prepared = BTreeMap::new();
     for host in &deployable {
-        let mut before: Vec<JobId> = secrets.get(host).cloned().unwrap_or_default();
         let engine = docker::engine(builder, host);
-        before.extend(etcd_proxy::create_network(builder, host, &engine));
-        before.push(engine);
-        prepared.insert(host.clone(), docker::image(builder, host, &before));
+        let network = etcd_proxy::create_network(builder, host, &engine);
+        // The download of the image takes longest, so it waits for no other secret.
+        let before: Vec<JobId> = secrets.registry.get(host).cloned().into_iter().chain([engine]).collect();
+        let image = docker::image(builder, host, &before);
+        let mut job = builder.job("kuboard.prepared", STAGE, host);
+        job.after([&image]).after(&network).after(secrets.all.get(host).into_iter().flatten());
+        prepared.insert(host.clone(), job.done());
     }
     etcd_proxy::start(builder, &deployable);
     roll(builder, &deployable, &shared, &prepared);
@@ -113,7 +116,7 @@ fn roll(
     let first_start = !initialised(builder);
     let mut started: Option<JobId> = None;
     let mut done: Vec<JobId> = Vec::new();
-    let mut running = Vec::new();
+    let mut watched = Vec::new();
     let needs_table = audit_log::needs_table(builder);
     for host in down {
         if let Some(log) = audit_log::unreachable(builder, host) {
@@ -123,7 +126,8 @@ fn roll(
         let first = first_start && started.is_none();
         let duties = Duties { writes_keys: first, creates_table: needs_table && done.is_empty() };
         let deployed = deploy(builder, host, shared, &image, started.as_ref(), duties);
-        running.push((host.clone(), deployed.started.clone()));
+        // The other replicas wait for the first one, so nothing may delay it.
+        watched.push((host.clone(), if first { deployed.started.clone() } else { deployed.prepared }));
         if first {
             started = Some(deployed.started);
         }
@@ -145,11 +149,11 @@ fn roll(
         }
         let before: Vec<JobId> = all_prepared.iter().chain(&done).cloned().collect();
         let replaced = replace(builder, host, shared, &before, needs_table && done.is_empty());
-        running.push((host.clone(), replaced.clone()));
+        watched.push((host.clone(), replaced.clone()));
         done.push(replaced);
     }
     audit_log::await_table(builder, done.first().filter(|_| needs_table));
-    etcd_watch::plan(builder, &running);
+    etcd_watch::plan(builder, &watched);
     // For a new Kuboard, the balancers wait for one replica only. During a rolling update they wait for all.
     let reached = if first_start { &done[..done.len().min(1)] } else { &done[..] };
     for job in reached {
@@ -176,13 +180,17 @@ fn initialised(builder: &PlanBuilder<'_>) -> bool {
         .any(|observed| observed.manifest.contains_key(SERVED))
 }
 
-/// Adds the jobs that put the shared secrets on all Kuboard hosts, and returns them by host.
-fn secrets(
-    builder: &mut PlanBuilder<'_>,
-    hosts: &[HostName],
-    served: bool,
-) -> BTreeMap<HostName, Vec<JobId>> {
-    let mut jobs: BTreeMap<HostName, Vec<JobId>> = BTreeMap::new();
+/// The jobs that put secrets on each host.
+#[derive(Default)]
+struct SecretJobs {
+    all: BTreeMap<HostName, Vec<JobId>>,
+    /// The one for the password of the registry.
+    registry: BTreeMap<HostName, JobId>,
+}
+
+/// Adds the jobs that put the shared secrets on all Kuboard hosts.
+fn secrets(builder: &mut PlanBuilder<'_>, hosts: &[HostName], served: bool) -> SecretJobs {
+    let mut jobs = SecretJobs::default();
     let generated_before = initialised(builder) || etcd::is_in_use(builder.inventory, builder.observed);
     for finding in check::rotation(builder) {
         builder.find(finding);
@@ -192,9 +200,10 @@ fn secrets(
         let placed = builder.secret(&wanted);
         if wanted.id.as_str() == SecretId::REGISTRY_PASSWORD {
             builder.needed_to_install(placed.values().cloned());
+            jobs.registry.clone_from(&placed);
         }
         for (host, job) in placed {
-            jobs.entry(host).or_default().push(job);
+            jobs.all.entry(host).or_default().push(job);
         }
     };
     distribute(builder, SecretId::new(SecretId::SSO_SECRET), 32);

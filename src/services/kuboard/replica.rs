@@ -17,7 +17,7 @@ use crate::services::kuboard::names::{
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
-use crate::services::kuboard::{audit_log, check, content, docker, engine_settings};
+use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch};
 use crate::shell::{Procedure, TITLE};
 
 const RUN: Duration = Duration::from_mins(2);
@@ -111,8 +111,10 @@ pub struct SharedSettings {
     pub members: Vec<HostName>,
 }
 
-/// The last jobs of a replica that is deployed.
+/// The jobs of a replica that others wait for.
 pub struct Deployed {
+    /// After it, the files of the replica are there.
+    pub prepared: JobId,
     /// After it, the container runs. For the first replica of a new Kuboard, its first keys exist too.
     pub started: JobId,
     /// Waits until the replica works.
@@ -179,7 +181,7 @@ pub fn deploy(
     let ready = job.done();
     // kuboard-ha does not read an external etcd. There, only a working replica shows that the first keys exist.
     let started = if is_external { ready.clone() } else { started };
-    Deployed { started, ready }
+    Deployed { prepared, started, ready }
 }
 
 /// Whether the replica on `host` needs a new container, because its environment or options differ.
@@ -290,6 +292,7 @@ fn prepare(
     // The environment contains this password.
     job.after(before).after_milestone(Milestone::AuditPassword);
     write_files(&mut job, shared);
+    etcd_watch::install(&mut job);
     let docker = job.host().and_then(|observed| observed.docker.known()?.as_ref());
     let created =
         !docker_was_stopped && docker.is_some_and(|docker| !docker.containers.contains_key(CONTAINER));

@@ -30,7 +30,7 @@ use crate::template;
 /// The stage of QuestDB's jobs.
 pub const STAGE: &str = "questdb";
 const START: Duration = Duration::from_secs(90);
-/// Enough for a large heap, which Java touches at its start, and a slow disk.
+/// Enough for a busy host with a slow disk.
 const READY: Duration = Duration::from_mins(3);
 /// For a process that runs already.
 const RECOVERY: Duration = Duration::from_secs(50);
@@ -173,6 +173,7 @@ fn start(
     let fresh = job.host().is_some_and(|host| !host.manifest.contains_key(CLAIMED));
     let first_start_failed = job.host().is_some_and(|host| data::first_start_failed(questdb, host));
     if fresh {
+        job.after([&recovery::job_on(&questdb.host)]);
         job.guard(
             &format!("no database in {}/db", questdb.data_dir),
             Procedure::new(

@@ -15,7 +15,7 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::{Inventory, Service};
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::model::{Action, Reason, Risk, Step};
+use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::profile::Profile;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId, Sha256Digest};
@@ -26,6 +26,7 @@ pub(crate) use units::is_in_home;
 use units::{COMMANDS, PROGRAMS, SCRIPTS, StartedUnit, UNIT_FOLDER};
 
 const STAGE: &str = "recovery";
+const JOB: &str = "recovery.units";
 pub(crate) const UNIT: &str = "kuboard-ha-disks.service";
 const UNIT_FILE: &str = "/etc/systemd/system/kuboard-ha-disks.service";
 /// In `/etc`, because any other directory may be on the disk that is late.
@@ -89,12 +90,17 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     requests.probes.push(paths::probe(&routes, &doors));
 }
 
+/// The job of a host. A new unit should wait for it: once systemd has loaded the unit, its drop-in needs a reload.
+pub(crate) fn job_on(host: &HostName) -> JobId {
+    JobId::new(JOB, host)
+}
+
 /// Adds a job for each host. Call it after all services are planned and retired.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     builder.stage(STAGE, "Automatic restarts");
     for host in inventory.hosts.keys() {
-        let mut job = builder.job("recovery.units", STAGE, host);
+        let mut job = builder.job(JOB, STAGE, host);
         if let Err(error) = configure(&mut job) {
             job.defect("unit.template", &error);
         }
