@@ -109,7 +109,7 @@ fn more_causes(lab: &Lab) {
     let full = "ExecStartPre=+/usr/bin/nsenter -t 1 -m /bin/sh -c \"mountpoint -q /var/lib/etcd || { mount -t tmpfs -o size=20M,mode=700 tmpfs \
                 /var/lib/etcd; chown etcd:etcd /var/lib/etcd; }\"";
     break_service(lab, "node-3", "etcd", full);
-    break_service(lab, "node-1", "questdb", "MemoryMax=120M\" \"MemorySwapMax=0");
+    break_service(lab, "node-1", "questdb", "MemoryMax=64M\" \"MemorySwapMax=0");
     lab.exec(
         "node-1",
         "sed -i 's/\" \"/\\n/' /run/systemd/system/questdb.service.d/broken.conf; systemctl daemon-reload",
