@@ -46,7 +46,7 @@ pub struct Session {
     clock: Option<ClockSample>,
     deadlines: Box<Deadlines>,
     watchdog: Duration,
-    /// How many requests were sent ahead, and their answers not read yet.
+    /// How many answers to requests that were sent ahead are still to come.
     unread: usize,
 }
 

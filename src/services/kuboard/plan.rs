@@ -73,9 +73,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     for host in &deployable {
         let engine = docker::engine(builder, host);
         let network = etcd_proxy::create_network(builder, host, &engine);
-        // The download of the image takes longest, so it waits for no other secret.
+        // The image takes longest to download, so the only secret that it waits for is the registry's password.
         let before: Vec<JobId> = secrets.registry.get(host).cloned().into_iter().chain([engine]).collect();
         let image = docker::image(builder, host, &before);
+        // This job has no steps. A replica waits for it in place of all these jobs.
         let mut job = builder.job("kuboard.prepared", STAGE, host);
         job.after([&image]).after(&network).after(secrets.all.get(host).into_iter().flatten());
         prepared.insert(host.clone(), job.done());
@@ -126,7 +127,7 @@ fn roll(
         let first = first_start && started.is_none();
         let duties = Duties { writes_keys: first, creates_table: needs_table && done.is_empty() };
         let deployed = deploy(builder, host, shared, &image, started.as_ref(), duties);
-        // The other replicas wait for the first one, so nothing may delay it.
+        // The other replicas wait for the first one, so its watch starts after it.
         watched.push((host.clone(), if first { deployed.started.clone() } else { deployed.prepared }));
         if first {
             started = Some(deployed.started);

@@ -90,7 +90,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     requests.probes.push(paths::probe(&routes, &doors));
 }
 
-/// The job of a host. A new unit should wait for it: once systemd has loaded the unit, its drop-in needs a reload.
+/// The job that writes the drop-ins of a host. If a new unit starts before it, systemd needs a reload.
 pub(crate) fn job_on(host: &HostName) -> JobId {
     JobId::new(JOB, host)
 }
