@@ -164,7 +164,9 @@ fn program(options: &SessionOptions) -> Result<String, HostError> {
     for (name, value) in [("prelude", PRELUDE), ("runtime", &options.runtime)] {
         let _ = writeln!(text, "{name}={}", quote(&without_comments(value)));
     }
-    let _ = write!(text, "{}{END}", without_comments(SHELL));
+    // No string of the shell's program contains an indented line.
+    text.extend(without_comments(SHELL).lines().flat_map(|line| [line.trim_start(), "\n"]));
+    text.push_str(END);
     Ok(text)
 }
 

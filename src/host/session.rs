@@ -2,9 +2,10 @@
 
 mod ahead;
 mod download;
+mod job;
 mod lease;
 mod stream;
-use std::fmt::Write as _;
+
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -13,10 +14,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::JoinHandle;
 
-use super::answer::JobProgress;
+pub(crate) use self::job::SentJobs;
 pub use super::answer::{ClockSample, Holder, JobEnd, Lease, Observation};
 use super::boot::{self, Booted, END, Stderr, last_lines};
-use super::cancel::Cancel;
 pub use super::frame::Frame;
 use super::frame::Frames;
 pub use super::options::{SessionOptions, Sudo};
@@ -24,7 +24,6 @@ use super::shell_errors;
 use super::{Deadlines, HostError, HostErrorKind, Transport};
 use crate::resource::{HostName, Sha256Digest};
 use crate::secret::{Secret, SecretId};
-use crate::shell::{JobScript, quote};
 
 /// The standard input of the resident shell; `None` after it was closed.
 pub(super) type ShellInput = Option<Pin<Box<dyn AsyncWrite + Send>>>;
@@ -102,7 +101,7 @@ impl Session {
         u64::try_from((ours.cast_signed() + offset) / 1000).unwrap_or_default()
     }
 
-    /// Runs a read-only script. It creates no files and needs no lease.
+    /// Runs a script and returns its output. The shell needs neither the lease nor a writable disk for it.
     pub async fn gather(&mut self, script: &str, limit: Duration) -> Result<Observation, HostError> {
         let _input = self.send(&gather_request(script, limit)).await?;
         with_timeout(limit + self.deadlines.answer, async {
@@ -118,51 +117,6 @@ impl Session {
             }
         })
         .await
-    }
-
-    /// Runs a job and passes each of its frames to `on_frame`. After `cancel`, the current step still ends, and then
-    /// the session can only be closed.
-    pub async fn job(
-        &mut self,
-        script: &JobScript,
-        cancel: &Cancel,
-        on_frame: &mut (dyn FnMut(&Frame) + Send),
-    ) -> Result<JobEnd, HostError> {
-        let text = job_text(script);
-        let mut input = self.send(&format!("job {} {}\n{text}", script.id, text.len())).await?;
-        let mut progress = JobProgress::new(script);
-        let mut limit =
-            PRECONDITION_LIMIT * u32::try_from(script.guards.len()).unwrap_or(1) + self.deadlines.answer;
-        let mut deadline = Instant::now() + limit;
-        loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let frame = tokio::select! {
-                frame = tokio::time::timeout(left, self.answer()) => frame.map_err(|_| timed_out(limit))??,
-                () = cancel.cancelled(), if input.is_some() => {
-                    *input = None;
-                    continue;
-                }
-            };
-            if !progress.accept(&frame) {
-                return Err(self.unexpected(&frame));
-            }
-            on_frame(&frame);
-            match frame {
-                Frame::Begin(step) => {
-                    limit = script
-                        .steps
-                        .get(step)
-                        .map_or(self.deadlines.answer, |step| step.limit + self.deadlines.answer);
-                    deadline = Instant::now() + limit;
-                }
-                Frame::End(..) => {
-                    limit = self.deadlines.answer;
-                    deadline = Instant::now() + limit;
-                }
-                Frame::Done => return Ok(progress.end),
-                _ => {}
-            }
-        }
     }
 
     /// Reads the value of a secret; `None` if the host does not have it.
@@ -338,26 +292,12 @@ impl Drop for Session {
     }
 }
 
-/// The time limit of a precondition.
-const PRECONDITION_LIMIT: Duration = Duration::from_secs(30);
-
 fn gather_request(script: &str, limit: Duration) -> String {
     format!("gather {} {}\n{script}{END}", seconds(limit), script.len() + END.len())
 }
 
 fn secret_request(id: &SecretId, value: &Secret<String>) -> String {
     format!("store-secret {id} {}\n{}", value.reveal().len(), value.reveal())
-}
-
-fn job_text(script: &JobScript) -> String {
-    let mut text = String::new();
-    for (index, (_, test)) in script.guards.iter().enumerate() {
-        let _ = writeln!(text, "precondition {index} {} {}", seconds(PRECONDITION_LIMIT), quote(test));
-    }
-    for (index, step) in script.steps.iter().enumerate() {
-        let _ = writeln!(text, "step {index} {} {}", seconds(step.limit), quote(&step.text));
-    }
-    text + END
 }
 
 /// Whole seconds, rounded up, because not every `timeout` accepts fractions.

@@ -64,7 +64,7 @@ release() {
         rm -rf "$WORK"
         flock -u 9
     fi
-    leased=''
+    leased='' watchdog_pid=''
 }
 
 # Kills a child process. Not with TERM: a new child still has this shell's handler and would ignore it.
@@ -103,7 +103,7 @@ prelude="CLUSTER='$CLUSTER' RUN='$RUN' STATE='$STATE' WORK='$WORK'
 $prelude"
 eval "$prelude"
 
-# gather LIMIT SIZE: runs a read-only script. It needs neither the lease nor a writable disk. In the script, $now is the
+# gather LIMIT SIZE: runs a script that observes or downloads. It needs neither the lease nor a writable disk. In the script, $now is the
 # time in seconds since the epoch, and $up in seconds since boot.
 gather() {
     read_text "$2"
@@ -199,7 +199,7 @@ lease() {
     stale=''
 }
 
-# job ID SIZE: runs a job. Its text calls precondition and step.
+# job ID SIZE: runs a job. Its text calls precondition, step and next_job.
 job() {
     read_text "$2"
     [ -n "$leased" ] || fatal "a job needs the lease"
@@ -215,6 +215,14 @@ job() {
     [ -s "$WORK/go" ] || stopping=yes
     write_holder - 0
     send "done $job"
+}
+
+# next_job ID: ends the job and starts the next one of the same request. Nothing runs after a job that has not succeeded.
+next_job() {
+    [ -z "$ended" ] || return 0
+    write_holder - 0
+    send "done $job"
+    job=$1
 }
 
 # Sends the output of a step without secrets, at most the last 64 KiB.
@@ -371,6 +379,7 @@ serve() {
             gather) gather "$one" "$two" ;;
             stream) stream "$one" ;;
             lease) lease ;;
+            release) release; exec 9>&- ;;
             job) job "$one" "$two" ;;
             read-secret) send_secret "$one" ;;
             store-secret) store_secret "$one" "$two" ;;

@@ -20,6 +20,17 @@ pub(super) enum Batch {
     Shell(Range<usize>),
 }
 
+impl Batch {
+    /// The index of its first step in the job.
+    pub(super) fn first_step(&self) -> usize {
+        match self {
+            Self::Preconditions => 0,
+            Self::Stage(step) | Self::Wait(step) => *step,
+            Self::Shell(steps) => steps.start,
+        }
+    }
+}
+
 /// The batch that starts with `step`; `None` if the job is done. `is_checked` is whether the preconditions have held.
 pub(super) fn next(job: &Job, is_checked: bool, step: usize) -> Option<Batch> {
     let first = job.steps.get(step)?;

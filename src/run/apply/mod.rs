@@ -1,6 +1,7 @@
 //! Applies plans. No other code changes hosts. It knows no service: each step brings its own shell text.
 
 mod batch;
+mod chain;
 mod conditions;
 mod diagnose;
 mod events;

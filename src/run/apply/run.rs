@@ -3,26 +3,27 @@
 mod settle;
 mod undo;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Instant;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::Semaphore;
 
-use super::batch::{self, Batch};
+use super::batch::Batch;
+use super::chain::{self, BatchScript};
 use super::conditions;
 use super::diagnose::{self, StuckDetector};
 use super::events::{self, EventWriter};
 use super::scheduler::Scheduler;
 use super::stage::{self, StageFailure};
 use super::values::SecretValues;
-use super::wait::{self, NOT_YET};
+use super::wait::NOT_YET;
 use super::{ApplyOutcome, ArtifactSource, Explanation};
 use crate::event::{Event, EventSink, Silent};
 use crate::host::cancel::Cancel;
 use crate::host::fleet::Fleet;
-use crate::host::session::{JobEnd, Session};
+use crate::host::session::{JobEnd, SentJobs, Session};
 use crate::host::{HostError, HostErrorKind};
 use crate::inventory::Inventory;
 use crate::plan::model::{Action, Job, Plan};
@@ -31,11 +32,6 @@ use crate::resource::HostName;
 use crate::secret::{Secret, SecretId};
 use crate::services::is_hindered;
 use crate::shell::{JobScript, Procedure, Reader};
-
-/// How long a host repeats the probe of a wait before it reports.
-const SLICE: Duration = Duration::from_secs(2);
-/// The same if other jobs may need the shell of the host.
-const SHORT_SLICE: Duration = Duration::from_millis(500);
 
 /// What is needed to apply a plan.
 pub struct ApplyContext<'a> {
@@ -81,7 +77,7 @@ pub async fn apply(
         }
         // After a cancellation, running work ends on its own, in a known state.
         match work.next().await {
-            Some(finished) => run.settle(finished),
+            Some(finished) => run.settle(finished, &mut work),
             None => break,
         }
     }
@@ -116,6 +112,8 @@ enum Finished {
         /// How many steps changed something.
         changed: usize,
         diagnosis: Box<Diagnosis>,
+        /// What the shell goes on with.
+        chain: Option<Chain>,
     },
     /// The transfer of an archive to a host. The result is `None` if the transfer was cancelled.
     Transfer { index: usize, step: usize, started: Instant, result: Option<Result<(), StageFailure>> },
@@ -126,6 +124,12 @@ enum Finished {
         session: Option<Session>,
         result: Result<Option<Secret<String>>, HostError>,
     },
+}
+
+/// Batches that were sent to a shell, and that come after the current one.
+struct Chain {
+    sent: SentJobs,
+    rest: VecDeque<BatchScript>,
 }
 
 /// What is known about a failed or waiting step.
@@ -168,14 +172,27 @@ impl<'a> Run<'a> {
                 self.scheduler.next_for_shell(&host, |index| lacks_secrets.contains(&index))
                 && let Some(session) = self.idle.remove(&host)
             {
-                self.start_batch(index, batch, session, work);
+                let next = BatchScript::new(&self.scheduler, self.scripts, index, batch);
+                self.start_batch(next, session, None, work);
             }
         }
     }
 
-    fn start_batch(&mut self, index: usize, batch: Batch, mut session: Session, work: &mut Work<'a>) {
-        self.start(index);
-        let (job, context) = (self.scheduler.job(index), self.context);
+    /// Starts a batch, or follows it if it was `sent` with the batch before it.
+    fn start_batch(
+        &mut self,
+        next: BatchScript,
+        mut session: Session,
+        sent: Option<Chain>,
+        work: &mut Work<'a>,
+    ) {
+        self.start(next.index);
+        let (job, context) = (self.scheduler.job(next.index), self.context);
+        let (sent, rest) = match sent {
+            Some(Chain { sent, rest }) => (Some(sent), rest),
+            None => (None, chain::after(&next, &self.scheduler, self.scripts)),
+        };
+        let BatchScript { index, batch, script } = next;
         let checks_preconditions = !self.scheduler.is_checked(index);
         let connected = self.connected;
         let (run_started, stuck_hosts) = (self.started, self.stuck_hosts.clone());
@@ -183,25 +200,17 @@ impl<'a> Run<'a> {
         // Whether a wait reaches its time limit at the end of this slice.
         let mut is_last_slice = true;
         let mut request = None;
-        let (script, first) = match &batch {
-            Batch::Preconditions | Batch::Stage(_) => (batch::excerpt(&self.scripts[index], 0..0, true), 0),
-            Batch::Shell(steps) => {
-                (batch::excerpt(&self.scripts[index], steps.clone(), checks_preconditions), steps.start)
+        let first = batch.first_step();
+        if let Batch::Wait(step) = batch {
+            let (wait, is_new) = self.scheduler.wait(index);
+            (diagnosis.detector, wait_started) = (wait.detector, wait.started);
+            if is_new {
+                events::step_started(job, step, context.sink);
             }
-            Batch::Wait(step) => {
-                let (wait, is_new) = self.scheduler.wait(index);
-                (diagnosis.detector, wait_started) = (wait.detector, wait.started);
-                if is_new {
-                    events::step_started(job, *step, context.sink);
-                }
-                let longest = if self.scheduler.has_other_jobs(index) { SHORT_SLICE } else { SLICE };
-                let remaining = self.scheduler.remaining_wait(index);
-                let slice = remaining.min(longest);
-                is_last_slice = remaining <= longest;
-                request = request_of(job, *step).map(|(procedure, reader)| (procedure, reader, slice));
-                (wait::slice(&self.scripts[index], *step, batch::after_wait(job, *step), slice), *step)
-            }
-        };
+            let slice = self.scheduler.slice(index);
+            is_last_slice = self.scheduler.remaining_wait(index) <= slice;
+            request = request_of(job, step).map(|(procedure, reader)| (procedure, reader, slice));
+        }
         let secrets = match &batch {
             Batch::Shell(steps) => self.secrets.values(&job.steps[steps.clone()]),
             _ => Vec::new(),
@@ -211,6 +220,7 @@ impl<'a> Run<'a> {
             if matches!(batch, Batch::Wait(_)) {
                 writer = writer.waiting_since(wait_started);
             }
+            let mut chain = None;
             let result = async {
                 if checks_preconditions
                     && let Some(end) = conditions::check_preconditions(&mut session, job).await?
@@ -221,11 +231,16 @@ impl<'a> Run<'a> {
                     session.put_secret_ahead(id, value).await?;
                 }
                 let mut on_frame = |frame: &_| writer.write(frame);
-                let end = match request {
-                    Some((procedure, reader, slice)) => {
-                        conditions::wait(&mut session, job, procedure, reader, slice, context.cancel).await?
-                    }
-                    None => session.job(&script, context.cancel, &mut on_frame).await?,
+                let end = if let Some((procedure, reader, slice)) = request {
+                    conditions::wait(&mut session, job, procedure, reader, slice, context.cancel).await?
+                } else {
+                    let mut sent = match sent {
+                        Some(sent) => sent,
+                        None => session.send_jobs(&script, rest.iter().map(|next| &next.script)).await?,
+                    };
+                    let end = session.follow_job(&mut sent, &script, context.cancel, &mut on_frame).await?;
+                    chain = (end == JobEnd::Done).then_some(Chain { sent, rest });
+                    end
                 };
                 let JobEnd::Failed { step, rc, output } = end else { return Ok(end) };
                 let still_waits = writer.is_waiting && !is_last_slice && matches!(rc, NOT_YET | 124);
@@ -256,7 +271,7 @@ impl<'a> Run<'a> {
                 batch => batch,
             };
             let changed = writer.changed;
-            Finished::Batch { index, batch, session, result, changed, diagnosis }
+            Finished::Batch { index, batch, session, result, changed, diagnosis, chain }
         }));
     }
 

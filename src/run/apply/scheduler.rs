@@ -1,6 +1,7 @@
 //! Decides which batch of which job runs next on each host. Has no side effects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::batch::{self, Batch};
@@ -8,15 +9,24 @@ use super::diagnose::StuckDetector;
 use crate::plan::model::{Job, JobId, Plan};
 use crate::resource::HostName;
 
+/// How long a host repeats the probe of a wait before it reports.
+const SLICE: Duration = Duration::from_secs(2);
+/// The same if other jobs may need the shell of the host.
+const SHORT_SLICE: Duration = Duration::from_millis(500);
+
 /// The progress of all jobs of a plan. Methods identify a job by its index in the plan.
+#[derive(Clone)]
 pub(super) struct Scheduler<'a> {
     plan: &'a Plan,
+    /// For each job, the jobs that it waits for. One that is not in the plan was done before.
+    before: Arc<[Vec<usize>]>,
     jobs: Vec<JobRun>,
     /// How many batches have started.
     started: u64,
 }
 
 /// The progress of a job.
+#[derive(Clone)]
 struct JobRun {
     state: JobState,
     /// Whether its preconditions have held.
@@ -57,7 +67,14 @@ impl<'a> Scheduler<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
         let pending =
             || JobRun { state: JobState::Pending, is_checked: false, step: 0, wait: None, last_batch: 0 };
-        Self { plan, jobs: plan.jobs.iter().map(|_| pending()).collect(), started: 0 }
+        let indexes: BTreeMap<&JobId, usize> = plan.jobs.iter().map(|job| &job.id).zip(0..).collect();
+        let before = |job: &Job| job.after.iter().filter_map(|id| indexes.get(id).copied()).collect();
+        Self {
+            plan,
+            before: plan.jobs.iter().map(before).collect(),
+            jobs: plan.jobs.iter().map(|_| pending()).collect(),
+            started: 0,
+        }
     }
 
     pub(super) fn job(&self, index: usize) -> &'a Job {
@@ -70,11 +87,12 @@ impl<'a> Scheduler<'a> {
             let run = &self.jobs[index];
             let is_ready = match run.state {
                 JobState::Idle => true,
-                JobState::Pending => self.job(index).after.iter().all(|id| self.is_done(id)),
+                JobState::Pending => {
+                    self.before[index].iter().all(|job| self.jobs[*job].state == JobState::Done)
+                }
                 JobState::Running | JobState::Done | JobState::Abandoned => false,
             };
-            let batch = batch::next(self.job(index), run.is_checked, run.step);
-            is_ready.then_some((index, batch?))
+            is_ready.then(|| Some((index, batch::next(self.job(index), run.is_checked, run.step)?)))?
         })
     }
 
@@ -94,8 +112,13 @@ impl<'a> Scheduler<'a> {
             })
     }
 
+    /// How long the next slice of the job's wait is.
+    pub(super) fn slice(&self, index: usize) -> Duration {
+        self.remaining_wait(index).min(if self.has_other_jobs(index) { SHORT_SLICE } else { SLICE })
+    }
+
     /// Whether the host of a job has other unfinished jobs that do not wait for it.
-    pub(super) fn has_other_jobs(&self, index: usize) -> bool {
+    fn has_other_jobs(&self, index: usize) -> bool {
         let own = self.job(index);
         let mut held_back = BTreeSet::from([&own.id]);
         // A job comes after those that it waits for.
@@ -196,15 +219,6 @@ impl<'a> Scheduler<'a> {
         (0..self.jobs.len())
             .filter(|index| !matches!(self.jobs[*index].state, JobState::Done | JobState::Abandoned))
             .map(|index| &self.job(index).host)
-    }
-
-    fn is_done(&self, id: &JobId) -> bool {
-        // A job that is not in the plan was done before.
-        self.plan
-            .jobs
-            .iter()
-            .position(|job| job.id == *id)
-            .is_none_or(|index| self.jobs[index].state == JobState::Done)
     }
 }
 

@@ -59,6 +59,17 @@ impl<'a> SecretValues<'a> {
         self.read.insert((from, id), Some(value));
     }
 
+    /// Remembers the values that these steps have copied to a host, so that they need not be read there.
+    pub(super) fn add_copies(&mut self, host: &HostName, steps: &[Step]) {
+        for step in steps {
+            if let Action::Secret { change: SecretChange::Copy { .. }, .. } = step.action {
+                for (id, value) in self.of_step(step) {
+                    self.read.insert((host.clone(), id), Some(value));
+                }
+            }
+        }
+    }
+
     /// The values to send before these steps. If one is missing, the step that needs it fails.
     pub(super) fn values(&self, steps: &[Step]) -> Vec<(SecretId, Secret<String>)> {
         let all = steps.iter().flat_map(|step| self.of_step(step));

@@ -10,14 +10,14 @@ use kuboard_ha::host::fleet::Fleet;
 use kuboard_ha::host::local::Local;
 use kuboard_ha::host::session::SessionOptions;
 use kuboard_ha::plan::goal::Goal;
-use kuboard_ha::plan::model::{Action, SecretChange};
+use kuboard_ha::plan::model::{Action, Guard, Risk, SecretChange, Step};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::lease;
 use kuboard_ha::run::{OpenRecord, Secrets, Target};
 use kuboard_ha::secret::SecretId;
 use kuboard_ha::shell::RUNTIME;
 
-use super::{Sandbox, job, step};
+use super::{Sandbox, WAIT_FOR_FILE, job, step};
 
 /// Hosts a and b, whose login shells log each session and its input before the shell gets it.
 fn logging_sandbox() -> Sandbox {
@@ -78,6 +78,82 @@ async fn steps_after_a_wait_run_only_if_it_succeeds() {
         outcome.failed.iter().map(|failed| (failed.host.as_str(), failed.step)).collect();
     failed.sort_unstable();
     assert_eq!((failed, sandbox.lines("log")), (vec![("a", 0), ("b", 2)], vec!["once".into()]));
+}
+
+#[tokio::test]
+async fn consecutive_jobs_of_a_host_are_sent_together() {
+    let sandbox = logging_sandbox();
+    let jobs = vec![
+        job("one", "a", &[], vec![sandbox.note("1")]),
+        job("other", "b", &["one@a"], vec![sandbox.call(": >\"$root$word\"", "from-b", 10)]),
+        // It ends only if the end of the first job is reported before.
+        job("two", "a", &["one@a"], vec![sandbox.call(WAIT_FOR_FILE, "from-b", 10), sandbox.note("2")]),
+        job("three", "a", &[], vec![sandbox.note("3"), sandbox.wait("true", "", 10), sandbox.note("4")]),
+    ];
+    let outcome = sandbox.apply(jobs).await;
+    assert!(outcome.is_complete(), "{outcome:?}");
+    assert_eq!((outcome.changed, sandbox.lines("log").concat()), (6, "1234".to_owned()));
+    assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job"]);
+}
+
+#[tokio::test]
+async fn failure_ends_a_request_and_independent_jobs_are_sent_again() {
+    let sandbox = logging_sandbox();
+    let jobs = vec![
+        job("one", "a", &[], vec![sandbox.note("1")]),
+        job("fails", "a", &[], vec![sandbox.call("exit 3", "", 10)]),
+        job("dependent", "a", &["fails@a"], vec![sandbox.note("never")]),
+        job("independent", "a", &[], vec![sandbox.note("2")]),
+    ];
+    let outcome = sandbox.apply(jobs).await;
+    let failed: Vec<_> = outcome.failed.iter().map(|failed| failed.job.as_str()).collect();
+    assert_eq!((failed, sandbox.lines("log").concat()), (vec!["fails@a"], "12".to_owned()));
+    assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job", "gather", "job"]);
+}
+
+#[tokio::test]
+async fn each_job_of_a_request_checks_its_preconditions() {
+    let sandbox = logging_sandbox();
+    let mut guarded = job("guarded", "a", &["one@a"], vec![sandbox.note("never")]);
+    guarded.guards.push(Guard { title: "no log".into(), test: sandbox.procedure("[ ! -e \"$log\" ]", "") });
+    let last = job("last", "a", &[], vec![sandbox.note("never")]);
+    let outcome = sandbox.apply(vec![job("one", "a", &[], vec![sandbox.note("1")]), guarded, last]).await;
+    assert_eq!(outcome.failed_preconditions[0].job.as_str(), "guarded@a");
+    assert_eq!(sandbox.lines("log"), ["1"]);
+    assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job"]);
+}
+
+#[tokio::test]
+async fn restart_and_unrelated_job_after_a_long_one_get_their_own_requests() {
+    let sandbox = logging_sandbox();
+    let jobs = vec![
+        job("one", "a", &[], vec![sandbox.note("a")]),
+        job("restart", "a", &["one@a"], vec![Step { risk: Risk::Restart, ..sandbox.note("a") }]),
+        job("long", "b", &[], vec![sandbox.call("true", "", 600)]),
+        job("unrelated", "b", &[], vec![sandbox.note("b")]),
+    ];
+    assert!(sandbox.apply(jobs).await.is_complete());
+    for host in ["a", "b"] {
+        assert_eq!(requests(&sandbox, host), ["session", "lease", "job", "job"], "{host}");
+    }
+}
+
+#[tokio::test]
+async fn copied_secret_is_not_read_again_from_its_new_host() {
+    let sandbox = logging_sandbox();
+    let token = SecretId::new("token");
+    let secret = |id, change| vec![step(Action::Secret { id, change }, 10)];
+    let from = |host| SecretChange::Copy { from: HostName::new(host) };
+    let jobs = vec![
+        job("generate", "a", &[], secret(token.clone(), SecretChange::Generate { length: 24 })),
+        job("copy", "b", &["generate@a"], secret(token.clone(), from("a"))),
+        job("back", "a", &["copy@b"], secret(token.copy(), from("b"))),
+    ];
+    assert!(sandbox.apply(jobs).await.is_complete());
+    let reads = |host| requests(&sandbox, host).iter().filter(|verb| *verb == "read-secret").count();
+    assert_eq!((reads("a"), reads("b")), (1, 0));
+    let stored = |id: &SecretId| sandbox.lines(&format!("a/state/demo/secrets/{id}")).concat();
+    assert_eq!((stored(&token.copy()), stored(&token).len()), (stored(&token), 24));
 }
 
 #[tokio::test]

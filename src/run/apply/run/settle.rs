@@ -1,6 +1,6 @@
 //! Processes the results of finished work.
 
-use super::{Diagnosis, Finished, Run};
+use super::{Diagnosis, Finished, Run, Work};
 use crate::event::Event;
 use crate::host::HostError;
 use crate::host::session::JobEnd;
@@ -8,20 +8,25 @@ use crate::run::apply::batch::Batch;
 use crate::run::apply::wait::{self, NOT_YET};
 use crate::run::apply::{Explanation, FailedPrecondition, FailureKind, events};
 
-impl Run<'_> {
+impl<'a> Run<'a> {
     /// Processes a result: its job continues, is done or is abandoned.
-    pub(super) fn settle(&mut self, finished: Finished) {
+    pub(super) fn settle(&mut self, finished: Finished, work: &mut Work<'a>) {
         match finished {
-            Finished::Batch { index, batch, session, result, changed, diagnosis } => {
+            Finished::Batch { index, batch, session, result, changed, diagnosis, chain } => {
                 self.outcome.changed += changed;
                 let host = self.scheduler.job(index).host.clone();
                 match result {
                     Ok(end) => {
-                        // A cancellation ends the shell.
-                        if !self.context.cancel.is_cancelled() {
+                        self.settle_batch(index, &batch, end, *diagnosis);
+                        if let Some(mut chain) = chain
+                            && let Some(next) = chain.rest.pop_front()
+                        {
+                            // The host has started it already, even if the run is ending.
+                            self.start_batch(next, session, Some(chain), work);
+                        } else if !self.context.cancel.is_cancelled() {
+                            // A cancellation ends the shell.
                             self.idle.insert(host, session);
                         }
-                        self.settle_batch(index, &batch, end, *diagnosis);
                     }
                     Err(error) => self.settle_error(index, &batch, error),
                 }
@@ -78,7 +83,10 @@ impl Run<'_> {
             (Batch::Wait(step), JobEnd::Failed { rc: NOT_YET | 124, output, .. }) => {
                 self.settle_wait(index, *step, &output, diagnosis);
             }
-            (Batch::Shell(steps), JobEnd::Done) => self.advance(index, steps.end),
+            (Batch::Shell(steps), JobEnd::Done) => {
+                self.secrets.add_copies(&job.host, &job.steps[steps.clone()]);
+                self.advance(index, steps.end);
+            }
             (Batch::Preconditions | Batch::Stage(_), JobEnd::Done) => self.advance(index, 0),
             (Batch::Wait(step), JobEnd::Failed { rc, output, .. }) => {
                 self.settle_status(index, *step, rc, &output, diagnosis.explanation);
@@ -126,12 +134,7 @@ impl Run<'_> {
         if error.kind.is_retryable() {
             self.disconnected(index, error);
         } else {
-            let step = match batch {
-                Batch::Preconditions => 0,
-                Batch::Stage(step) | Batch::Wait(step) => *step,
-                Batch::Shell(steps) => steps.start,
-            };
-            let message = error.message.clone();
+            let (step, message) = (batch.first_step(), error.message.clone());
             self.failed(index, step, message, "", Explanation::default(), FailureKind::Host(error));
         }
     }
