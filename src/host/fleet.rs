@@ -151,10 +151,12 @@ impl Fleet {
         Opening(tokio::spawn(async move { fleet.open(&name, &Silent).await }))
     }
 
-    /// Opens a spare session on each of these hosts, so that a later transfer does not wait for a new shell.
+    /// Opens a spare session on each of these hosts that has none, so that a later transfer does not wait for a new shell.
     pub(crate) fn open_spares<'h>(&self, hosts: impl IntoIterator<Item = &'h HostName>) {
-        let spares = hosts.into_iter().map(|name| (name.clone(), self.start_opening(name))).collect();
-        *self.spares.lock().unwrap_or_else(PoisonError::into_inner) = spares;
+        let mut spares = self.spares.lock().unwrap_or_else(PoisonError::into_inner);
+        for name in hosts {
+            spares.entry(name.clone()).or_insert_with(|| self.start_opening(name));
+        }
     }
 
     /// Ends the spare sessions that were not taken.

@@ -33,8 +33,8 @@ use crate::host::session::{Session, SessionOptions, Sudo};
 use crate::host::ssh::askpass::Password;
 use crate::host::ssh::{SshClient, SshTransport};
 use crate::host::{HostError, Transport};
-use crate::inventory::Inventory;
 use crate::inventory::model::{SecretSource, Ssh};
+use crate::inventory::{Inventory, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
 use crate::resource::HostName;
@@ -66,6 +66,8 @@ pub struct Hosts<'a> {
     /// The only changes that the run may make.
     pub(crate) reviewed: Option<SavedPlan>,
     pub(crate) disk_speed: DiskSpeed,
+    /// Whether the command installs what the hosts lack.
+    pub(crate) installs: bool,
 }
 
 impl<'a> Hosts<'a> {
@@ -116,6 +118,7 @@ impl<'a> Hosts<'a> {
             files: OpenFiles::new(),
             reviewed: None,
             disk_speed: DiskSpeed::default(),
+            installs: false,
         }
     }
 
@@ -231,12 +234,20 @@ impl Cluster for Hosts<'_> {
             facts.hosts.insert(name, observation.state);
         }
         self.disk_speed.complete(&mut facts);
+        let mut reached = facts.hosts.keys().filter_map(|host| facts.host(host));
+        self.is_first_run = reached.all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
+        if self.installs && self.is_first_run {
+            // These hosts will get archives. Their sessions open during the tests below.
+            let receivers =
+                [Service::Etcd, Service::Questdb].map(|service| service.hosts(self.target.inventory));
+            self.fleet.open_spares(
+                receivers.into_iter().flatten().filter(|host| self.sessions.contains_key(*host)),
+            );
+        }
         if self.options.test_network {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
             facts.connections = network::test(&mut self.sessions, self.target.inventory, &facts).await;
         }
-        let mut reached = facts.hosts.keys().filter_map(|host| facts.host(host));
-        self.is_first_run = reached.all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
         if self.record.is_none() && self.target.goal.applies_inventory() {
             self.undone = self.target.undone_changes(&facts);
             self.is_new_inventory = !is_current(&facts);

@@ -128,6 +128,7 @@ impl Platform for SshPlatform<'_> {
         // Only `up` tests the network, and only it installs members.
         if self.options(phase).test_network {
             hosts.disk_speed = DiskSpeed::new(FsyncSource::Test);
+            hosts.installs = true;
         }
         let cancel = &self.options.cancel;
         let screen =

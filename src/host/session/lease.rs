@@ -30,7 +30,16 @@ impl Session {
         Ok(answer)
     }
 
-    /// Whether it has taken the lease, which it keeps until its shell ends.
+    /// Gives the lease back. The shell does not answer this.
+    pub(crate) async fn release(&mut self) -> Result<(), HostError> {
+        let _input = self.send("release\n").await?;
+        if let Some(ping_task) = self.ping_task.take() {
+            ping_task.abort();
+        }
+        Ok(())
+    }
+
+    /// Whether it holds the lease.
     pub(crate) fn is_leased(&self) -> bool {
         self.ping_task.is_some()
     }

@@ -50,18 +50,21 @@ const SLACK: Duration = Duration::from_secs(10);
 /// Takes the leases of all hosts, or returns at least one error. `true` means that the facts are outdated: another run held a lease
 /// since the last observation.
 ///
-/// The first host by name comes first and then all others at once. So if two runs start together, one of them gets all leases.
+/// All hosts are asked at once, and the first one by name decides. A run that does not get its lease gives the others back until it does. So if two
+/// runs start together, one of them gets all leases.
 pub async fn lease(
     sessions: &mut BTreeMap<HostName, Session>,
     sink: &dyn EventSink,
     cancel: &Cancel,
 ) -> Result<bool, Vec<LeaseError>> {
     let (mut stale, mut errors) = (false, Vec::new());
-    let mut all = sessions.values_mut().peekable();
-    if let Some(first) = all.next_if(|first| !first.is_leased()) {
+    let mut asked = join_all(sessions.values_mut().map(LeaseRequest::send)).await;
+    if asked.first().is_some_and(|first| !first.is_granted()) {
+        let first = asked.remove(0);
+        join_all(asked.iter_mut().map(LeaseRequest::withdraw)).await;
         stale |= lease_host(first, sink, cancel).await.map_err(|error| vec![error])?;
     }
-    for answer in join_all(all.map(|session| lease_host(session, sink, cancel))).await {
+    for answer in join_all(asked.into_iter().map(|request| lease_host(request, sink, cancel))).await {
         match answer {
             Ok(is_stale) => stale |= is_stale,
             Err(error) => errors.push(error),
@@ -70,18 +73,46 @@ pub async fn lease(
     if errors.is_empty() { Ok(stale) } else { Err(errors) }
 }
 
+/// The first request for the lease of a host.
+struct LeaseRequest<'s> {
+    session: &'s mut Session,
+    /// Whether the session had the lease before.
+    was_leased: bool,
+    /// `None` if the host must be asked again.
+    answer: Option<Result<Lease, HostError>>,
+}
+
+impl<'s> LeaseRequest<'s> {
+    async fn send(session: &'s mut Session) -> Self {
+        Self { was_leased: session.is_leased(), answer: Some(session.lease().await), session }
+    }
+
+    fn is_granted(&self) -> bool {
+        matches!(self.answer, Some(Ok(Lease::Leased { .. })))
+    }
+
+    /// Gives back a lease that this request has taken.
+    async fn withdraw(&mut self) {
+        if self.is_granted() && !self.was_leased {
+            self.answer = self.session.release().await.err().map(Err);
+        }
+    }
+}
+
 /// Takes one lease. If a dead run left a step running, waits until the step ends. If the other run is alive, fails.
 async fn lease_host(
-    session: &mut Session,
+    LeaseRequest { session, mut answer, .. }: LeaseRequest<'_>,
     sink: &dyn EventSink,
     cancel: &Cancel,
 ) -> Result<bool, LeaseError> {
     let host = session.host().clone();
     let mut last: Option<(Holder, Instant)> = None;
     loop {
-        let answer =
-            session.lease().await.map_err(|source| LeaseError::Host { host: host.clone(), source })?;
-        let holder = match answer {
+        let answer = match answer.take() {
+            Some(answer) => answer,
+            None => session.lease().await,
+        };
+        let holder = match answer.map_err(|source| LeaseError::Host { host: host.clone(), source })? {
             Lease::Leased { stale } => return Ok(stale || last.is_some()),
             Lease::Busy(holder) => holder,
         };

@@ -80,6 +80,41 @@ async fn lease_reports_a_live_run_and_waits_for_an_orphan() {
 }
 
 #[tokio::test]
+async fn run_that_waits_for_the_first_host_leaves_the_others_free() {
+    let mut sandbox = Sandbox::new(&["a", "b"]);
+    let mut winner = sandbox.sessions().await;
+    winner.get_mut(&HostName::new("a")).unwrap().lease().await.unwrap();
+    sandbox.fleet = Sandbox::fleet(&sandbox.root, &["a", "b"], "r2");
+    let mut loser = sandbox.sessions().await;
+    let finishing = async {
+        let is_waiting = |event: &Event| matches!(event, Event::LeaseAwaited { .. }).then(String::new);
+        while sandbox.events_matching(is_waiting).is_empty() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        lease(&mut winner, &Silent, &Cancel::new()).await.unwrap();
+        drop(winner);
+    };
+    let (stale, ()) = tokio::join!(lease(&mut loser, &sandbox.events, &sandbox.cancel), finishing);
+    assert!(stale.unwrap());
+    let outcome =
+        sandbox.apply_with(vec![job("work", "b", &[], vec![sandbox.note("done")])], &mut loser).await;
+    assert_eq!((outcome.is_complete(), sandbox.lines("log")), (true, vec!["done".to_owned()]));
+}
+
+#[tokio::test]
+async fn runs_that_start_together_do_not_lock_each_other_out() {
+    let hosts = ["a", "b", "c"];
+    let mut sandbox = Sandbox::new(&hosts);
+    let one = sandbox.sessions().await;
+    sandbox.fleet = Sandbox::fleet(&sandbox.root, &hosts, "r2");
+    let other = sandbox.sessions().await;
+    // Each run ends as soon as it has all leases.
+    let run = async |mut sessions| lease(&mut sessions, &Silent, &Cancel::new()).await;
+    let (one, other) = tokio::join!(run(one), run(other));
+    assert!(one.is_ok() && other.is_ok(), "{one:?} {other:?}");
+}
+
+#[tokio::test]
 async fn every_host_without_a_lease_is_reported() {
     let open = async |name: &str, answer: &[Act]| {
         let mut acts = hello();
