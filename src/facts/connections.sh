@@ -38,7 +38,7 @@ try_connect() {
 	address=$1 port=$2
 	shift 2
 	# shellcheck disable=SC2016  # bash expands its own arguments
-	"$@" timeout 2 bash -c 'until (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; do sleep 0.1; done' - "$address" "$port"
+	"$@" timeout 2 bash -c 'until (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; do sleep 0.03; done' - "$address" "$port"
 }
 
 # connect HOST ADDRESS PORT: prints `tcp HOST PORT yes|no`.

@@ -70,7 +70,7 @@ secret_url() {
 		'') ;;
 		2d | 2e | 5f | 7e | 3[0-9] | 4[1-9a-f] | 5[0-9a] | 6[1-9a-f] | 7[0-9a])
 			# shellcheck disable=SC2059  # the format is the byte itself
-			printf "\\$(printf '%03o' "0x$byte")" ;;
+			printf "\\$((0x$byte / 64))$((0x$byte / 8 % 8))$((0x$byte % 8))" ;;
 		*) printf '%%%s' "$byte" ;;
 		esac
 	done
@@ -491,7 +491,7 @@ inflate() {
 import sys, zlib
 data, member = b"", None
 while True:
-    data = data or sys.stdin.buffer.read(65536)
+    data = data or sys.stdin.buffer.read(16384)
     if not data:
         break
     if not member or member.eof:
@@ -612,7 +612,8 @@ image_load() {
 	is_unchanged "$1"
 	note_created image "${3:-$2}"
 	image_loaded=$(docker load -q -i "$STATE/stage/$1")
-	docker image inspect "$2" >/dev/null 2>&1 || docker image inspect "${3:-$2}" >/dev/null 2>&1 ||
+	[ "$image_loaded" = "Loaded image: $2" ] ||
+		docker image inspect "$2" >/dev/null 2>&1 || docker image inspect "${3:-$2}" >/dev/null 2>&1 ||
 		fail "the archive holds no image named $2 but: $image_loaded"
 	rm -f "$STATE/stage/$1"
 }
