@@ -71,7 +71,7 @@ pub struct PlanBuilder<'a> {
     pub goal: &'a Goal,
     /// Whether the rest is planned from new facts, after the jobs so far.
     pub is_first_part: bool,
-    /// The jobs after which etcd serves clients, if only empty members join between them and [`Milestone::StoreReady`].
+    /// The jobs after which etcd serves clients, if no member stops between them and [`Milestone::StoreReady`].
     pub(crate) store_serving: Option<Vec<JobId>>,
 }
 

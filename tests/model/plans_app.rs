@@ -94,11 +94,12 @@ fn other_replicas_start_together_after_the_first_has_written_its_keys() {
             assert!(needed.contains(&format!("etcd.start@{host}")), "{host}: {needed:?}");
         }
         assert!(!needed.iter().any(|id| id.starts_with("etcd.form@")), "{needed:?}");
-        assert!(before(&planning, keys).iter().any(|id| id.starts_with("etcd.settle@")));
+        assert!(before(&planning, keys).iter().any(|id| id.starts_with("etcd.form@")));
         assert!(needed.contains("questdb.start@questdb"));
         for host in &inventory.kuboard.hosts {
             let ready = job(&planning, &format!("kuboard.ready@{host}"));
             assert!(before(&planning, ready).contains("questdb.start@questdb"));
+            assert!(before(&planning, ready).iter().any(|id| id.starts_with("etcd.settle@")));
             assert!(before(&planning, ready).contains(&format!("kuboard.run@{host}")));
         }
     }

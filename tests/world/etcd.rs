@@ -110,7 +110,15 @@ impl World {
         };
         let (unit, environment) = (text(ETCD_UNIT).unwrap_or_default(), text(ETCD_ENV));
         let etcd = self.etcd.get(host).cloned().unwrap_or_default();
-        if etcd.process.is_some() || etcd.log.is_none() && unit.contains("AssertPathExistsGlob=") {
+        let exists = |path: &str| {
+            matches!(
+                self.facts.host(host).and_then(|host| host.files.get(path)),
+                Some(Observed::Known(Some(_)))
+            )
+        };
+        let is_allowed = unit.lines().filter_map(|line| line.strip_prefix("AssertPathExists=|")).any(exists);
+        let needs_data = unit.contains("AssertPathExistsGlob=") && !is_allowed;
+        if etcd.process.is_some() || etcd.log.is_none() && needs_data {
             return;
         }
         let Some(environment) = environment.map(|text| parsed(&text)) else { return };

@@ -242,11 +242,8 @@ fn schedule(
 ) {
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty();
     let mut job = builder.job("backup.install", STAGE, host);
-    job.after_milestone(Milestone::StoreReady);
-    if is_new {
-        // There is no data yet. The first replica waits for QuestDB, whose start may need the same processors.
-        job.after_milestone(Milestone::AuditReady);
-    }
+    // The hosts of a new cluster are idle during its first election.
+    job.after_milestone(if is_new { Milestone::StoreStarting } else { Milestone::StoreReady });
     let inventory = job.inventory();
     let services = [Service::Kuboard, Service::Questdb, Service::LoadBalancer].into_iter();
     job.secret_copies(services.flat_map(|service| service.hosts(inventory)));
@@ -263,7 +260,7 @@ fn schedule(
     identity.record_installation(&mut job);
     let installed = job.done();
     let mut job = builder.job("backup.schedule", STAGE, host);
-    job.after([&installed]).after_milestone(Milestone::ReplicaReady);
+    job.after([&installed]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::ReplicaReady);
     identity.record_baseline(&mut job, host);
     start(&mut job, TIMER, &format!("to take a backup every {} h", inventory.backup.every));
     job.done();

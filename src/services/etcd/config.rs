@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use minijinja::context;
+use minijinja::{Value, context};
 
 use super::tls::Listeners;
 use super::{ENV_FILE, url};
 use crate::facts::model::HostFacts;
 use crate::inventory::ports::metrics_source;
 use crate::inventory::{Inventory, Service};
+use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName};
 use crate::template;
@@ -79,14 +80,24 @@ pub(super) fn env_with(
     render(template!("etcd/etcd.env"), &values)
 }
 
-/// `/etc/systemd/system/etcd.service`. With `Existing`, it asserts that there is data.
+/// `/etc/systemd/system/etcd.service` for one state. With `Existing`, it asserts that there is data.
 pub fn unit(inventory: &Inventory, state: InitialState<'_>) -> Result<Content, RenderError> {
-    let values = context! {
-        cluster => &inventory.cluster,
-        data_dir => inventory.etcd.data_dir.replace('%', "%%"),
-        settled => state == InitialState::Existing,
-    };
-    render(template!("etcd/etcd.service"), &values)
+    unit_with(inventory, context! { settled => state == InitialState::Existing })
+}
+
+/// The unit for all states: it asserts that there is data, unless [`first_start_file`] exists. So a new state needs no reload of systemd.
+pub(super) fn member_unit(inventory: &Inventory) -> Result<Content, RenderError> {
+    unit_with(inventory, context! { first_start => first_start_file(inventory) })
+}
+
+fn unit_with(inventory: &Inventory, assertion: Value) -> Result<Content, RenderError> {
+    let data_dir = inventory.etcd.data_dir.replace('%', "%%");
+    render(template!("etcd/etcd.service"), &context! { cluster => &inventory.cluster, data_dir, ..assertion })
+}
+
+/// The file that allows a member to start without data.
+pub(super) fn first_start_file(inventory: &Inventory) -> String {
+    format!("{}/etcd-first-start", manual::state(inventory))
 }
 
 /// The expected environment of the running process, without the variables that only a first start reads.
@@ -254,5 +265,14 @@ mod tests {
         let glob = "AssertPathExistsGlob=/data/100%%/etcd/member/wal/*.wal\n";
         assert!(unit(&inventory, InitialState::Existing).unwrap().masked().contains(glob));
         assert!(!unit(&inventory, InitialState::New).unwrap().masked().contains("Assert"));
+    }
+
+    #[test]
+    fn unit_of_a_member_needs_data_or_the_file_of_a_first_start() {
+        let inventory = members(1);
+        let unit = member_unit(&inventory).unwrap().masked();
+        let assertions: Vec<&str> = unit.lines().filter(|line| line.starts_with("Assert")).collect();
+        let file = format!("AssertPathExists=|/var/lib/kuboard-ha/{}/etcd-first-start", inventory.cluster);
+        assert_eq!(assertions, ["AssertPathExistsGlob=|/var/lib/etcd/member/wal/*.wal", &file]);
     }
 }

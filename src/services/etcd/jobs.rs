@@ -15,7 +15,7 @@ use super::member_view::MemberView;
 use super::questions;
 use super::repair::needs_replacement;
 use super::tls::{certificates, switch};
-use super::{BOOTSTRAP, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER};
+use super::{BOOTSTRAP, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::secrets::SecretWanted;
@@ -64,9 +64,12 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
     let settled = planner.settle(&formed);
     let settled = planner.leave_downgrade_mode(settled);
     // All other members must accept connections from a new member before it joins.
-    let serving = [settled, admitted].concat();
-    if planner.only_adds_members() && !switch::is_pending(planner.builder) {
-        planner.builder.store_serving = Some(serving.clone());
+    let serving = [&settled[..], &admitted].concat();
+    if !switch::is_pending(planner.builder) {
+        planner.builder.store_serving = match assessment.verdict {
+            ClusterState::Fresh => Some([formed, admitted].concat()),
+            _ => planner.only_adds_members().then(|| serving.clone()),
+        };
     }
     let repaired = planner.repair(&serving);
     planner.roll(&repaired);
@@ -153,8 +156,13 @@ impl EtcdPlanner<'_, '_> {
         let down: Vec<HostName> =
             self.members.iter().filter(|host| self.needs_start(host)).cloned().collect();
         // Members with data start first: they know whether an empty member has ever served.
-        let (empty, with_data): (Vec<HostName>, Vec<HostName>) =
+        let (mut empty, with_data): (Vec<HostName>, Vec<HostName>) =
             down.into_iter().partition(|host| self.lacks_data(host));
+        // A member of a new cluster asks the others in the order of their URLs until one answers. So only the first one has to be up.
+        let is_new = self.starting_state() == InitialState::New;
+        if is_new {
+            empty.sort_by_key(|host| peer_url(self.builder.inventory, host));
+        }
         let holders: Vec<HostName> =
             self.members.iter().filter(|host| !self.lacks_data(host)).cloned().collect();
         let configured: Vec<JobId> =
@@ -166,10 +174,11 @@ impl EtcdPlanner<'_, '_> {
         }
         let before: Vec<JobId> = started.values().cloned().collect();
         for (index, host) in empty.iter().enumerate() {
-            let job = self.start_empty(host, &holders, &empty[..index], &configured, &before);
+            let earlier = &empty[..if is_new { index.min(1) } else { index }];
+            let job = self.start_empty(host, &holders, earlier, &configured, &before);
             started.insert(host.clone(), job);
         }
-        if self.starting_state() == InitialState::New {
+        if is_new {
             for job in started.values() {
                 self.builder.provide(Milestone::StoreStarting, job.clone());
             }

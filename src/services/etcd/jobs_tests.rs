@@ -3,7 +3,7 @@ use super::super::{CLUSTER_ID, config};
 use super::*;
 use crate::facts::model::{Active, Observed};
 use crate::facts::service::RunningEtcd;
-use crate::plan::model::Severity;
+use crate::plan::model::{Action, Severity};
 
 /// Applies the plan. The next plan must be empty.
 fn converges(fixture: &Fixture) -> Fixture {
@@ -48,6 +48,7 @@ etcd.configure@etcd1 <- etcd.admit@etcd1 etcd.install@etcd1 secret.etcd-token@et
   link:/usr/local/bin/etcdutl: missing
   file:/etc/etcd.env: missing
   file:/etc/systemd/system/etcd.service: missing
+  file:/var/lib/kuboard-ha/kuboard/etcd-first-start: missing
   unit:etcd.service: so that it starts at boot
   unit:etcd.service: the unit files have changed
 etcd.start@etcd1 <- etcd.configure@etcd1
@@ -57,12 +58,10 @@ etcd.form@etcd1 <- etcd.start@etcd1
   etcd:member: all members must take part before the next change
 etcd.settle@etcd1 <- etcd.admit@etcd1 etcd.form@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
   ? the cluster has quorum
+  file:/var/lib/kuboard-ha/kuboard/etcd-first-start: the member must not start without its data
   file:/etc/etcd.env: ETCD_INITIAL_CLUSTER_STATE new -> existing
-  file:/etc/systemd/system/etcd.service: AssertPathExistsGlob added
   manifest:etcd/disk: missing
   manifest:etcd/cluster-id: missing
-etcd.unit@etcd1 <- etcd.settle@etcd1
-  unit:etcd.service: the unit files have changed
 "
     );
     converges(&fixture);
@@ -86,6 +85,19 @@ fn members_start_and_settle_together() {
         }
         converges(&fixture);
     }
+}
+
+#[test]
+fn new_members_wait_only_for_the_one_that_etcd_asks_first() {
+    let mut fixture = Fixture::bare(5);
+    // As text, this address comes before 10.99.16.11.
+    fixture.inventory.hosts.get_mut(&host(4)).unwrap().address = "10.99.16.100".parse().unwrap();
+    let (plan, _) = fixture.plan();
+    let awaited = plan.steps().filter_map(|(job, step)| match &step.action {
+        Action::Await(probe) => Some(format!("{} {}", job.host, probe.args.get("earlier")?)),
+        _ => None,
+    });
+    assert_eq!(awaited.collect::<Vec<_>>(), [1, 2, 3, 5].map(|number| format!("etcd{number} 10.99.16.100")));
 }
 
 #[test]
@@ -223,7 +235,7 @@ fn settling_needs_no_restart() {
     }
     let (plan, _) = fixture.plan();
     let text = listing(&plan);
-    assert_eq!(plan.jobs.len(), 6, "{text}");
+    assert_eq!(plan.jobs.len(), 3, "{text}");
     assert!(text.contains("ETCD_INITIAL_CLUSTER_STATE new -> existing"), "{text}");
     assert_eq!(plan.risk(), Risk::None, "{text}");
     let after = converges(&fixture);

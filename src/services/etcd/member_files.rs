@@ -7,7 +7,9 @@ use super::{CURRENT, ENV_FILE, PROGRAMS, UNIT_FILE, USER};
 use crate::inventory::Inventory;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
-use crate::resource::{Artifact, HostName};
+use crate::resource::{Artifact, Content, HostName};
+
+const FIRST_START: &str = "While this file exists, etcd may start without data.\n";
 
 pub(super) fn links(job: &mut JobBuilder<'_, '_>, artifact: &Artifact) {
     job.link(CURRENT, &directory(artifact));
@@ -16,7 +18,7 @@ pub(super) fn links(job: &mut JobBuilder<'_, '_>, artifact: &Artifact) {
     }
 }
 
-/// Adds the steps that write the environment file and the unit. The member keeps its schemes.
+/// Adds the steps that write the environment file and the unit, and allow or forbid a start without data. The member keeps its schemes.
 pub(super) fn files(
     job: &mut JobBuilder<'_, '_>,
     inventory: &Inventory,
@@ -35,12 +37,20 @@ pub(super) fn files_with(
     listeners: Listeners,
 ) {
     let inventory = job.inventory();
-    match (config::env_with(inventory, host, state, listeners), config::unit(inventory, state)) {
+    match (config::env_with(inventory, host, state, listeners), config::member_unit(inventory)) {
         (Ok(env), Ok(unit)) => {
             listeners.record(job);
+            let first_start = config::first_start_file(inventory);
+            if state == InitialState::Existing {
+                job.no_file(&first_start, "the member must not start without its data");
+            }
             let owner = format!("root:{USER}");
             job.file(FileWanted { owner, ..FileWanted::new(ENV_FILE, 0o640, env) });
             job.file(FileWanted::new(UNIT_FILE, 0o644, unit));
+            // Last, so that a reboot cannot start an empty member with its old settings.
+            if state != InitialState::Existing {
+                job.file(FileWanted::new(&first_start, 0o600, Content::text(FIRST_START)));
+            }
         }
         (Err(error), _) | (_, Err(error)) => job.defect("etcd.template", &error),
     }

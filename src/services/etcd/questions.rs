@@ -114,8 +114,9 @@ pub(super) fn argument<'p>(asked: &'p Procedure, name: &str) -> &'p str {
     asked.args.get(name).map(String::as_str).unwrap_or_default()
 }
 
+/// The last answer of `who`.
 fn answer_of<'a>(answers: &'a [(&str, HttpAnswer<'a>)], who: &str) -> &'a HttpAnswer<'a> {
-    answers.iter().find(|(name, _)| *name == who).map_or(&HttpAnswer::Silent, |(_, answer)| answer)
+    answers.iter().rfind(|(name, _)| *name == who).map_or(&HttpAnswer::Silent, |(_, answer)| answer)
 }
 
 fn entry<'l>(list: &'l [Member], url: &str) -> Option<&'l Member> {
@@ -138,6 +139,13 @@ mod tests {
     fn asked(args: &[(&'static str, &str)]) -> Procedure {
         let args = args.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
         Procedure { args, ..Procedure::new("etcd.test", "", []) }
+    }
+
+    #[test]
+    fn later_answer_replaces_an_earlier_one() {
+        let answers =
+            answers("from peers\nexit 7\nfrom health\nexit 7\nfrom peers\nHTTP/1.0 200 OK\r\n\r\n[]");
+        assert!(matches!(answer_of(&answers, "peers"), HttpAnswer::Given { code: 200, .. }));
     }
 
     fn given(body: &str) -> String {

@@ -127,8 +127,7 @@ fn roll(
         let first = first_start && started.is_none();
         let duties = Duties { writes_keys: first, creates_table: needs_table && done.is_empty() };
         let deployed = deploy(builder, host, shared, &image, started.as_ref(), duties);
-        // The other replicas wait for the first one, so its watch starts after it.
-        watched.push((host.clone(), if first { deployed.started.clone() } else { deployed.prepared }));
+        watched.push((host.clone(), deployed.prepared));
         if first {
             started = Some(deployed.started);
         }

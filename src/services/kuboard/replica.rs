@@ -149,13 +149,17 @@ pub fn deploy(
     let etcd_is_starting =
         first && !inventory.uses_etcd_proxy() && !builder.milestone(Milestone::StoreStarting).is_empty();
     // A replica must not start before its proxy, which is part of `StoreReady`.
-    let before_joins = builder.store_serving.clone().filter(|_| !inventory.uses_etcd_proxy());
+    let serving = builder.store_serving.clone().filter(|_| !inventory.uses_etcd_proxy());
+    let after_etcd = |job: &mut JobBuilder<'_, '_>| match &serving {
+        Some(serving) => drop(job.after(serving)),
+        None => drop(job.after_milestone(Milestone::StoreReady)),
+    };
     let mut job = builder.job("kuboard.run", STAGE, host);
     job.after(std::iter::once(&prepared).chain(started));
-    if let Some(serving) = &before_joins {
-        job.after(serving);
+    if etcd_is_starting {
+        job.after_milestone(Milestone::StoreStarting);
     } else {
-        job.after_milestone(if etcd_is_starting { Milestone::StoreStarting } else { Milestone::StoreReady });
+        after_etcd(&mut job);
     }
     if creates_table {
         job.after_milestone(Milestone::AuditReady);
@@ -166,14 +170,14 @@ pub fn deploy(
     let is_external = inventory.external_etcd.is_some();
     if first && !working && !is_external {
         let mut job = builder.job("kuboard.keys", STAGE, host);
-        job.after([&started]).after_milestone(Milestone::StoreReady);
+        after_etcd(job.after([&started]));
         let reason = Reason::Needed("a second new replica would write them too".to_owned());
         job.wait(ResourceId::new("kuboard", "keys"), keys(inventory, host, &shared.members), reason, READY);
         started = job.done();
     }
     let mut job = builder.job("kuboard.ready", STAGE, host);
     job.after([&started]).after_milestone(Milestone::AuditReady);
-    if before_joins.is_some() {
+    if serving.is_some() {
         // A replica that works connects to every member.
         job.after_milestone(Milestone::StoreReady);
     }

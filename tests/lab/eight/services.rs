@@ -42,11 +42,13 @@ pub fn etcd(lab: &Lab) {
             "UnitFileState=enabled\n",
             "User=etcd\n",
             "ActiveState=active\n",
-            "\nAssertPathExistsGlob=/var/lib/etcd/member/wal/*.wal\n",
+            "\nAssertPathExistsGlob=|/var/lib/etcd/member/wal/*.wal\n",
             "\netcd:etcd 700\n",
         ] {
             assert!(unit.contains(word), "{member}: no {word:?} in\n{unit}");
         }
+        let first_start = unit.lines().find_map(|line| line.strip_prefix("AssertPathExists=|")).unwrap();
+        lab.exec(member, &format!("test ! -e {first_start}"));
         assert!(unit.contains(" 640\n"), "the mode of /etc/etcd.env must be 0640:\n{unit}");
     }
     leaders.dedup();
