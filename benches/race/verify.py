@@ -19,7 +19,7 @@ def services(machines, password):
         environment = lab.on(name, "cat /etc/etcd.env")
         expect("ETCD_INITIAL_CLUSTER_STATE=existing" in environment.replace('"', ""), f"{name} does not have the state `existing`")
         wanted = f"ETCD_SNAPSHOT_COUNT={machines.snapshot_count}"
-        process = lab.on(name, "tr '\\0' '\\n' < /proc/$(pidof etcd)/environ")
+        process = lab.on(name, "tr '\\0' '\\n' < /proc/$(systemctl show -p MainPID --value etcd)/environ")
         expect(wanted in process.replace('"', ""), f"{name} is not running with {wanted}")
     (questdb,) = machines.addresses("questdb")
     with psycopg.connect(host=questdb, port=8812, user="admin", password=password, dbname="qdb") as session:
