@@ -32,7 +32,7 @@ pub fn script(job: &Job, transfer: Transfer) -> JobScript {
                     (Action::Unit { unit, change: UnitChange::Enable, .. }, Some(next))
                         if is_reload(next) =>
                     {
-                        // The next step reloads the units. A second reload here would double the time.
+                        // The next step reloads the units if the unit needs that. Its new link is only read at boot.
                         format!("systemctl enable --quiet --no-reload {}", quote(unit))
                     }
                     (step, _) => action(step, transfer),

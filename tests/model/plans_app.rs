@@ -69,6 +69,21 @@ fn sizes() -> Vec<Inventory> {
 }
 
 #[test]
+fn running_systemd_learns_that_docker_starts_the_boot_unit() {
+    for inventory in sizes() {
+        let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+        for host in &inventory.kuboard.hosts {
+            let prepare = job(&planning, &format!("kuboard.prepare@{host}"));
+            let steps = kuboard_ha::plan::script::script(prepare, inventory.transfer).steps;
+            let lines = steps.iter().flat_map(|step| step.text.lines());
+            let enables: Vec<&str> =
+                lines.filter(|line| line.starts_with("systemctl enable") && line.contains("boot")).collect();
+            assert_eq!(enables, ["systemctl enable --quiet 'kuboard-boot.service'"], "{host}");
+        }
+    }
+}
+
+#[test]
 fn other_replicas_start_together_after_the_first_has_written_its_keys() {
     for inventory in sizes() {
         let facts = world::bare(&inventory);

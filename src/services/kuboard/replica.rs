@@ -316,8 +316,9 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     let admin = format!("kind: KuboardAdminConfig\netcd:\n  endpoints: \"{endpoints}\"\n");
     job.file(FileWanted::new(ADMIN_FILE, 0o644, Content::text(admin)));
     job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));
-    job.enabled(BOOT_UNIT);
     job.reloaded_units(BOOT_UNIT);
+    // Last, so that this step reloads systemd. Otherwise a restart of Docker would not start the unit before the next boot.
+    job.enabled(BOOT_UNIT);
 }
 
 fn spec(
