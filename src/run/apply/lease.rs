@@ -50,8 +50,8 @@ const SLACK: Duration = Duration::from_secs(10);
 /// Takes the leases of all hosts, or returns at least one error. `true` means that the facts are outdated: another run held a lease
 /// since the last observation.
 ///
-/// All hosts are asked at once, and the first one by name decides. A run that does not get its lease gives the others back until it does. So if two
-/// runs start together, one of them gets all leases.
+/// All hosts are asked at once. While a run waits for the first host by name, it gives the other leases back. So if two runs start
+/// together, one of them gets all leases.
 pub async fn lease(
     sessions: &mut BTreeMap<HostName, Session>,
     sink: &dyn EventSink,
@@ -91,10 +91,14 @@ impl<'s> LeaseRequest<'s> {
         matches!(self.answer, Some(Ok(Lease::Leased { .. })))
     }
 
-    /// Gives back a lease that this request has taken.
+    /// Gives back a lease that this request has taken, and forgets who else holds it.
     async fn withdraw(&mut self) {
-        if self.is_granted() && !self.was_leased {
-            self.answer = self.session.release().await.err().map(Err);
+        match self.answer {
+            Some(Ok(Lease::Leased { .. })) if !self.was_leased => {
+                self.answer = self.session.release().await.err().map(Err);
+            }
+            Some(Ok(Lease::Busy(_))) => self.answer = None,
+            _ => {}
         }
     }
 }
