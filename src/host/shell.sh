@@ -103,8 +103,8 @@ prelude="CLUSTER='$CLUSTER' RUN='$RUN' STATE='$STATE' WORK='$WORK'
 $prelude"
 eval "$prelude"
 
-# gather LIMIT SIZE: runs a script that observes or downloads. It needs neither the lease nor a writable disk. In the script, $now is the
-# time in seconds since the epoch, and $up in seconds since boot.
+# gather LIMIT SIZE: runs a script that observes or downloads. It needs neither the lease nor a writable disk. In the
+# script, $now is the time in seconds since the epoch, and $up in seconds since boot.
 gather() {
     read_text "$2"
     # Read before the first script runs: a plan rests on several scripts, and a run that changes something during
