@@ -40,6 +40,10 @@ pub fn expected_files(inventory: &Inventory, bare: &Facts) -> BTreeMap<(String, 
                     (path, content.clone(), *mode, owner.as_str())
                 }
                 Action::Sysctl { path, settings } => (path, sysctl_content(settings), 0o644, "root:root"),
+                Action::Remove { path } => {
+                    files.remove(&(job.host.to_string(), path.clone()));
+                    continue;
+                }
                 _ => continue,
             };
             let file = ExpectedFile { content, mode, owner: owner.to_owned() };

@@ -31,11 +31,11 @@ done
 if [ -f "$state/manifest" ]; then
     sed -n 's/^file /recorded /p' "$state/manifest"
     sed -n 's/^operation restore:[^ ]* /restore /p; s/^etcd cluster-id /cluster /p' "$state/manifest"
-    grep -vE '^(file|operation|data|backup|install|etcd|questdb|kuboard|load_balancer|balancer|shown) [^ ]+ ' "$state/manifest" | sed 's/^/torn /'
+    grep -vE '^(file|operation|data|backup|install|etcd|questdb|kuboard|load_balancer|balancer|drained|shown) [^ ]+ ' "$state/manifest" | sed 's/^/torn /'
 fi
 find /etc /opt/kuboard-ha /usr/local /usr/libexec /var/lib/kuboard "$state" -xdev \
     \( -name '*.kuboard-ha.new' -o -path '/opt/kuboard-ha/*.new' -o -name '*.replaced-*' -o -path "$state/*.new" -o -path "$state/stage/*" \
-    -o -path "$state/*.part" \) -prune -printf 'leftover %p %s\n' 2>/dev/null
+    -o -path "$state/*.part" -o -path "$state/etcd-first-start" \) -prune -printf 'leftover %p %s\n' 2>/dev/null
 
 for path in "$state" "$state/secrets" "$state/backups"; do
     [ ! -d "$path" ] || echo "folder $path $(stat -c '%a %U' "$path")"
