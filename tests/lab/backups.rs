@@ -22,6 +22,16 @@ pub fn encryption() -> String {
     format!("backup:\n  encrypt_to: {recipient}\n")
 }
 
+/// A timer can start a backup during any fault of a test, and systemd repeats it only after 5 min. This repeats it now.
+pub fn hasten_retry(lab: &Lab, status: &Value) {
+    let script = "unit=kuboard-ha-backup.service
+        [ \"$(systemctl show -p SubState --value $unit)\" != auto-restart ] || systemctl restart --no-block $unit";
+    if let Some((host, _)) = status["backups"]["failure"].as_str().and_then(|text| text.split_once(": ")) {
+        // The host may be down by now.
+        let _ = lab.try_exec(host, script);
+    }
+}
+
 fn names(list: &Value) -> BTreeSet<String> {
     let backups = list["backups"].as_array().unwrap().iter();
     backups.map(|backup| backup["name"].as_str().unwrap().to_owned()).collect()

@@ -43,10 +43,10 @@ pub fn built(lab: &Lab) {
     converged(lab);
 }
 
-/// The cluster is healthy and has no drift. On a busy machine, an answer can take longer than `status` waits.
+/// The cluster is healthy and has no drift. On a busy machine, an answer can take longer than `status` waits, and so can a backup.
 #[track_caller]
 pub fn healthy(lab: &Lab) {
-    lab.until_status(Duration::from_secs(20), "healthy without drift", is_healthy);
+    lab.until_status(Duration::from_secs(45), "healthy without drift", is_healthy);
 }
 
 /// The cluster is healthy, and `up` changes nothing.

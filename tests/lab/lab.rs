@@ -405,10 +405,10 @@ impl Lab {
         until_slowly(limit, what, || {
             let status = self.run(&["status", "-o", "json"]).exits(0).document();
             if good(&status) {
-                Ok(status)
-            } else {
-                Err(format!("{} {}", status["verdict"], status["reasons"]))
+                return Ok(status);
             }
+            crate::backups::hasten_retry(self, &status);
+            Err(format!("{} {}", status["verdict"], status["reasons"]))
         })
     }
 

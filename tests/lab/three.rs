@@ -115,6 +115,8 @@ mount --bind /run/shim /opt/kuboard-ha/etcd/current/etcdutl";
 fn no_room(lab: &Lab) {
     let folder = "/var/lib/kuboard-ha/kuboard/backups";
     lab.exec_all(lab.hosts.keys(), &format!("mount -t tmpfs -o size=4m none {folder}"));
+    // As the timer would.
+    lab.exec("node-3", "systemctl start --no-block kuboard-ha-backup.service");
     let inventory = lab.inventory.text();
     lab.inventory.upgrade_etcd();
     let versions = || lab.exec_all(lab.hosts.keys(), "etcd --version");
