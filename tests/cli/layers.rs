@@ -220,7 +220,7 @@ fn services_import_only_the_listed_ones() {
         etcd_proxy: etcd
         exec: etcd etcd_proxy health kuboard load_balancer questdb
         health: etcd kuboard load_balancer questdb
-        kuboard: clusters etcd etcd_proxy
+        kuboard: clusters etcd etcd_proxy load_balancer
         load_balancer: kuboard
         moving: backup clusters etcd
         questdb: access etcd load_balancer recovery

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::checks::{BOOT, built, converged, leader_and_follower, login};
+use crate::checks::{BOOT, built, converged, is_healthy, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::is_connected;
 use crate::lab::{Image, Lab};
@@ -120,22 +120,30 @@ fn restart_of_the_server(lab: &Lab) {
 }
 
 fn rolling_update(lab: &Lab) {
+    lab.until_status(BOOT, "the balancers use all replicas", is_healthy);
+    lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
     let is_done = AtomicBool::new(false);
     let (outcome, logins) = std::thread::scope(|scope| {
-        let user = scope.spawn(|| {
+        let user = || {
             while !is_done.load(Ordering::SeqCst) {
                 login(&lab.floating(), Duration::from_secs(15))?;
                 std::thread::sleep(Duration::from_millis(300));
             }
             Ok::<(), String>(())
-        });
+        };
+        let users: Vec<_> = (0..3).map(|_| scope.spawn(user)).collect();
         let outcome = lab.run(&["up"]);
         is_done.store(true, Ordering::SeqCst);
-        (outcome, user.join().unwrap())
+        (outcome, users.into_iter().try_for_each(|user| user.join().unwrap()))
     });
     outcome.exits(0);
     logins.unwrap();
+    // HAProxy logs how often it connected again: the last of the five numbers after the state at the end.
+    let retried = "journalctl -u haproxy -o cat --after-cursor=\"$(cat /run/cursor)\" | grep -E ' [-A-Za-z]{4} ([0-9]+/){4}[+1-9]' || true";
+    for (host, requests) in lab.exec_all(lab.hosts.keys(), retried) {
+        assert_eq!(requests, "", "{host} has sent requests to a stopped replica");
+    }
     assert_eq!(lab.exec(REPLICA, "docker inspect -f '{{.HostConfig.Memory}}' kuboard").trim(), "4294967296");
     converged(lab);
 }

@@ -176,6 +176,26 @@ fn replicas_are_updated_one_after_another() {
 }
 
 #[test]
+fn balancers_drain_a_replica_while_it_is_replaced() {
+    let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plan_cases/balancer-port-changed/case.json");
+    let (inventory, facts) = world::cases::facts(&case);
+    let planning = plan(&inventory, &facts, &Goal::Converge);
+    let waits = |later: &str, earlier: &str| before(&planning, job(&planning, later)).contains(earlier);
+    let balancers = &inventory.load_balancer.as_ref().unwrap().hosts;
+    assert!(balancers.len() > 1);
+    for balancer in balancers {
+        let mut ended: Option<String> = None;
+        for host in &inventory.kuboard.hosts {
+            let [drain, end] =
+                ["drain", "end-drain"].map(|what| format!("balancer.{what}.{host}@{balancer}"));
+            let run = format!("kuboard.run@{host}");
+            assert!(waits(&run, &drain) && waits(&end, &run), "{}", world::listing(&planning));
+            assert!(ended.replace(end).is_none_or(|ended| waits(&drain, &ended)), "two drains at once");
+        }
+    }
+}
+
+#[test]
 fn secrets_are_generated_once_and_copied_before_replicas_start() {
     let inventory = manual();
     let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);

@@ -1,4 +1,4 @@
-//! Replicas that `exec --rolling` has drained.
+//! Replicas that `up` or `exec --rolling` has drained.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +21,15 @@ pub(super) fn faults(facts: &Facts) -> Vec<Fault> {
 
 fn fault(replica: HostName, balancers: &str) -> Fault {
     Fault {
-        reason: format!("the Kuboard replica on {replica} is drained by `exec --rolling`"),
+        reason: format!("the Kuboard replica on {replica} is drained"),
         host: replica,
         breaks: None,
         cause: Cause::new(
             "balancer.drained",
-            format!("`exec --rolling` has drained this replica: it gets no new requests from {balancers}."),
-            "if that run has ended, `kuboard-ha up` ends the drain. It does not repeat the command",
+            format!(
+                "`up` or `exec --rolling` has drained this replica: it gets no new requests from {balancers}."
+            ),
+            "if that run has ended, `kuboard-ha up` ends the drain. It does not repeat the command of `exec`",
         ),
         remedy: Remedy::Warn,
     }

@@ -17,7 +17,7 @@ use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
     missing_agents,
 };
-use crate::services::{etcd, etcd_proxy};
+use crate::services::{etcd, etcd_proxy, load_balancer};
 
 /// The stage of Kuboard's jobs.
 pub const STAGE: &str = "kuboard";
@@ -141,16 +141,23 @@ fn roll(
             .facts
             .host(host)
             .is_some_and(|observed| docker_archive::is_outdated(builder.inventory, observed));
-        if let Some(log) = audit_log::unreachable(builder, host)
-            && (restarts_docker || needs_new_container(builder, host, shared))
-        {
+        let is_outdated = restarts_docker || needs_new_container(builder, host, shared);
+        if let Some(log) = audit_log::unreachable(builder, host).filter(|_| is_outdated) {
             audit_log::report_not_replaced(builder, host, log);
             continue;
         }
         let before: Vec<JobId> = all_prepared.iter().chain(&done).cloned().collect();
-        let replaced = replace(builder, host, shared, &before, needs_table && done.is_empty());
-        watched.push((host.clone(), replaced.clone()));
-        done.push(replaced);
+        let creates_table = needs_table && done.is_empty();
+        let update = |builder: &mut PlanBuilder<'_>, before: &[JobId]| {
+            replace(builder, host, shared, before, creates_table)
+        };
+        let jobs = if is_outdated || creates_table {
+            load_balancer::drain_during(builder, host, &before, update)
+        } else {
+            vec![update(builder, &before)]
+        };
+        watched.push((host.clone(), jobs[0].clone()));
+        done.extend(jobs);
     }
     audit_log::await_table(builder, done.first().filter(|_| needs_table));
     etcd_watch::plan(builder, &watched);

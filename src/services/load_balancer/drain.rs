@@ -10,7 +10,7 @@ use super::{ALONE, HAPROXY, HEALTH_PORT, KEEPALIVED, address, files};
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::{Inventory, Service};
-use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::shell::{Procedure, TITLE};
@@ -40,40 +40,85 @@ fn haproxy_answers(observed: &HostFacts) -> bool {
     observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy == Observed::Known(true))
 }
 
-/// Adds the jobs that drain the replica on `host` for the request `id`. They first end the drains that earlier runs have left.
+/// Adds the jobs that drain the replica on `host` for the request `id`.
 pub(crate) fn drain(builder: &mut PlanBuilder<'_>, host: &HostName, id: &str) {
-    let inventory = builder.inventory;
     builder.stage(STAGE, "Load balancer");
-    for balancer in Service::LoadBalancer.hosts(inventory) {
-        let Some(observed) = builder.observed.host(balancer).filter(|own| haproxy_answers(own)) else {
-            continue;
-        };
-        let mut job = builder.job(DRAIN, STAGE, balancer);
-        for other in drained(observed).iter().filter(|other| *other != host) {
-            end(&mut job, other, left_behind(other));
-        }
-        let entry = format!("{DRAINED}{host}");
-        if inventory.kuboard.hosts.contains(host) && observed.manifest.get(&entry).is_none_or(|own| own != id)
-        {
-            let args = [
-                ("replica", host.to_string()),
-                ("entry", entry),
-                ("id", id.to_owned()),
-                (TITLE, format!("drain the replica on {host}")),
-            ];
-            let procedure =
-                Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
-            let reason = Reason::Needed("the others get its requests".to_owned());
-            job.call(ResourceId::new("drain", host), procedure, reason, Risk::None, LIMIT);
-        }
+    for balancer in answering(builder) {
+        let mut job = builder.job(DRAIN, STAGE, &balancer);
+        begin(&mut job, host, id, false);
         job.done();
     }
 }
 
-/// Adds the jobs that end all drains.
+/// Adds the jobs of `replace`, which replaces the serving replica on `host` after the given jobs, and drains the replica meanwhile.
+/// Returns the job of `replace` and those after it.
+///
+/// While Docker starts a container, it drops connections to its ports. If the checks of HAProxy fail at that moment, it closes these
+/// requests without trying another replica.
+pub(crate) fn drain_during(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+    before: &[JobId],
+    replace: impl FnOnce(&mut PlanBuilder<'_>, &[JobId]) -> JobId,
+) -> Vec<JobId> {
+    let is_ours = |balancer: &HostName| {
+        builder.observed.host(balancer).is_some_and(|observed| observed.has_written(files::HAPROXY_CFG))
+    };
+    let has_others = builder.inventory.kuboard.hosts.len() > 1;
+    let balancers: Vec<HostName> =
+        answering(builder).into_iter().filter(|balancer| has_others && is_ours(balancer)).collect();
+    let mut drains = before.to_vec();
+    for balancer in &balancers {
+        builder.stage(STAGE, "Load balancer");
+        let mut job = builder.job(&format!("{DRAIN}.{host}"), STAGE, balancer);
+        job.after(before).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
+        begin(&mut job, host, "up", true);
+        drains.push(job.done());
+    }
+    let mut jobs = vec![replace(builder, &drains)];
+    for balancer in &balancers {
+        let mut job = builder.job(&format!("{END}.{host}"), STAGE, balancer);
+        end(job.after(&jobs[..1]), host, Reason::Needed("the replica works".to_owned()));
+        jobs.push(job.done());
+    }
+    jobs
+}
+
+/// The balancer hosts whose HAProxy answers.
+fn answering(builder: &PlanBuilder<'_>) -> Vec<HostName> {
+    let hosts = Service::LoadBalancer.hosts(builder.inventory).iter();
+    hosts.filter(|host| builder.observed.host(host).is_some_and(haproxy_answers)).cloned().collect()
+}
+
+/// Adds the steps that end the drains of earlier runs and drain the replica on `host`. If this `is_optional`, a HAProxy that does not
+/// know the replica is skipped.
+fn begin(job: &mut JobBuilder<'_, '_>, host: &HostName, id: &str, is_optional: bool) {
+    for other in job.host().map(drained).unwrap_or_default().iter().filter(|other| *other != host) {
+        end(job, other, left_behind(other));
+    }
+    let entry = format!("{DRAINED}{host}");
+    // HAProxy may have forgotten the drain of an earlier `up`, whose id is the same.
+    let is_done =
+        !is_optional && job.host().is_some_and(|own| own.manifest.get(&entry).is_some_and(|own| own == id));
+    if is_done || !job.inventory().kuboard.hosts.contains(host) {
+        return;
+    }
+    let args = [
+        ("replica", host.to_string()),
+        ("entry", entry),
+        ("id", id.to_owned()),
+        ("optional", if is_optional { "yes" } else { "" }.to_owned()),
+        (TITLE, format!("drain the replica on {host}")),
+    ];
+    let procedure = Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
+    let reason = Reason::Needed("the others get its requests".to_owned());
+    job.call(ResourceId::new("drain", host), procedure, reason, Risk::None, LIMIT);
+}
+
+/// Adds the jobs that end all drains that the jobs so far leave.
 pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
     for host in builder.inventory.hosts.keys() {
-        for replica in builder.observed.host(host).map(drained).unwrap_or_default() {
+        for replica in builder.facts.host(host).map(drained).unwrap_or_default() {
             builder.stage(STAGE, "Load balancer");
             let mut job = builder.job(&format!("{END}.{replica}"), STAGE, host);
             // A HAProxy that does not answer is restarted first.
@@ -85,7 +130,7 @@ pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
 }
 
 fn left_behind(replica: &HostName) -> Reason {
-    Reason::Differs(format!("`exec --rolling` has drained the replica on {replica}"))
+    Reason::Differs(format!("an earlier run has drained the replica on {replica}"))
 }
 
 fn end(job: &mut JobBuilder<'_, '_>, replica: &HostName, reason: Reason) {

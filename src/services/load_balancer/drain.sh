@@ -1,7 +1,8 @@
-# Sends new requests to the other replicas. Arguments: replica, and entry and id for the manifest.
+# Sends new requests to the other replicas. Arguments: replica, entry and id for the manifest, and optional.
 #
 # HAProxy uses the backend `logins` while it has fewer servers than `replicas`, so the replica leaves only that one. Its open connections
 # stay, and it gets requests again if all other replicas fail. The state `drain` would still accept browsers with its cookie.
+if [ -n "$optional" ] && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 0; fi
 record "$entry" "$id"
 answer=$(admin "set server logins/$replica state maint")
 [ -z "$answer" ] || fail "HAProxy answers: $answer"
