@@ -106,6 +106,8 @@ pub fn changed_address(lab: &Lab) {
                     last = Some(Instant::now());
                     first = first.or(last);
                 }
+                // Without a pause, these requests take the processors from `up`.
+                std::thread::sleep(Duration::from_millis(50));
             }
             (first, last)
         };
