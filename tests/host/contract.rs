@@ -429,10 +429,14 @@ async fn large_job_is_received(site: &Site) {
 }
 
 async fn large_file_is_received_and_verified(site: &Site) {
+    // This takes seconds, in which the deadlines of the other tests on this thread would pass.
+    let large_file = tokio::task::spawn_blocking(|| {
+        let bytes: Vec<u8> =
+            (0..20 * 1024 * 1024 + 7_u32).map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes()[2]).collect();
+        (Sha256Digest::of(&bytes), bytes.len() as u64, bytes)
+    });
+    let (digest, length, bytes) = large_file.await.unwrap();
     let mut session = site.open("r1").await;
-    let bytes: Vec<u8> =
-        (0..20 * 1024 * 1024 + 7_u32).map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes()[2]).collect();
-    let (digest, length) = (Sha256Digest::of(&bytes), bytes.len() as u64);
     let path = site.path("stage/archive");
     // A partial file that a killed shell left.
     std::fs::create_dir_all(site.path("stage")).unwrap();

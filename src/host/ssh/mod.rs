@@ -119,16 +119,19 @@ impl Transport for SshTransport {
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
         let (cmd, deadlines) = (cmd.clone(), *deadlines);
         async move {
+            let mut may_log_in_again = true;
             loop {
                 let (connection, is_new) = self.connection(&deadlines).await?;
-                match start(&connection, &cmd, deadlines.answer).await {
+                let error = match start(&connection, &cmd, deadlines.answer).await {
                     Ok(process) => return Ok(process),
-                    // The connection ended after its last use. Sessions that used it report that themselves.
-                    Err(_) if !is_new => self.forget(&connection).await,
-                    Err(error) => {
-                        self.forget(&connection).await;
-                        return Err(error);
-                    }
+                    Err(error) => error,
+                };
+                self.forget(&connection).await;
+                // An old connection ended after its last use. Sessions that used it report that themselves. A new one ends unused if
+                // this program stands still for a few seconds after the login.
+                let has_ended = error.kind == HostErrorKind::Disconnected;
+                if is_new && !(has_ended && std::mem::take(&mut may_log_in_again)) {
+                    return Err(error);
                 }
             }
         }
@@ -137,20 +140,23 @@ impl Transport for SshTransport {
 }
 
 async fn start(connection: &Arc<Connection>, cmd: &Cmd, limit: Duration) -> Result<Process, HostError> {
-    let failed =
-        |why: String| HostError::new(HostErrorKind::Unreachable, format!("cannot start a command: {why}"));
+    use HostErrorKind::{Disconnected, Unreachable};
+    let failed = |kind, why: String| HostError::new(kind, format!("cannot start a command: {why}"));
     let limit = connection.patience(limit);
     let mut command = Arc::clone(&connection.session).arc_raw_command(&cmd.text);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = tokio::time::timeout(limit, command.spawn())
         .await
-        .map_err(|_| failed(format!("no answer within {} s", limit.as_secs())))?
-        .map_err(|error| failed(master::chain(&error)))?;
+        .map_err(|_| failed(Unreachable, format!("no answer within {} s", limit.as_secs())))?
+        .map_err(|error| {
+            let kind = if matches!(error, openssh::Error::Disconnected) { Disconnected } else { Unreachable };
+            failed(kind, master::chain(&error))
+        })?;
     connection.works();
     let (Some(stdin), Some(stdout), Some(stderr)) =
         (child.stdin().take(), child.stdout().take(), child.stderr().take())
     else {
-        return Err(failed("its pipes are missing".to_owned()));
+        return Err(failed(Unreachable, "its pipes are missing".to_owned()));
     };
     let stdout = Stdout { stdout, _child: child };
     Ok(Process { stdin: Box::pin(stdin), stdout: Box::pin(stdout), stderr: Box::pin(stderr) })

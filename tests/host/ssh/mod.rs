@@ -70,6 +70,20 @@ async fn sessions_share_one_connection_that_ends_with_the_host() {
 
 #[tokio::test]
 #[ignore = "needs root and OpenSSH"]
+async fn login_is_repeated_if_its_connection_ended_unused() {
+    let sshd = Sshd::start("").await;
+    let site = Sshd::site(sshd.settings(), None);
+    let mut opening = Box::pin(open(&site));
+    // This starts ssh. Then the program stands still, as on an overloaded machine.
+    assert!(futures::poll!(&mut opening).is_pending());
+    contract::wait_until("the master has ended", || sshd.logins() == 1 && sshd.connections().is_empty())
+        .await;
+    opening.await.unwrap().close().await.unwrap();
+    assert_eq!(sshd.logins(), 2);
+}
+
+#[tokio::test]
+#[ignore = "needs root and OpenSSH"]
 async fn lost_connection_leaves_the_lease_to_the_current_step() {
     let sshd = Sshd::start("").await;
     let site = Sshd::site(sshd.settings(), None);
