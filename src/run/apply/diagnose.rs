@@ -40,10 +40,16 @@ pub(super) async fn collect(
     Some(evidence)
 }
 
-/// Explains a failed step.
-pub(super) fn explain(inventory: &Inventory, job: &Job, step: usize, evidence: &Evidence) -> Explanation {
-    let cause =
-        cause(inventory, job, evidence).or_else(|| cause(inventory, job, &evidence.with_earlier_starts()));
+/// Explains a failed step. A wait may know its cause without evidence.
+pub(super) fn explain(
+    inventory: &Inventory,
+    job: &Job,
+    step: usize,
+    evidence: Option<&Evidence>,
+) -> Explanation {
+    let cause = evidence.and_then(|evidence| {
+        cause(inventory, job, evidence).or_else(|| cause(inventory, job, &evidence.with_earlier_starts()))
+    });
     let action = job.steps.get(step).map(|step| &step.action);
     let cause = match action {
         Some(Action::Await(wait)) => cause.or_else(|| Cause::of_wait(wait)),
@@ -51,7 +57,7 @@ pub(super) fn explain(inventory: &Inventory, job: &Job, step: usize, evidence: &
     };
     let evidence = match action {
         Some(Action::Unit { .. } | Action::Await(_) | Action::Container { .. }) => {
-            diagnosis::summarize(evidence)
+            evidence.map(diagnosis::summarize).unwrap_or_default()
         }
         _ => Vec::new(),
     };

@@ -139,6 +139,8 @@ struct Diagnosis {
     detector: StuckDetector,
     /// Whether the wait cannot succeed.
     is_stuck: bool,
+    /// Whether it was too early to ask the host. Such a wait does not end before it has asked.
+    is_postponed: bool,
 }
 
 type Work<'a> = FuturesUnordered<BoxFuture<'a, Finished>>;
@@ -197,8 +199,7 @@ impl<'a> Run<'a> {
         let connected = self.connected;
         let (run_started, stuck_hosts) = (self.started, self.stuck_hosts.clone());
         let (mut diagnosis, mut wait_started) = (Box::<Diagnosis>::default(), Instant::now());
-        // Whether a wait reaches its time limit at the end of this slice.
-        let mut is_last_slice = true;
+        let mut wait_ends = wait_started;
         let mut request = None;
         let first = batch.first_step();
         if let Batch::Wait(step) = batch {
@@ -208,7 +209,7 @@ impl<'a> Run<'a> {
                 events::step_started(job, step, context.sink);
             }
             let slice = self.scheduler.slice(index);
-            is_last_slice = self.scheduler.remaining_wait(index) <= slice;
+            wait_ends = wait_started + job.steps[step].limit;
             request = request_of(job, step).map(|(procedure, reader)| (procedure, reader, slice));
         }
         let secrets = match &batch {
@@ -243,26 +244,25 @@ impl<'a> Run<'a> {
                     end
                 };
                 let JobEnd::Failed { step, rc, output } = end else { return Ok(end) };
-                let still_waits = writer.is_waiting && !is_last_slice && matches!(rc, NOT_YET | 124);
-                let is_early = still_waits && !diagnosis.detector.is_due(wait_started);
-                let evidence = if is_early || context.cancel.is_cancelled() {
+                let still_waits =
+                    writer.is_waiting && Instant::now() < wait_ends && matches!(rc, NOT_YET | 124);
+                diagnosis.is_postponed = still_waits && !diagnosis.detector.is_due(wait_started);
+                let evidence = if diagnosis.is_postponed || context.cancel.is_cancelled() {
                     None
                 } else {
                     let step = first + step;
                     diagnose::collect(&mut session, context.inventory, job, step, run_started, &output).await
                 };
-                if let Some(evidence) = evidence {
-                    if still_waits {
-                        let cause = diagnose::cause(context.inventory, job, &evidence);
-                        let (restarts, is_settled) = (evidence.attempts(), evidence.is_settled());
-                        let is_hindered = is_hindered(cause.as_ref(), &evidence, connected);
-                        diagnosis.is_stuck =
-                            diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
-                                || diagnosis.detector.loses_patience(is_hindered, Instant::now());
-                    }
-                    diagnosis.explanation =
-                        diagnose::explain(context.inventory, job, first + step, &evidence);
+                if let Some(evidence) = evidence.as_ref().filter(|_| still_waits) {
+                    let cause = diagnose::cause(context.inventory, job, evidence);
+                    let (restarts, is_settled) = (evidence.attempts(), evidence.is_settled());
+                    let is_hindered = is_hindered(cause.as_ref(), evidence, connected);
+                    diagnosis.is_stuck =
+                        diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
+                            || diagnosis.detector.loses_patience(is_hindered, Instant::now());
                 }
+                diagnosis.explanation =
+                    diagnose::explain(context.inventory, job, first + step, evidence.as_ref());
                 Ok(JobEnd::Failed { step, rc, output })
             }
             .await;

@@ -7,6 +7,7 @@ mod archives;
 mod history;
 mod leases;
 mod round_trips;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -344,55 +345,6 @@ async fn failed_precondition_asks_for_a_new_plan() {
     );
     assert!(!sandbox.lines("log").contains(&"never".to_owned()));
     assert!(outcome.failed.is_empty());
-}
-
-#[tokio::test]
-async fn waiting_does_not_block_other_jobs() {
-    let sandbox = Sandbox::new(&["a"]);
-    let waits = "echo looking; if [ -e \"$root$word\" ]; then echo \"$word is there\"; else echo \"no $word yet\"; false; fi";
-    let start = Instant::now();
-    let outcome = sandbox
-        .apply(vec![
-            job("waits", "a", &[], vec![sandbox.wait(waits, "file", 20), sandbox.note("seen")]),
-            // On the same host and later in the plan: this job could never run if the wait blocked the shell.
-            job(
-                "makes",
-                "a",
-                &[],
-                vec![sandbox.call("sleep 0.3; : >\"$root$word\"", "file", 5), sandbox.note("made")],
-            ),
-        ])
-        .await;
-    assert!(outcome.is_complete(), "{outcome:?}");
-    assert_eq!(outcome.changed, 3, "waiting changes nothing");
-    assert_eq!(sandbox.lines("log"), ["made", "seen"]);
-    assert!(start.elapsed() < Duration::from_secs(8));
-    let observed = sandbox.events_matching(|event| match event {
-        Event::StepWaiting { observed, .. } => Some(observed.clone()),
-        _ => None,
-    });
-    assert!(observed.is_empty() || observed == ["no file yet"], "{observed:?}");
-    let started = sandbox.events_matching(|event| match event {
-        Event::StepStarted { job, step: 0, .. } if job == "waits@a" => Some(job.clone()),
-        _ => None,
-    });
-    assert_eq!(started.len(), 1, "a step must start only once, even if it waits several times");
-}
-
-#[tokio::test]
-async fn timed_out_wait_reports_what_was_observed() {
-    let sandbox = Sandbox::new(&["a"]);
-    let probe = "echo member 1 is well; echo \"1 of 3 members answer\"; exit 1";
-    let outcome = sandbox.apply(vec![job("waits", "a", &[], vec![sandbox.wait(probe, "", 3)])]).await;
-    assert_eq!(outcome.failed.len(), 1);
-    assert_eq!(outcome.failed[0].error, "timed out after 3 s: 1 of 3 members answer");
-    assert_eq!(outcome.failed[0].evidence, ["member 1 is well"]);
-    assert!(matches!(outcome.failed[0].kind, FailureKind::TimedOut));
-    let observed = sandbox.events_matching(|event| match event {
-        Event::StepWaiting { observed, .. } => Some(observed.clone()),
-        _ => None,
-    });
-    assert_eq!(observed, ["1 of 3 members answer"]);
 }
 
 #[tokio::test]

@@ -111,8 +111,8 @@ impl<'a> Run<'a> {
             self.stuck_hosts.insert(job.host.clone());
             return self.failed(index, step, error, output, diagnosis.explanation, FailureKind::GaveUp);
         }
-        let remaining = self.scheduler.remaining_wait(index);
-        if self.scheduler.continue_wait(index, observed, diagnosis.detector) && !remaining.is_zero() {
+        let is_over = self.scheduler.remaining_wait(index).is_zero() && !diagnosis.is_postponed;
+        if self.scheduler.continue_wait(index, observed, diagnosis.detector) && !is_over {
             self.context.sink.emit(Event::StepWaiting {
                 job: job.id.to_string(),
                 step,
@@ -120,7 +120,7 @@ impl<'a> Run<'a> {
                 observed: observed.to_owned(),
             });
         }
-        if remaining.is_zero() {
+        if is_over {
             let seconds = job.steps[step].limit.as_secs();
             let error = match observed {
                 "" => format!("timed out after {seconds} s"),
