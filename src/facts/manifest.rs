@@ -12,7 +12,7 @@
 //! | `imported CLUSTER` | the import of a Kubernetes cluster |
 //! | `restart-after-import HOST` | that the replica on this other host must still restart |
 //! | `moving container` | the former name and restart policy of a migrated container |
-//! | `drained HOST` | on a balancer: the id of the `exec --rolling` that has drained the replica on that host |
+//! | `drained HOST` | on a balancer: who has drained the replica on that host. It is `up`, or the id of an `exec --rolling` |
 //! | `selinux haproxy_connect_any` | the value of this boolean before the first `up` |
 //! | `stopped by` | the id of the last shutdown, its time, and who started it |
 //! | `backup before-stop` | the id of the shutdown that has its backup |

@@ -43,7 +43,7 @@ pub fn built(lab: &Lab) {
     converged(lab);
 }
 
-/// The cluster is healthy and has no drift. On a busy machine, an answer can take longer than `status` waits, and so can a backup.
+/// The cluster is healthy and has no drift. On a busy machine, `status` may miss a late answer, or a failed backup may need a retry.
 #[track_caller]
 pub fn healthy(lab: &Lab) {
     lab.until_status(Duration::from_secs(45), "healthy without drift", is_healthy);

@@ -50,10 +50,10 @@ pub(crate) fn drain(builder: &mut PlanBuilder<'_>, host: &HostName, id: &str) {
     }
 }
 
-/// Adds the jobs of `replace`, which replaces the serving replica on `host` after the given jobs, and drains the replica meanwhile.
-/// Returns the job of `replace` and those after it.
+/// Drains the replica on `host`, replaces it, and ends the drain. `replace` adds its job after the jobs that it is given. Returns that
+/// job first, then those that end the drain.
 ///
-/// While Docker starts a container, it drops connections to its ports. If the checks of HAProxy fail at that moment, it closes these
+/// While Docker starts a container, it drops connections to its ports. If a check fails at that moment, HAProxy closes these
 /// requests without trying another replica.
 pub(crate) fn drain_during(
     builder: &mut PlanBuilder<'_>,

@@ -1,4 +1,5 @@
-# Sends new requests to the other replicas. Arguments: replica, entry and id for the manifest, and optional.
+# Sends new requests to the other replicas. Arguments: replica, optional, and entry and id for the manifest. If optional is set, a HAProxy
+# that does not know the replica is skipped.
 #
 # HAProxy uses the backend `logins` while it has fewer servers than `replicas`, so the replica leaves only that one. Its open connections
 # stay, and it gets requests again if all other replicas fail. The state `drain` would still accept browsers with its cookie.
