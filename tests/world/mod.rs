@@ -4,6 +4,7 @@
 #![expect(missing_docs, clippy::missing_panics_doc, reason = "only tests use it, and they fail by panicking")]
 
 pub mod cases;
+pub mod cpu;
 pub mod etcd;
 pub mod events;
 pub mod hosts;
