@@ -10,6 +10,14 @@ die() {
     exit 1
 }
 
+call() { "$@"; }
+
+# is_among WORD LIST
+is_among() { [[ " $2 " == *" $1 "* ]]; }
+
+# is_at_least VERSION MINIMUM
+is_at_least() { printf '%s\n' "$2" "$1" | sort -C -V; }
+
 as_root() {
     if [ "$(id -u)" = 0 ]; then
         "$@"
@@ -22,14 +30,14 @@ as_root() {
 
 # logged WHAT LOG COMMAND...: runs COMMAND with its output in LOG, and prints the last line of LOG every 15 s.
 logged() {
-    local what=$1 log=$2 started=$SECONDS ticker status=0
+    local what=$1 log=$2 started=$SECONDS caller=$BASHPID ticker status=0
     shift 2
     say "$what (log: $log)"
     # Sleeps for only 1 s at a time, because a killed loop leaves its `sleep` running.
-    while sleep 1; do
+    while sleep 1 && kill -0 "$caller" 2> /dev/null; do
         [ $(((SECONDS - started) % 15)) -ne 14 ] ||
             say "$what: $((SECONDS - started + 1)) s; $(tail -n 1 "$log" | tr -d '\r' | cut -c 1-80)"
-    done > /dev/null &
+    done > /dev/null 8>&- 9>&- &
     ticker=$!
     "$@" > "$log" 2>&1 < /dev/null || status=$?
     kill "$ticker"

@@ -14,13 +14,14 @@ subnet() { docker network inspect -f '{{(index .IPAM.Config 0).Subnet}}' "$(netw
 # ---- boot
 
 boot() {
-    local kind=full wanted='' topology='' hosts=() suites=() directory disk_size='' lean=''
+    local kind=full wanted='' topology='' hosts=() suites=() volumes=() suite artifacts directory disk_size='' lean=''
     while [ $# -gt 0 ]; do
         case $1 in
             --subnet) wanted=${2:?--subnet needs A.B.C.0/24}; shift ;;
             --image) kind=${2:?--image needs full or bare}; shift ;;
             --topology) topology=${2:?--topology needs a name}; shift ;;
             --disk) disk_size=${2:?--disk needs a size, as in 2G}; shift ;;
+            --volume) volumes+=(-v "${2:?--volume needs FROM:TO}"); shift ;;
             --lean) lean=yes ;;
             --*) die "unknown option for boot: $1. See: lab help" ;;
             *=*.*.*.*) hosts+=("$1") ;;
@@ -30,16 +31,19 @@ boot() {
     done
     case $kind in full | bare) ;; *) die "--image must be full or bare, not: $kind" ;; esac
     need_engine
+    [ -n "$official" ] || artifacts=$(artifacts_dir)
     make_network "$wanted"
     if [ -n "$topology" ]; then
         mapfile -t -O ${#hosts[@]} hosts < <(topology_hosts "$topology" "$(subnet)")
     fi
     [ ${#hosts[@]} -gt 0 ] || die "boot needs HOST=ADDRESS ... or --topology eight"
-    [ -d "$(artifacts_dir)" ] || die "the lab is not prepared; run: lab prepare"
     # Bare hosts run Debian 12, like full ones.
     kind=${kind/bare/bookworm}
     mapfile -t suites < <(printf '%s\n' "${hosts[@]}" | sed -n 's/.*@//p' | sort -u)
-    in_parallel make_image mirror "$kind" "${suites[@]}" || exit 1
+    for suite in "$kind" "${suites[@]}"; do
+        [ -z "$extras_declared" ] || is_among "$suite" "full $extras" || die "a host needs the image $suite. Add it to --with"
+    done
+    in_parallel make_image "$kind" "${suites[@]}" || exit 1
     raise_inotify_limit
 
     directory=$(lab_dir)
@@ -47,7 +51,7 @@ boot() {
     [ -s "$directory/id_ed25519" ] || ssh-keygen -q -t ed25519 -N '' -C "kuboard-ha lab $lab" -f "$directory/id_ed25519"
 
     [ -z "$lean" ] || write_lean_settings "$directory/lean"
-    start_mirror
+    [ -n "$official" ] || start_mirror "$artifacts"
     local started=$SECONDS
     host_boot() {
         local address=${1#*=} suite=$kind
@@ -91,14 +95,14 @@ make_network() {
     case $wanted in *.*.*.0/24) ;; *) die "the subnet must have the form A.B.C.0/24, not: $wanted" ;; esac
     docker network create --driver bridge --subnet "$wanted" --gateway "$(address "$wanted" 1)" \
         --label "kuboard-ha.lab=$lab" "$(network)" > /dev/null ||
-        die "cannot create the network $wanted. If it is in use, choose another one with --subnet A.B.C.0/24"
+        die "cannot create the network $wanted. If it is in use, choose another one with --subnet A.B.C.0/24 (make demo: SUBNET=)"
 }
 
-# The mirror serves the artefacts at address number 2.
+# start_mirror DIRECTORY: the mirror serves it at address number 2.
 start_mirror() {
-    local name artifacts
+    local name artifacts=$1
     name=$(container mirror)
-    artifacts=$(artifacts_dir)
+    make_image mirror
     if exists "$name"; then
         # A mirror serves only the artefacts of the time when it was created.
         [ "$(docker container inspect -f '{{index .Config.Labels "kuboard-ha.lab.artifacts"}}' "$name")" != "$artifacts" ] || {
@@ -134,7 +138,8 @@ start_host() {
         --security-opt seccomp=unconfined --security-opt apparmor=unconfined --security-opt systempaths=unconfined \
         --cgroupns=private --tmpfs /run --tmpfs /run/lock --tmpfs /tmp -v /var/lib/docker \
         -e container=docker -e LAB_KEY="$(cat "$(lab_dir)/id_ed25519.pub")" --stop-signal SIGRTMIN+3 \
-        ${lean:+-v "$(lab_dir)/lean:/usr/local/lib/systemd:ro"} "${disk[@]}" "$1" ${disk:+/on-disk} > /dev/null || die "$2 does not start"
+        ${lean:+-v "$(lab_dir)/lean:/usr/local/lib/systemd:ro"} "${volumes[@]}" "${disk[@]}" "$1" ${disk:+/on-disk} > /dev/null ||
+        die "$2 does not start"
 }
 
 # ---- disks: a file system of limited size for each host, so that it can be full without filling this machine's disk
@@ -163,7 +168,8 @@ drop_disk() {
 memory_limit() {
     local tenth
     tenth=$(awk '/^MemTotal:/ { print int($2 / 1024 / 10) }' /proc/meminfo)
-    if [ "$tenth" -gt 2560 ]; then tenth=2560; fi
+    # The real Kuboard needs more than the stand-in.
+    if [ "$tenth" -gt 2560 ] || [ -n "$official" ]; then tenth=2560; fi
     if [ "$tenth" -lt 768 ]; then tenth=768; fi
     printf '%sm' "$tenth"
 }

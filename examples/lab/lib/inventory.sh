@@ -40,23 +40,60 @@ own_image() {
     printf '  image: %s\n  image_archive:\n    url: %s\n    sha256: { %s: %s }\n' "$image" "$archive" "$(architecture)" "$(digest_of "$archive")"
 }
 
+# The next three functions print the settings for the lab's own artefacts, with the variables of `inventory`.
+etcd_from_mirror() {
+    local later next
+    later=$(served_digest "etcd-v$etcd_later_version-linux-$arch.tar.gz")
+    next=$(served_digest "etcd-v$etcd_next_version-linux-$arch.tar.gz")
+
+    cat <<YAML
+  version: $etcd_version
+  download:                     # built for the lab from etcd's Go modules, so the digest is not that of the official archive
+    url: $mirror/etcd-v{version}-linux-{arch}.tar.gz
+    sha256: { $arch: $(served_digest "etcd-v$etcd_version-linux-$arch.tar.gz") }
+YAML
+    [ -z "$later" ] || echo "    # for a rolling upgrade, $etcd_later_version: $later"
+    [ -z "$next" ] || echo "    # for an upgrade to 3.6, $etcd_next_version: $next"
+    [ -z "$later" ] || echo "  # upgrade_via: { sha256: { $arch: $later } }"
+}
+
+questdb_from_mirror() {
+    local flavour file=no-jre-bin
+    flavour=$(questdb_flavour)
+    [ "$flavour" != rt ] || file='rt-linux-{arch}'
+
+    cat <<YAML
+  version: $questdb_version
+  flavour: $flavour
+  heap: 256MiB
+  download:
+    url: $mirror/questdb-{version}-$file.tar.gz
+    sha256: { $arch: $(served_digest "questdb-$questdb_version-${file/'{arch}'/$arch}.tar.gz") }
+YAML
+    [ "$flavour" != rt ] || cat <<YAML
+    # for flavour no-jre: $mirror/questdb-{version}-no-jre-bin.tar.gz
+    # with: $(served_digest "questdb-$questdb_version-no-jre-bin.tar.gz")
+YAML
+}
+
+image_from_mirror() {
+    cat <<YAML
+  image: eipwork/kuboard:$kuboard_tag
+  image_archive:                # a STAND-IN for Kuboard, which is closed source; remove this if the hosts can reach a registry
+    url: $mirror/kuboard-standin-$kuboard_tag.tar.gz
+    sha256: { $arch: $(served_digest "kuboard-standin-$kuboard_tag.tar.gz") }
+YAML
+}
+
+served_digest() { awk -v name="$1" '$2 == name { print $1 }' "$artifacts/SHA256SUMS"; }
+
 inventory() {
-    local topology=${1:?no topology given. Choose one of: eight six three one five} subnet_ mirror arch artifacts etcd questdb kuboard balancer='' later image_lines
+    local topology=${1:?no topology given. Choose one of: eight six three one five} subnet_ mirror arch artifacts
+    local etcd questdb kuboard balancer='' etcd_lines questdb_lines image_lines
     # If the network does not exist, Docker prints an empty line.
     subnet_=$(subnet) || subnet_=$default_subnet
     mirror=http://$(address "$subnet_" 2)
     arch=$(architecture)
-    artifacts=$(artifacts_dir)
-    [ -d "$artifacts" ] || die "the artefacts are missing. Run: lab prepare"
-    digest() { awk -v name="$1" '$2 == name { print $1 }' "$artifacts/SHA256SUMS"; }
-
-    later=$(digest "etcd-v$etcd_later_version-linux-$arch.tar.gz")
-    if [ -n "$later" ]; then
-        later="    # for a rolling upgrade, $etcd_later_version: $later
-    # for an upgrade to 3.6, $etcd_next_version: $(digest "etcd-v$etcd_next_version-linux-$arch.tar.gz")
-  # upgrade_via: { sha256: { $arch: $later } }
-"
-    fi
 
     case $topology in
         eight) etcd='etcd1, etcd2, etcd3' questdb=questdb kuboard='kuboard-1, kuboard-2' balancer='lb-1, lb-2' ;;
@@ -67,10 +104,16 @@ inventory() {
         *) die "unknown topology: $topology. Choose one of: eight six three one five" ;;
     esac
 
-    image_lines="  image: eipwork/kuboard:$kuboard_tag
-  image_archive:                # a STAND-IN for Kuboard, which is closed source; remove this if the hosts can reach a registry
-    url: $mirror/kuboard-standin-$kuboard_tag.tar.gz
-    sha256: { $arch: $(digest "kuboard-standin-$kuboard_tag.tar.gz") }"
+    if [ -n "$official" ]; then
+        etcd_lines="  version: $etcd_later_version"
+        questdb_lines='  heap: 256MiB'
+        image_lines="  image: eipwork/kuboard:$kuboard_tag"
+    else
+        artifacts=$(artifacts_dir)
+        etcd_lines=$(etcd_from_mirror)
+        questdb_lines=$(questdb_from_mirror)
+        image_lines=$(image_from_mirror)
+    fi
     [ -z "${2:-}" ] || image_lines=$(own_image "$2")
 
     cat <<YAML
@@ -81,20 +124,10 @@ hosts:
 $(topology_hosts "$topology" "$subnet_" | sed 's/^/  /; s/=/: /')
 etcd:
   hosts: [$etcd]
-  version: $etcd_version
-  download:                     # built for the lab from etcd's Go modules, so the digest is not that of the official archive
-    url: $mirror/etcd-v{version}-linux-{arch}.tar.gz
-    sha256: { $arch: $(digest "etcd-v$etcd_version-linux-$arch.tar.gz") }
-${later}questdb:
+$etcd_lines
+questdb:
   host: $questdb
-  version: $questdb_version
-  flavour: rt
-  heap: 256MiB
-  download:
-    url: $mirror/questdb-{version}-rt-linux-{arch}.tar.gz
-    sha256: { $arch: $(digest "questdb-$questdb_version-rt-linux-$arch.tar.gz") }
-    # for flavour no-jre: $mirror/questdb-{version}-no-jre-bin.tar.gz
-    # with: $(digest "questdb-$questdb_version-no-jre-bin.tar.gz")
+$questdb_lines
 kuboard:
   hosts: [$kuboard]
 $image_lines

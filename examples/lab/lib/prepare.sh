@@ -7,6 +7,7 @@ etcd_version=3.5.6
 etcd_later_version=3.5.33
 etcd_next_version=3.6.14
 questdb_version=6.6.1
+questdb_jar_digest=1d59a0ac00ee1aaf77567b774dd447b9aa89625bef608132e7aca85407950fcd
 kuboard_tag=v3.5.2.9
 # Only the tests build it. Newer releases take longer to build.
 kubernetes_version=1.17.17
@@ -15,134 +16,49 @@ s3_version=1.0.14
 # That of Debian 12. Only the tests pack it.
 docker_version=20.10.24
 
+extra_artifacts='etcd-3.5 etcd-3.6 kubernetes s3 docker'
+extra_images='bookworm bullseye trixie'
+
 prepare() {
     local for_tests='' only_packages='' option
     for option in "$@"; do
         case $option in
             --tests) for_tests=yes ;;
             --packages) only_packages=yes ;;
-            *) die "unknown option for prepare: $option. Use --tests or --packages" ;;
+            *) die "unknown option for prepare: $option. Use --with, --tests or --packages" ;;
         esac
     done
+    [ -z "$for_tests" ] || [ -n "$extras_declared" ] || extras="$extra_artifacts $extra_images"
+
     [ "$(uname -s)" = Linux ] || die "the lab needs Linux. On another system, run it in a virtual machine"
-    command -v apt-get > /dev/null || die "the lab needs Debian or a similar distribution with apt-get"
-    install_packages "$packages${for_tests:+$test_packages}"
+    command -v apt-get > /dev/null || die "the lab needs Debian or Ubuntu. On another system, run it in a virtual machine"
+    install_packages "$(needed_packages)${for_tests:+$test_packages}"
     [ -z "$only_packages" ] || return 0
     start_engine
 
-    mkdir -p "$cache"
-    # Two at the same time would build everything twice.
-    exec 9> "$cache/lock"
-    flock -n 9 || { say "waiting for another lab prepare"; flock 9; }
     # In parallel, because one waits for the network and the other for the processor.
-    local images artifacts failed=
-    # shellcheck disable=SC2086  # a list
-    in_parallel make_image mirror full ${for_tests:+bookworm bullseye trixie} &
-    images=$!
-    make_artifacts "$for_tests" &
-    artifacts=$!
-    wait "$images" || failed=yes
-    wait "$artifacts" || failed=yes
-    exec 9>&-
-    [ -z "$failed" ] || exit 1
+    in_parallel call make_host_images make_artifacts || exit 1
     say "ready"
 }
 
-# ---- packages and engine
+# ---- extras
 
-# Packages to install if they are missing: a command or file that the package contains, and the name of the Debian package.
-# The first ones are for cargo (rustup installs no linker, and some crates contain C) and for jlink, which calls objcopy.
-packages='
-cc gcc
-/usr/include/stdlib.h libc6-dev
-objcopy binutils
-dockerd docker.io
-docker docker.io
-mmdebstrap mmdebstrap
-iptables iptables
-ip iproute2
-ssh openssh-client
-flock util-linux
-go golang-go
-mvn maven
-jlink default-jdk-headless
-'
-test_packages='
-pip3 python3-pip
-sshd openssh-server
-tmux tmux
-busybox busybox
-dash dash
-fish fish
-csh csh
-openssl openssl
-sudo sudo
-haproxy haproxy
-keepalived keepalived
-rclone rclone
-docker-registry docker-registry
-age age
-promtool prometheus
-curl curl
-ps procps
-systemd-analyze systemd
-'
-
-# is_there COMMAND|FILE
-is_there() {
-    case $1 in
-        /*) [ -e "$1" ] ;;
-        *) command -v "$1" > /dev/null || [ -x "/usr/sbin/$1" ] ;;
-    esac
+# declare_extras A,B
+declare_extras() {
+    local extra
+    extras_declared=yes
+    for extra in ${1//,/ }; do
+        is_among "$extra" "$extra_artifacts $extra_images" || die "unknown extra: $extra. Choose from: $extra_artifacts $extra_images"
+        extras="$extras $extra"
+    done
 }
 
-# install_packages TABLE
-install_packages() {
-    local missing=() shown package
-    while read -r shown package; do
-        [ -n "$shown" ] || continue
-        is_there "$shown" || missing+=("$package")
-    done <<< "$1"
-    [ ${#missing[@]} -gt 0 ] || return 0
-    local log=/tmp/kuboard-ha-lab-apt.$$.log
-    logged "installing packages: ${missing[*]}" "$log" apt_install "${missing[@]}" ||
-        die "apt-get cannot install ${missing[*]} (log: $log). Repair the package sources and run lab prepare again"
-    rm -f "$log"
-}
-
-# RUNLEVEL=1 prevents that services in the packages start on this machine.
-apt_install() {
-    local install=(env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y --no-install-recommends "$@")
-    as_root apt-get update || return
-    case " $* " in
-        *' prometheus '*) without_service prometheus as_root "${install[@]}" ;;
-        *) as_root "${install[@]}" ;;
-    esac
-}
-
-# without_service NAME COMMAND...: runs an installation whose service must start neither now nor at boot. systemd ignores RUNLEVEL.
-without_service() {
-    local name=$1 mask=/run/systemd/system/$1.service code=0
-    shift
-    [ ! -d "${mask%/*}" ] || as_root ln -sf /dev/null "$mask"
-    "$@" || code=$?
-    as_root rm -f "$mask" "/etc/systemd/system/multi-user.target.wants/$name.service"
-    [ "$code" -eq 0 ] || return "$code"
-    as_root update-rc.d "$name" disable
-}
-
-start_engine() {
-    ! engine_answers || return 0
-    if [ -d /run/systemd/system ]; then
-        say "starting docker.service"
-        as_root systemctl start docker.service || die "docker.service does not start; see: journalctl -u docker.service"
-    else
-        local log=/var/log/kuboard-ha-lab-dockerd.log
-        say "starting a Docker engine (log: $log)"
-        # In its own session and without a terminal, so that it survives the shell that called this script.
-        as_root sh -c "setsid nohup dockerd > $log 2>&1 < /dev/null &"
-    fi
-    until_true 60 engine_answers || die "the Docker engine does not answer after 60 s; see ${log:-journalctl -u docker.service}"
+# extras_among LIST: prints the extras of this lab that are in LIST, in its order.
+extras_among() {
+    local extra
+    for extra in $1; do
+        ! is_among "$extra" "$extras" || printf '%s\n' "$extra"
+    done
 }
 
 # ---- the cache
@@ -163,6 +79,12 @@ cached() {
     local result=$cache/$1-$2 name=$1 log=$cache/$1.log
     shift 2
     if [ ! -d "$result" ]; then
+        mkdir -p "$cache"
+        exec 9> "$cache/$name.lock"
+        flock -n 9 || { say "waiting for another build of $name"; flock 9; }
+    fi
+
+    if [ ! -d "$result" ]; then
         local work=$cache/work-$name started=$SECONDS word arguments=()
         as_root rm -rf "$work"
         mkdir -p "$work/run" "$work/out"
@@ -171,13 +93,15 @@ cached() {
             arguments+=("$word")
         done
         logged "building $name" "$log" in_folder "$work/run" "${arguments[@]}" ||
-            die "cannot build $name (log: $log). Correct the error in the log and run lab prepare again"
+            die "cannot build $name (log: $log). Correct the error in the log and run the same command again"
         mv "$work/out" "$result"
         # Delete results that were not used for two weeks. Another checkout may still use newer ones.
-        find "$cache" -maxdepth 1 -name '*-????????????' -mtime +14 -exec rm -rf {} +
+        find "$cache" -maxdepth 1 -type d -name '*-????????????' -mtime +14 -exec rm -rf {} +
         as_root rm -rf "$work"
         say "built $name in $((SECONDS - started)) s"
     fi
+
+    exec 9>&-
     touch "$result"
     printf '%s\n' "$result"
 }
@@ -185,21 +109,29 @@ cached() {
 # ---- images
 
 hosts_key() { key "$lab_source/recipes/host-image" "$lab_source/host/lab-init" "$(architecture)"; }
-mirror_key() { key "$lab_source/recipes/mirror" "$lab_source"/mirror/* "$(architecture)"; }
+mirror_key() { key "$lab_source"/recipes/{mirror,go.sh} "$lab_source"/mirror/* "$(architecture)"; }
 image_of() { printf 'kuboard-ha-lab:%s-%s' "$1" "$2"; }
+
+make_host_images() {
+    # shellcheck disable=SC2046  # a list
+    in_parallel make_image full $(extras_among "$extra_images")
+}
+
+build_host_disk() { as_root "$lab_source/recipes/host-image" "$1" "$lab_source" "$2" "$(debian_mirror)"; }
 
 # make_image KIND: mirror, or a host (full, bookworm, bullseye, trixie). `lab boot` builds the images that `lab prepare` did not.
 make_image() {
     local key disk start='CMD ["/lab-init"]'
+    mkdir -p "$cache"
     exec 8> "$cache/lock-$1"
     flock 8
     if [ "$1" = mirror ]; then
         start='ENTRYPOINT ["/mirror"]'
         key=$(mirror_key)
-        disk=$(cached mirror "$key" "$lab_source/recipes/mirror" OUT "$lab_source")
+        disk=$(cached mirror "$key" with_go "$lab_source/recipes/mirror" OUT "$lab_source") || exit 1
     else
         key=$(hosts_key)
-        disk=$(cached "host-$1" "$key" as_root "$lab_source/recipes/host-image" OUT "$lab_source" "$1")
+        disk=$(cached "host-$1" "$key" build_host_disk OUT "$1") || exit 1
     fi
     import "$(image_of "$1" "$key")" "$disk/disk.tar" "$start"
     exec 8>&-
@@ -215,63 +147,79 @@ import() {
 
 # ---- artefacts
 
-# artifacts_key [FOR_TESTS]
-artifacts_key() {
-    local more=()
-    [ -z "${1:-}" ] || more=("$etcd_later_version" "$etcd_next_version" "$lab_source/recipes/kube-apiserver" "$lab_source/kubernetes/main.go" \
-        "$kubernetes_version" "$lab_source/recipes/s3" "$s3_version" "$lab_source/recipes/docker" "$docker_version")
-    key "$lab_source/recipes/etcd" "$lab_source/recipes/questdb" "$lab_source/recipes/standin" "$lab_source"/standin/*.{mod,go} \
-        "$etcd_version" "${more[@]}" "$questdb_version" "$kuboard_tag" "$(architecture)"
+# jlink copies this machine's Java, which needs this machine's C library, and the hosts run Debian 12. rt exists only for amd64.
+questdb_flavour() {
+    if [ "$(os_release VERSION_CODENAME) $(architecture)" = 'bookworm amd64' ]; then echo rt; else echo no-jre; fi
 }
 
-# The directory that the mirror serves: hard links to the results of the recipes, and SHA256SUMS. With --tests it has more files.
-artifacts_dir() {
-    local for_tests
-    for_tests=$cache/artifacts-$(artifacts_key yes)
-    if [ -d "$for_tests" ]; then
-        printf '%s' "$for_tests"
-    else
-        printf '%s/artifacts-%s' "$cache" "$(artifacts_key)"
-    fi
-}
-
-# make_artifacts [FOR_TESTS]
-make_artifacts() {
-    local arch recipes=$lab_source/recipes version result results=()
+# artifact ACTION ARTEFACT: calls ACTION with the arguments of `cached` for this artefact.
+artifact() {
+    local action=$1 name=$2 recipe=$2 runner=with_go sources=() arguments=() version arch
     arch=$(architecture)
-    for version in "$etcd_version" ${1:+"$etcd_later_version" "$etcd_next_version"}; do
-        result=$(cached "etcd-$version" "$(key "$recipes/etcd" "$version" "$arch")" "$recipes/etcd" OUT "$version" "$arch")
+    case $name in
+        etcd) version=$etcd_version ;;
+        etcd-3.5) recipe=etcd version=$etcd_later_version ;;
+        etcd-3.6) recipe=etcd version=$etcd_next_version ;;
+        questdb) version=$questdb_version runner=call arguments=("$(questdb_flavour)" "$questdb_jar_digest") ;;
+        standin) version=$kuboard_tag sources=("$lab_source"/standin/*.{mod,go}) ;;
+        kubernetes) recipe=kube-apiserver version=$kubernetes_version sources=("$lab_source/kubernetes/main.go") ;;
+        s3) version=$s3_version ;;
+        docker) version=$docker_version runner=call ;;
+    esac
+
+    recipe=$lab_source/recipes/$recipe
+    arguments=("$version" "$arch" "${arguments[@]}")
+    "$action" "$name" "$(key "$recipe" "$lab_source/recipes/go.sh" "${sources[@]}" "${arguments[@]}")" \
+        "$runner" "$recipe" OUT "${arguments[@]}" ${sources:+"$lab_source"}
+}
+
+result_of() { printf '%s/%s-%s' "$cache" "$1" "$2"; }
+
+# One after another, because Go builds that run side by side compile their common packages twice.
+make_artifacts() {
+    local name
+    [ -z "$official" ] || return 0
+    for name in etcd standin questdb; do artifact cached "$name" > /dev/null; done
+    make_image mirror
+    for name in $(extras_among "$extra_artifacts"); do artifact cached "$name" > /dev/null; done
+}
+
+# artifacts_dir: prints the directory that the mirror serves: hard links to the results of the recipes, and SHA256SUMS. Without --with,
+# it has all extras that are built.
+artifacts_dir() {
+    local name result results=() directory
+    for name in etcd standin questdb $(extras_among "$extra_artifacts"); do
+        result=$(artifact result_of "$name")
+        [ -d "$result" ] || die "$name is not built. Run: lab prepare${extras:+ --with $(tr ' ' , <<< "${extras# }")}"
         results+=("$result")
     done
-    result=$(cached questdb "$(key "$recipes/questdb" "$questdb_version" "$arch")" "$recipes/questdb" OUT "$questdb_version" "$arch")
-    results+=("$result")
-    result=$(cached standin "$(key "$recipes/standin" "$lab_source"/standin/*.{mod,go} "$kuboard_tag" "$arch")" \
-        "$recipes/standin" OUT "$kuboard_tag" "$arch" "$lab_source")
-    results+=("$result")
-    if [ -n "${1:-}" ]; then
-        result=$(cached kube-apiserver "$(key "$recipes/kube-apiserver" "$lab_source/kubernetes/main.go" "$kubernetes_version" "$arch")" \
-            "$recipes/kube-apiserver" OUT "$kubernetes_version" "$arch" "$lab_source")
-        results+=("$result")
-        result=$(cached s3 "$(key "$recipes/s3" "$s3_version" "$arch")" \
-            "$recipes/s3" OUT "$s3_version" "$arch")
-        results+=("$result")
-        result=$(cached docker "$(key "$recipes/docker" "$docker_version" "$arch")" "$recipes/docker" OUT "$docker_version")
-        results+=("$result")
+    if [ -z "$extras_declared" ]; then
+        for name in $extra_artifacts; do
+            result=$(artifact result_of "$name")
+            [ ! -d "$result" ] || results+=("$result")
+        done
     fi
-    cached artifacts "$(artifacts_key "${1:-}")" gather_artifacts OUT "${results[@]}" > /dev/null
+
+    directory=$cache/artifacts-$(key "${results[@]}")
+    { flock 9 && gather_artifacts "$directory" "${results[@]}"; } 9> "$cache/artifacts.lock" ||
+        die "cannot create $directory; is the disk full?"
+    touch "$directory" "${results[@]}"
+    printf '%s' "$directory"
 }
 
+# gather_artifacts DIRECTORY RESULT...
 gather_artifacts() {
-    local out=$1 source
+    local directory=$1 work=$cache/work-artifacts result
     shift
-    for source in "$@"; do
-        ln "$source"/* "$out/"
-    done
-    (cd "$out" && sha256sum ./*.tar.gz | sed 's|\./||' > SHA256SUMS && chmod 0644 ./*)
-}
+    [ ! -d "$directory" ] || return 0
 
-# package_names: prints each package once.
-package_names() { awk 'NF == 2 && !seen[$2]++ { print $2 }' <<< "$packages$test_packages"; }
+    rm -rf "$work"
+    mkdir "$work" || return
+    for result in "$@"; do
+        ln "$result"/* "$work/" || return
+    done
+    (cd "$work" && sha256sum -- *.tar.gz > SHA256SUMS && chmod 0644 ./*) && mv "$work" "$directory"
+}
 
 clean() {
     as_root rm -rf "$cache"
