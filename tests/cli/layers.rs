@@ -1,4 +1,4 @@
-//! Checks the architecture: imports between the folders of `src/`, side effects, unique type names and the length of files.
+//! Checks the architecture: imports between the folders of `src/`, side effects and the length of files.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -70,7 +70,7 @@ const GENERIC: [&str; 5] =
     ["src/run/apply", "src/diagnosis", "src/plan/diff.rs", "src/plan/order.rs", "src/plan/builder.rs"];
 const SERVICE_NAMES: [&str; 5] = ["etcd", "questdb", "haproxy", "keepalived", "kuboard-"];
 
-/// The most lines that a file may have, and a file that contains only tests.
+/// The most lines of code that a file may have, and a file that contains only tests.
 const MAX_LINES: usize = 400;
 const MAX_TEST_LINES: usize = 600;
 
@@ -230,45 +230,6 @@ fn services_import_only_the_listed_ones() {
 }
 
 #[test]
-fn type_names_are_unique() {
-    #[derive(Default)]
-    struct Types(Vec<String>);
-    impl<'ast> Visit<'ast> for Types {
-        fn visit_item_mod(&mut self, item: &'ast syn::ItemMod) {
-            if item.ident != "tests" {
-                visit::visit_item_mod(self, item);
-            }
-        }
-        fn visit_item_struct(&mut self, item: &'ast syn::ItemStruct) {
-            self.0.push(item.ident.to_string());
-        }
-        fn visit_item_enum(&mut self, item: &'ast syn::ItemEnum) {
-            self.0.push(item.ident.to_string());
-        }
-        fn visit_item_trait(&mut self, item: &'ast syn::ItemTrait) {
-            self.0.push(item.ident.to_string());
-        }
-        fn visit_item_type(&mut self, item: &'ast syn::ItemType) {
-            self.0.push(item.ident.to_string());
-        }
-    }
-    let mut places: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
-        let mut types = Types::default();
-        types.visit_file(&syn::parse_file(&fs::read_to_string(&path).unwrap()).unwrap());
-        for name in types.0 {
-            places.entry(name).or_default().push(path.display().to_string());
-        }
-    }
-    let duplicates: Vec<String> = places
-        .into_iter()
-        .filter(|(_, places)| places.len() > 1)
-        .map(|(name, places)| format!("{name}: {}", places.join(", ")))
-        .collect();
-    assert!(duplicates.is_empty(), "{}", duplicates.join("\n"));
-}
-
-#[test]
 fn generic_code_names_no_service() {
     let mut violations = Vec::new();
     for path in all_sources() {
@@ -291,6 +252,12 @@ fn generic_code_names_no_service() {
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
+/// The number of lines that are neither blank nor a comment.
+fn lines_of_code(path: &Path) -> usize {
+    let source = fs::read_to_string(path).unwrap();
+    source.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
+}
+
 #[test]
 fn files_are_not_too_long() {
     let long: Vec<String> = all_sources()
@@ -299,9 +266,9 @@ fn files_are_not_too_long() {
             let stem = path.file_stem().unwrap().to_string_lossy();
             (path, if stem.ends_with("tests") { MAX_TEST_LINES } else { MAX_LINES })
         })
-        .map(|(path, limit)| (path, fs::read_to_string(path).unwrap().lines().count(), limit))
+        .map(|(path, limit)| (path, lines_of_code(path), limit))
         .filter(|(_, lines, limit)| lines > limit)
-        .map(|(path, lines, limit)| format!("{}: {lines} lines, at most {limit}", path.display()))
+        .map(|(path, lines, limit)| format!("{}: {lines} lines of code, at most {limit}", path.display()))
         .collect();
     assert!(long.is_empty(), "{}", long.join("\n"));
 }

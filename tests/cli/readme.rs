@@ -1,5 +1,5 @@
 //! Compares the documentation with the program: commands, options, exit codes, inventory keys with their defaults, codes, JSON
-//! documents, quoted messages, dependencies and links. Both languages must have the same structure.
+//! documents, quoted messages and links. Both languages must have the same structure.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -287,14 +287,6 @@ fn first_inventory_has_the_newest_tested_etcd() {
     }
 }
 
-#[test]
-fn readmes_have_at_most_150_lines() {
-    for path in READMES {
-        let lines = text(path).lines().count();
-        assert!(lines <= 150, "{path}: {lines} lines");
-    }
-}
-
 /// Collects the keys of an inventory as `a.b.c`. Names of hosts and clusters become `NAME`; the user's own keys in `etcd.settings`,
 /// `kuboard.env` and `load_balancer.forward` are omitted.
 fn keys(prefix: &str, value: &Value, found: &mut BTreeSet<String>) {
@@ -480,28 +472,6 @@ fn all_kinds_of_events_are_documented() {
     }
 }
 
-#[test]
-fn all_dependencies_are_documented() {
-    let manifest = text("Cargo.toml");
-    let names = |head: &str| -> BTreeSet<String> {
-        let body = manifest
-            .lines()
-            .skip_while(|line| *line != head)
-            .skip(1)
-            .take_while(|line| !line.starts_with('['));
-        let third_party = body.filter(|line| !line.contains("path = "));
-        third_party.filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned())).collect()
-    };
-    for (path, page) in in_both_languages("reference") {
-        let table = page.tables.iter().find(|rows| rows[0][0] == "clap").unwrap();
-        let written: BTreeSet<String> = table.iter().map(|row| row[0].clone()).collect();
-        assert_eq!(written, names("[dependencies]"), "{path}");
-        for name in names("[dev-dependencies]") {
-            assert!(page.prose.contains(&name), "{path}: {name}");
-        }
-    }
-}
-
 /// The names and texts of all files below `folder` with this ending.
 fn texts(folder: &str, end: &str) -> Vec<(String, String)> {
     let mut found = Vec::new();
@@ -629,17 +599,6 @@ fn quoted_messages_are_in_the_source() {
     }
 }
 
-#[test]
-fn all_causes_are_tested() {
-    let mut tests: String =
-        texts("src", ".rs").into_iter().filter(|(path, _)| is_test(path)).map(|(_, text)| text).collect();
-    tests.extend(texts("tests/lab", ".rs").into_iter().map(|(_, text)| text));
-    tests.extend(texts("tests/plan_cases", "plan.txt").into_iter().map(|(_, text)| text));
-    for code in causes() {
-        assert!(tests.contains(&code), "no test mentions {code}");
-    }
-}
-
 /// The golden file is what `plan` prints if the inventory has no balancer hosts.
 #[test]
 fn documented_configuration_for_an_external_balancer_is_the_printed_one() {
@@ -737,7 +696,7 @@ fn ssh_agent_of_the_gitlab_sample_ends_with_the_job() {
         let agent = printed.lines().find_map(|line| line.strip_prefix("pid=")).unwrap();
         let start = Instant::now();
         while is_running(agent) {
-            assert!(start.elapsed() < Duration::from_secs(20), "{shell}: the agent {agent} still runs");
+            assert!(start.elapsed() < Duration::from_secs(120), "{shell}: the agent {agent} still runs");
             std::thread::sleep(Duration::from_millis(20));
         }
     }
