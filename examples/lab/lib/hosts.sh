@@ -319,7 +319,7 @@ down() {
         --images) images=yes ;;
         *) die "unknown option for down: $2. See: lab help" ;;
     esac
-    if ! command -v docker > /dev/null || ! engine_answers; then
+    if ! type -P docker > /dev/null || ! engine_answers; then
         say "Docker does not answer, so there is nothing to remove"
         return 0
     fi

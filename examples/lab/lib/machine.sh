@@ -101,11 +101,11 @@ needed_packages() {
 # package_names: prints each package once.
 package_names() { awk 'NF == 2 && !seen[$2]++ { print $2 }' <<< "$(needed_packages)$test_packages"; }
 
-# is_there COMMAND|FILE
+# is_there COMMAND|FILE: a shell function such as docker does not count.
 is_there() {
     case $1 in
         /*) [ -e "$1" ] ;;
-        *) command -v "$1" > /dev/null || [ -x "/usr/sbin/$1" ] ;;
+        *) type -P "$1" > /dev/null || [ -x "/usr/sbin/$1" ] ;;
     esac
 }
 
@@ -138,13 +138,13 @@ apt_install() {
     local quietly=(env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 NEEDRESTART_SUSPEND=1)
     # A new cloud machine installs its updates in the first minutes, and holds the lock meanwhile.
     local install=("${quietly[@]}" apt-get install -y --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 "$@")
-    [ -n "${apt_is_current:-}" ] || as_root apt-get update || return
+    [ -n "${apt_is_checked:-}" ] || as_root apt-get update || return
     if [ -f "$cache/installing" ]; then
         # This fails if dependencies are not yet unpacked, and apt-get then installs them.
         as_root "${quietly[@]}" dpkg --configure -a || as_root "${quietly[@]}" apt-get install -y --no-install-recommends --no-remove --fix-broken
     fi
 
-    "${install[@]}" --simulate || return
+    [ -n "${apt_is_checked:-}" ] || "${install[@]}" --simulate || return
     printf '%s\n' "$@" > "$cache/installing"
     case " $* " in
         *' prometheus '*) without_service prometheus as_root "${install[@]}" ;;

@@ -180,7 +180,7 @@ check_packages() {
     say "checking that apt has the missing packages"
     output=$({ as_root apt-get update && as_root apt-get install --simulate --no-install-recommends --no-remove "${missing[@]}"; } 2>&1) ||
         problem "apt-get cannot install ${missing[*]}:" "$(tail -n 4 <<< "$output")" "$remedy"
-    apt_is_current=yes
+    apt_is_checked=yes
 }
 
 # `up` checks the official sources itself, because the inventory may name others.
