@@ -93,15 +93,14 @@ impl World {
         facts.clusters = before.map(|etcd| etcd.clusters.clone()).unwrap_or_default();
         let learner = cluster.entry(&self.url(host)).is_some_and(|entry| entry.learner);
         let id = |host: &HostName| cluster.entry(&self.url(host)).map(|entry| entry.id.clone());
-        let version =
-            process.running.executable.split('/').rev().nth(1).and_then(|name| name.split('-').next());
-        let is_3_6 = version.is_some_and(|version| version.starts_with("3.6."));
+        let (minor, patch) = super::versions::release(&process.running.executable);
+        let is_3_6 = minor == 6;
         facts.status = Observed::Known(Some(MaintenanceStatus {
             cluster_id: log.cluster.clone(),
             member_id: log.member.clone(),
             leader: cluster.leader.as_ref().filter(|_| quorum || learner).and_then(id),
             learner,
-            version: version.unwrap_or_default().to_owned(),
+            version: format!("3.{minor}.{patch}"),
             raft_index: log.index,
             raft_term: 2,
             errors: if quorum { Vec::new() } else { vec!["etcdserver: no leader".to_owned()] },
