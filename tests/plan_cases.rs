@@ -16,17 +16,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use expect_test::expect_file;
+use kuboard_ha::facts::Facts;
 use kuboard_ha::inventory::Inventory;
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Finding, Planning, Reason, Risk, Severity, Step};
 use kuboard_ha::planner::{lint::lint, plan};
+use world::cache::Cache;
+
+/// The inventory, the facts and the plan of a case.
+fn planned(path: &Path) -> Arc<(Inventory, Facts, Planning)> {
+    static CASES: Cache<Arc<(Inventory, Facts, Planning)>> = Cache::empty();
+    CASES.get(path, || {
+        let (inventory, facts) = world::cases::facts(path);
+        let planning = plan(&inventory, &facts, &world::cases::goal(path));
+        Arc::new((inventory, facts, planning))
+    })
+}
 
 fn case(path: &Path) -> datatest_stable::Result<()> {
-    let (inventory, facts) = world::cases::facts(path);
-    let planning = plan(&inventory, &facts, &world::cases::goal(path));
-    let mut shown = without_standing_notes(&inventory, planning.clone());
+    let (inventory, facts, planning) = &*planned(path);
+    let mut shown = without_standing_notes(inventory, planning.clone());
     let mut rest = String::new();
     if let Some(prefix) = world::cases::read(path)["show"].as_str() {
         let all = shown.plan.jobs.len();
@@ -35,7 +47,7 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     }
     let found = listing(&shown) + &rest;
     expect_file![std::path::absolute(path.with_file_name("plan.txt"))?].assert_eq(&found);
-    let breaches = lint(&inventory, &facts, &planning);
+    let breaches = lint(inventory, facts, planning);
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
 }
 
@@ -85,8 +97,7 @@ fn messages(path: &Path) -> datatest_stable::Result<()> {
         texts.entry(heading).or_default().entry(words.collect::<Vec<_>>().join(" ")).or_insert(text);
     };
     for case in world::cases::all() {
-        let (inventory, facts) = world::cases::facts(&case);
-        let planning = plan(&inventory, &facts, &world::cases::goal(&case));
+        let (_, _, planning) = &*planned(&case);
         for finding in &planning.findings {
             add(finding.code.clone(), finding_text(finding));
         }
@@ -127,9 +138,15 @@ fn finding_text(finding: &Finding) -> String {
 
 /// Notes that every plan of this inventory carries are not what a case is about.
 fn without_standing_notes(inventory: &Inventory, mut planning: Planning) -> Planning {
-    let standing = plan(inventory, &world::bare(inventory), &Goal::Converge).findings;
-    planning.findings.retain(|found| found.severity != Severity::Note || !standing.contains(found));
+    planning.findings.retain(|found| {
+        found.severity != Severity::Note || !findings_on_bare_hosts(inventory).contains(found)
+    });
     planning
+}
+
+fn findings_on_bare_hosts(inventory: &Inventory) -> Vec<Finding> {
+    static FINDINGS: Cache<Vec<Finding>> = Cache::empty();
+    FINDINGS.get(inventory, || plan(inventory, &world::bare(inventory), &Goal::Converge).findings)
 }
 
 datatest_stable::harness! {

@@ -16,10 +16,11 @@ use kuboard_ha::secret::SecretId;
 use kuboard_ha::services::effects;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, TestRunner};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
 use world::events::apply_event;
 use world::hosts::World;
 use world::repairs::{all_members_healthy, repair_scenarios};
+use world::sampling::{by_tier, seed_for, subset};
 
 /// How many plans one `up` makes at most.
 const ROUNDS: usize = 5;
@@ -96,9 +97,15 @@ fn next_run_converges_after_an_interruption_at_any_step() {
             .iter()
             .flat_map(|job| job.steps.iter().map(move |step| (job.host.clone(), step.clone())))
             .collect();
+        let chosen = subset(name, 3, 0..steps.len());
+
         let mut facts = bare;
         for (index, (host, step)) in steps.iter().enumerate() {
             effects(step, host, &inventory, &mut facts);
+            if !chosen.contains(&index) {
+                continue;
+            }
+
             let cut = format!("{name} after step {} ({} on {host})", index + 1, step.resource);
             if let Err(why) = converge(&inventory, facts.clone()) {
                 panic!("{cut}: {why}");
@@ -120,13 +127,23 @@ fn next_run_finishes_an_interrupted_rotation_of_secrets() {
         hosts.map(|observed| observed.secrets[&SecretId::new(id)].as_str().to_owned()).collect()
     };
     let rotated = [SecretId::SSO_SECRET, SecretId::QUESTDB_PASSWORD, SecretId::AGENT_KEY];
+    let last_step = planning.plan.step_count() - 1;
+    let chosen = subset("rotation", 2, 0..last_step);
+
     let mut last = before.clone();
-    for (host, step) in steps {
+    for (index, (host, step)) in steps.enumerate() {
         world.step(host, step).unwrap();
+        if index != last_step && !chosen.contains(&index) {
+            continue;
+        }
+
         let mut next = world.clone();
         for _ in 0..ROUNDS {
             let planning = plan(&inventory, &next.observe(), &Goal::Converge);
             assert!(!planning.is_blocked(), "{} on {host}:\n{}", step.resource, world::listing(&planning));
+            if planning.plan.is_empty() {
+                break;
+            }
             for job in &planning.plan.jobs {
                 job.steps.iter().for_each(|step| next.step(&job.host, step).unwrap());
             }
@@ -259,7 +276,9 @@ fn must_converge(world: &mut World) -> Result<(), String> {
 
 fn check(name: &str, cases: u32, start: &World, then: impl Fn(&mut World) -> Result<(), String>) {
     let steps = observe_and_plan(start).plan.step_count() + 1;
-    let config = Config { cases, failure_persistence: None, max_shrink_iters: 200, ..Config::default() };
+    let rng_seed = RngSeed::Fixed(seed_for(name));
+    let config =
+        Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 200, ..Config::default() };
     let outcome = TestRunner::new(config).run(&rounds(steps), |rounds| {
         let mut world = start.clone();
         run_rounds(&mut world, &rounds)
@@ -273,8 +292,8 @@ fn check(name: &str, cases: u32, start: &World, then: impl Fn(&mut World) -> Res
 
 #[test]
 fn first_run_recovers_from_power_cuts() {
-    for (name, cases) in [("two-balancers.yaml", 24), ("three-machines.yaml", 24), ("one-machine.yaml", 24)] {
-        check(name, cases, &World::bare(&sample(name)), must_converge);
+    for name in ["two-balancers.yaml", "three-machines.yaml", "one-machine.yaml"] {
+        check(name, by_tier(1, 24), &World::bare(&sample(name)), must_converge);
     }
 }
 
@@ -287,7 +306,7 @@ fn rolling_update_recovers_from_power_cuts() {
     for name in ["two-balancers.yaml", "three-machines.yaml", "one-machine.yaml"] {
         let mut world = World::running(&sample(name));
         world.set_inventory(&world::changed_inventory(&Path::new("inventories").join(name), &patch));
-        check(name, 16, &world, must_converge);
+        check(name, by_tier(1, 16), &world, must_converge);
     }
 }
 
@@ -323,7 +342,7 @@ fn next_run_converges_after_a_power_cut_of_all_hosts_at_any_step() {
     let inventory = sample("three-machines.yaml");
     let bare = World::bare(&inventory);
     let planning = observe_and_plan(&bare);
-    for steps in 0..planning.plan.step_count() {
+    for steps in subset("all hosts", 4, 0..planning.plan.step_count()) {
         let mut world = bare.clone();
         world.run(&planning, steps).unwrap();
         for host in inventory.hosts.keys() {
@@ -340,7 +359,7 @@ fn next_run_converges_or_gives_a_hint_after_a_member_lost_its_data() {
     for name in ["three-machines.yaml", "two-balancers.yaml"] {
         let inventory = sample(name);
         let victim = inventory.etcd.hosts[1].clone();
-        check(name, 14, &World::bare(&inventory), |world| {
+        check(name, by_tier(1, 14), &World::bare(&inventory), |world| {
             for host in inventory.hosts.keys() {
                 world.boot(host);
             }
@@ -356,8 +375,8 @@ fn next_run_finishes_an_interrupted_repair() {
     for (name, start) in repair_scenarios() {
         let planning = observe_and_plan(&start);
         assert!(!planning.is_blocked(), "{name}:\n{}", world::listing(&planning));
-        for steps in 0..=planning.plan.step_count() {
-            for power in [false, true] {
+        for steps in subset(name, 1, 0..=planning.plan.step_count()) {
+            for power in subset((name, steps), 1, [false, true]) {
                 let mut world = start.clone();
                 // A precondition that no longer holds also ends the run.
                 let _ = world.run(&planning, steps);
@@ -378,8 +397,10 @@ fn next_run_finishes_an_interrupted_repair() {
 
 #[test]
 fn repairs_recover_from_power_cuts() {
-    for (name, start) in repair_scenarios() {
-        check(name, 12, &start, |world| must_converge(world).and_then(|()| all_members_healthy(world)));
+    for (name, start) in subset("power cuts", 3, repair_scenarios()) {
+        check(name, by_tier(1, 12), &start, |world| {
+            must_converge(world).and_then(|()| all_members_healthy(world))
+        });
     }
 }
 

@@ -9,6 +9,7 @@ use kuboard_ha::planner::plan;
 use serde_json::json;
 use world::events::apply_event;
 use world::hosts::World;
+use world::sampling::subset;
 use world::versions::release;
 
 const OLD: &str = "3.5.6";
@@ -77,25 +78,27 @@ fn interrupt(from: &str, to: &str, back: &str) {
         &["wipe b"],
         &["replace c"],
     ];
-    let mut count = 0;
-    for job in &planning.plan.jobs {
-        for step in &job.steps {
-            assert_eq!(world.step(&job.host, step), Ok(()));
-            // Running members do not notice an installation.
-            if matches!(step.action, Action::Stage { .. } | Action::Install { .. }) {
-                continue;
-            }
-            count += 1;
-            for (events, version) in accidents.iter().flat_map(|events| [(events, to), (events, back)]) {
-                let mut next = world.clone();
-                next.pass_time();
-                next.set_inventory(&inventory(version));
-                events.iter().for_each(|event| apply_event(&mut next, event));
-                finish(next, &format!("after {} of {}, {events:?}, then {version}", step.resource, job.id));
-            }
+
+    let mut points = Vec::new();
+    for (job, step) in planning.plan.steps() {
+        assert_eq!(world.step(&job.host, step), Ok(()));
+        // Running members do not notice an installation.
+        if !matches!(step.action, Action::Stage { .. } | Action::Install { .. }) {
+            points.push((format!("after {} of {}", step.resource, job.id), world.clone()));
         }
     }
-    assert!(count > 12, "{}", world::listing(&planning));
+    assert!(points.len() > 12, "{}", world::listing(&planning));
+
+    for (at, interrupted) in subset(to, 8, points) {
+        let variants = accidents.iter().flat_map(|events| [(events, to), (events, back)]);
+        for (events, version) in subset(&at, 1, variants) {
+            let mut next = interrupted.clone();
+            next.pass_time();
+            next.set_inventory(&inventory(version));
+            events.iter().for_each(|event| apply_event(&mut next, event));
+            finish(next, &format!("{at}, {events:?}, then {version}"));
+        }
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 #![expect(
     clippy::unwrap_used,
     clippy::print_stderr,
-    reason = "a test fails by panicking and prints its seed"
+    reason = "a test fails by panicking and prints statistics"
 )]
 
 #[path = "../../fuzz/src/lib.rs"]
@@ -14,12 +14,12 @@ mod targets;
 use std::io::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// The default number of inputs for each target.
-const INPUTS: usize = 400;
+use world::cpu::thread_time;
+use world::sampling;
 
-/// The time limit for one input. It is generous because the machine may be busy.
+/// The most CPU time that one input may take.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// Text to insert: separators, keywords of the parsers, and numbers at the limits of their types.
@@ -110,31 +110,30 @@ fn damaged_frames_of_the_resident_shell() {
 /// Runs a target with the seeds, then with damaged seeds.
 fn run(name: &str, seeds: &[Vec<u8>]) {
     let target = targets::TARGETS.iter().find(|(known, _)| *known == name).unwrap().1;
-    let number = |variable: &str| std::env::var(variable).ok().map(|text| text.parse::<u64>().unwrap());
-    let fresh = || std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), name);
-    let seed = number("KUBOARD_HA_SEED").unwrap_or_else(fresh);
-    let inputs = number("KUBOARD_HA_FUZZ").map_or(INPUTS, |inputs| usize::try_from(inputs).unwrap());
-    eprintln!("fuzz {name}: KUBOARD_HA_SEED={seed}, {} seeds, {inputs} inputs", seeds.len());
+    let seed = sampling::seed();
+    let inputs = sampling::count("KUBOARD_HA_FUZZ", 40, 400);
     assert!(!seeds.is_empty(), "there are no seeds");
+
     let mut chance = Chance(seed);
     let mut slowest = Duration::ZERO;
     for index in 0..seeds.len() + inputs {
         let input = seeds.get(index).cloned().unwrap_or_else(|| damaged(seeds, &mut chance));
-        let start = Instant::now();
+        let start = thread_time();
         let result = catch_unwind(AssertUnwindSafe(|| target(&input)));
-        slowest = slowest.max(start.elapsed());
-        if result.is_err() || start.elapsed() > TIME_LIMIT {
+        let used = thread_time().saturating_sub(start);
+        slowest = slowest.max(used);
+        if result.is_err() || used > TIME_LIMIT {
             let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{name}-{index}"));
             std::fs::write(&path, &input).unwrap();
             panic!(
-                "{name}: input {index} of KUBOARD_HA_SEED={seed} {} after {:.1} s; it is saved in {}",
+                "{name}: input {index} of KUBOARD_HA_SEED={seed} {} after {:.1} s of CPU time; it is saved in {}",
                 if result.is_err() { "failed" } else { "was too slow" },
-                start.elapsed().as_secs_f64(),
+                used.as_secs_f64(),
                 path.display()
             );
         }
     }
-    eprintln!("fuzz {name}: the slowest input took {:.3} s", slowest.as_secs_f64());
+    eprintln!("fuzz {name}: the slowest input took {:.2} s of CPU time", slowest.as_secs_f64());
 }
 
 /// Repeatable random numbers (splitmix64).

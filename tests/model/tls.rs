@@ -9,6 +9,7 @@ use kuboard_ha::planner::plan;
 use serde_json::json;
 use world::events::apply_event;
 use world::hosts::World;
+use world::sampling::subset;
 
 fn inventory(tls: &str) -> Inventory {
     let kuboard = json!({ "audit": "disabled", "hosts": ["node-1"] });
@@ -34,9 +35,15 @@ fn interrupt(old: &str, new: &str) {
     world.set_inventory(&inventory(new));
     let planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
     assert!(planning.plan.steps().count() > 30);
-    for (job, step) in planning.plan.steps() {
+    let chosen = subset(new, 3, 0..planning.plan.step_count());
+
+    for (index, (job, step)) in planning.plan.steps().enumerate() {
         let at = format!("{old} -> {new}, after {} of {}", step.resource, job.id);
         assert_eq!(world.step(&job.host, step), Ok(()), "{at}");
+        if !chosen.contains(&index) {
+            continue;
+        }
+
         let mut booted = world.clone();
         apply_event(&mut booted, "power-cut all");
         apply_event(&mut booted, "boot all");

@@ -16,6 +16,7 @@ use kuboard_ha::services;
 use kuboard_ha::services::effects;
 use kuboard_ha::shell::Procedure;
 
+use super::cache::Cache;
 pub use super::etcd::{Cluster, EtcdState, Log, member};
 
 pub const ETCD: &str = "etcd.service";
@@ -58,6 +59,11 @@ impl World {
 
     /// Hosts on which `up` has finished.
     pub fn running(inventory: &Inventory) -> Self {
+        static WORLDS: Cache<World> = Cache::empty();
+        WORLDS.get(inventory, || Self::after_first_run(inventory))
+    }
+
+    fn after_first_run(inventory: &Inventory) -> Self {
         let mut world = Self::bare(inventory);
         for _ in 0..2 {
             let planning = kuboard_ha::planner::plan(inventory, &world.observe(), &Goal::Converge);
@@ -190,6 +196,10 @@ impl World {
             Action::Call(call) if call.name == "etcd.remove-member" => return self.remove_member(call),
             Action::Call(call) if call.name == "etcd.place-snapshot" => self.place_snapshot(host),
             Action::Call(call) if call.name == "etcd.move-leader" => self.move_leader(&call.args["member"]),
+            // It stops the QuestDB that a user started.
+            Action::Call(call) if call.name == "questdb.copy-data" => {
+                self.host_mut(host).questdb.get_or_insert_default().by_hand = None;
+            }
             Action::SetAside { path } if *path == self.inventory.etcd.data_dir => self.set_aside(host),
             _ => {}
         }

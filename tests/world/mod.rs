@@ -3,6 +3,8 @@
 
 #![expect(missing_docs, clippy::missing_panics_doc, reason = "only tests use it, and they fail by panicking")]
 
+pub mod backup_scripts;
+pub mod cache;
 pub mod cases;
 pub mod cpu;
 pub mod etcd;
@@ -11,6 +13,7 @@ pub mod hosts;
 mod observe;
 pub mod released;
 pub mod repairs;
+pub mod sampling;
 mod tls;
 pub mod versions;
 
@@ -171,6 +174,11 @@ pub fn after(inventory: &Inventory, mut facts: Facts, planning: &Planning) -> Fa
 
 /// The facts after `up`, as `effects` predicts them.
 pub fn running(inventory: &Inventory) -> Facts {
+    static FACTS: cache::Cache<Facts> = cache::Cache::empty();
+    FACTS.get(inventory, || predict_first_run(inventory))
+}
+
+fn predict_first_run(inventory: &Inventory) -> Facts {
     let facts = bare(inventory);
     let planning = kuboard_ha::planner::plan(inventory, &facts, &Goal::Converge);
     assert!(!planning.is_blocked(), "bare hosts are blocked: {:#?}", planning.findings);

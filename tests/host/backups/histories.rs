@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
+use proptest::test_runner::RngSeed;
+use world::sampling;
 
 use super::site::{DAY, FOREIGN, GIB, HOUR, Host, Kind, Names, OWN, assert_fails};
 
@@ -192,14 +194,15 @@ impl World {
 }
 
 fn check(kind: Kind) {
-    let cases = std::env::var("KUBOARD_HA_SCRIPT_HISTORIES").map_or(1, |text| text.parse().unwrap());
+    let length: usize = sampling::by_tier(10, 30);
     let config = ProptestConfig {
-        cases,
+        cases: sampling::count("KUBOARD_HA_SCRIPT_HISTORIES", 1, 1),
+        rng_seed: RngSeed::Fixed(sampling::seed_for(kind as u8)),
         max_shrink_time: 20_000,
         failure_persistence: None,
         ..ProptestConfig::default()
     };
-    proptest!(config, |(events in prop::collection::vec(event(kind), 30))| {
+    proptest!(config, |(events in prop::collection::vec(event(kind), length))| {
         let mut world = World::new(kind);
         for event in &events {
             world.apply(event);

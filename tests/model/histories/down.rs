@@ -4,6 +4,7 @@ use kuboard_ha::facts::model::{FileState, Observed};
 use kuboard_ha::resource::{HostName, Sha256Digest};
 use kuboard_ha::run::RunResult;
 use kuboard_ha::status::Verdict;
+use world::sampling::subset;
 
 use super::rules::{Command, History, Setup};
 
@@ -31,7 +32,7 @@ fn services_stop_in_order_and_the_leader_last() {
 fn up_brings_the_same_cluster_back_wherever_an_uninstall_was_killed() {
     for setup in SETUPS {
         let steps = History::built(setup).succeeds(&Command::Uninstall).changed;
-        for kill in (1..steps).step_by(11).chain([steps]) {
+        for kill in subset(("uninstall", steps), 1, 1..=steps) {
             let mut history = History::built(setup);
             let (users, secrets) = (history.users(), history.secrets());
             history.site.steps_left = kill;
@@ -132,7 +133,7 @@ fn host_that_missed_the_start_does_not_stop_the_cluster_again() {
 fn deletion_is_finished_by_the_same_command_wherever_it_was_killed() {
     for setup in SETUPS {
         let steps = History::built(setup).execute(&Command::Delete).changed;
-        for kill in (steps - 12..=steps).step_by(2) {
+        for kill in subset(("deletion", steps), 1, steps - 12..=steps) {
             let mut history = History::built(setup);
             let (users, secrets) = (history.users().unwrap(), history.secrets());
             history.site.steps_left = kill;

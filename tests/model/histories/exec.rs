@@ -20,7 +20,9 @@ use kuboard_ha::status::Verdict;
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::TestRng;
 use serde_json::json;
+use world::cache::Cache;
 use world::events::apply_event;
+use world::sampling;
 
 use super::platform::Connected;
 use super::rules::{Command, History, Setup};
@@ -261,12 +263,17 @@ impl History {
 }
 
 fn built(sample: &str) -> History {
-    let inventory = world::changed_inventory(Path::new(&format!("inventories/{sample}.yaml")), &json!({}));
-    let mut history = History::of(Site::bare(&inventory));
-    history.succeeds(&Command::Up);
-    history.succeeds(&Command::Backup);
-    history.write();
-    history
+    static SITES: Cache<Site> = Cache::empty();
+    let site = SITES.get(sample, || {
+        let inventory =
+            world::changed_inventory(Path::new(&format!("inventories/{sample}.yaml")), &json!({}));
+        let mut history = History::of(Site::bare(&inventory));
+        history.succeeds(&Command::Up);
+        history.succeeds(&Command::Backup);
+        history.write();
+        history.site.clone()
+    });
+    History::of(site)
 }
 
 #[test]
@@ -360,13 +367,14 @@ fn nothing_runs_without_a_confirmation() {
 #[test]
 fn up_and_the_next_command_end_the_drain_of_a_killed_run() {
     let cluster = built("three-machines").site.clone();
+    let mut complete = History::of(cluster.clone());
+    let total = complete.exec(Program::Reboots, true, &[]).report.outcome.changed;
+
     let mut drains = 0;
-    for steps in 1.. {
+    for steps in sampling::subset("exec", 3, 1..=total) {
         let mut history = History::of(cluster.clone());
         history.site.steps_left = steps;
-        if history.exec(Program::Reboots, true, &[]).report.is_success() {
-            break;
-        }
+        assert!(!history.exec(Program::Reboots, true, &[]).report.is_success(), "killed after {steps}");
         drains += usize::from(history.status().reasons.iter().any(|reason| reason.contains("is drained")));
         if steps % 2 == 0 {
             history.succeeds(&Command::Up);
@@ -376,5 +384,6 @@ fn up_and_the_next_command_end_the_drain_of_a_killed_run() {
         }
         assert_eq!(history.status().verdict, Verdict::Healthy, "{:?}", history.status().reasons);
     }
-    assert!(drains > 30, "status showed {drains} drains");
+
+    assert!(!sampling::is_full() || drains > 30, "status showed {drains} drains");
 }

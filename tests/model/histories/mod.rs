@@ -18,6 +18,7 @@ use std::panic::catch_unwind;
 
 use proptest::prelude::RngExt as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
+use world::sampling;
 
 use rules::{Command, History, Setup};
 use site::OLD;
@@ -25,7 +26,6 @@ use site::OLD;
 const EVENTS: usize = 30;
 /// A seed gives the same history only with the same kinds of events.
 const WITHOUT_DOWN: u32 = 28;
-const HISTORIES: u64 = 12;
 
 #[test]
 fn rules_hold_with_a_managed_etcd() {
@@ -50,20 +50,18 @@ fn rules_hold_with_etcd_alone() {
 /// These seeds interrupt restores at points that few histories reach.
 #[test]
 fn rules_hold_in_rare_histories() {
-    for seed in [237, 494, 512, 12790] {
-        Operator { kinds: WITHOUT_DOWN, ..Operator::new(Setup::OnlyEtcd, seed) }.work();
-    }
-    for seed in [168, 10246, 10254, 10377, 10608, 12384] {
-        Operator { kinds: WITHOUT_DOWN, ..Operator::new(Setup::Managed, seed) }.work();
+    let only_etcd = [237, 494, 512, 12790].map(|seed| (Setup::OnlyEtcd, seed));
+    let managed = [168, 10246, 10254, 10377, 10608, 12384].map(|seed| (Setup::Managed, seed));
+    for (setup, seed) in sampling::subset("rare histories", 1, only_etcd.into_iter().chain(managed)) {
+        Operator { kinds: WITHOUT_DOWN, ..Operator::new(setup, seed) }.work();
     }
 }
 
 fn histories(setup: Setup) {
-    let number = |variable: &str| std::env::var(variable).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("KUBOARD_HA_SEED")
-        .unwrap_or_else(|| std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), ()));
-    let seeds =
-        (0..number("KUBOARD_HA_HISTORIES").unwrap_or(HISTORIES)).map(|index| first.wrapping_add(index));
+    let first = sampling::seed();
+    let count = sampling::count("KUBOARD_HA_HISTORIES", 1, 12);
+    let seeds = (0..count).map(|index| first.wrapping_add(index));
+
     let failed: Vec<u64> =
         seeds.filter(|seed| catch_unwind(|| Operator::new(setup, *seed).work()).is_err()).take(5).collect();
     assert!(failed.is_empty(), "these values of KUBOARD_HA_SEED fail: {failed:?}");

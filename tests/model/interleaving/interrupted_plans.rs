@@ -1,177 +1,192 @@
-//! Interrupts every plan of `plan_cases/` after some of its steps. The next `up` must end like a run without interruption.
-//! `KUBOARD_HA_INTERRUPTIONS=N` sets their number for each plan, and `KUBOARD_HA_SEED=N` chooses the steps.
+//! Interrupts the plans of `plan_cases/` after their steps. The same command must then end like a run without interruption.
+//! `KUBOARD_HA_INTERRUPTIONS=N` sets the number of interruptions for each plan.
 //! Cases with a `patch` on the facts have no simulated hosts; there `effects` predicts the facts.
 
-use std::hash::{BuildHasher as _, DefaultHasher, Hash as _, Hasher as _, RandomState};
-use std::str::FromStr;
-use std::sync::LazyLock;
-use std::time::Instant;
+use std::path::{Path, PathBuf};
 
 use kuboard_ha::facts::Facts;
+use kuboard_ha::facts::backup::Backup;
 use kuboard_ha::inventory::Inventory;
-use kuboard_ha::plan::goal::Goal;
-use kuboard_ha::plan::model::Planning;
+use kuboard_ha::plan::goal::{Goal, Rotation};
+use kuboard_ha::plan::model::{Action, Planning, Step};
 use kuboard_ha::planner::plan;
+use kuboard_ha::resource::HostName;
 use kuboard_ha::services::effects;
+use serde_json::json;
+use world::{cases, sampling};
 
 use super::model::Model;
 use super::simulation::{Outcome, Simulation};
-use world::{cases, hosts::World};
 
 /// How many plans one `up` makes at most.
 const ROUNDS: usize = 5;
 
-/// Each interruption costs a whole run, and many cases share most of their steps.
-const INTERRUPTIONS: usize = 8;
-
-static SEED: LazyLock<u64> =
-    LazyLock::new(|| number("KUBOARD_HA_SEED").unwrap_or_else(|| RandomState::new().hash_one(())));
-
-fn number<T: FromStr>(variable: &str) -> Option<T> {
-    let text = std::env::var(variable).ok()?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{variable} is not a number: {text}")))
-}
-
-/// The numbers of the steps after which a plan is interrupted, from 1.
-fn chosen_steps(name: &str, planning: &Planning) -> Vec<usize> {
-    let mut steps: Vec<usize> = (1..=planning.plan.steps().count()).collect();
-    steps.sort_by_cached_key(|step| {
-        let mut hasher = DefaultHasher::new();
-        (*SEED, name, step).hash(&mut hasher);
-        hasher.finish()
-    });
-    steps.truncate(number("KUBOARD_HA_INTERRUPTIONS").unwrap_or(INTERRUPTIONS));
-    steps
-}
-
-/// Interrupts the plan for a world after the chosen steps. Returns the number of interruptions.
-fn interrupt(name: &str, world: World) -> Result<usize, String> {
-    let mut model = Model::new(world);
-    let expected =
-        super::run_alone(&mut Simulation::new(model.clone())).map_err(|why| format!("{name}: {why}"))?;
-    let planning = plan(&model.world.inventory, &model.world.observe(), &Goal::Converge);
-    if planning.is_blocked() {
-        assert_eq!(expected, Outcome::Blocked, "{name}");
-        return Ok(0);
-    }
-    let (chosen, mut count) = (chosen_steps(name, &planning), 0);
-    for job in &planning.plan.jobs {
-        for step in &job.steps {
-            // The jobs are in an order in which every wait succeeds at once.
-            let result = model.world_mut().step(&job.host, step);
-            result.map_err(|why| format!("{name}: {} of {}: {why}", step.resource, job.id))?;
-            count += 1;
-            if !chosen.contains(&count) {
-                continue;
-            }
-            let at = format!("{name}, interrupted after step {count}, {} of {}", step.resource, job.id);
-            let mut simulation = Simulation::new(model.clone());
-            let outcome = super::run_alone(&mut simulation).map_err(|why| format!("{at}: {why}"))?;
-            if outcome != expected {
-                let world = &simulation.environment.world;
-                let planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
-                return Err(format!("{at}: {outcome:?}, not {expected:?}\n{}", world::listing(&planning)));
-            }
-        }
-    }
-    Ok(chosen.len())
-}
-
-/// The outcome of `up` and its last plan, with facts that `effects` predicts.
-fn predicted_outcome(inventory: &Inventory, mut facts: Facts) -> (Outcome, Planning) {
-    for _ in 0..ROUNDS {
-        let planning = plan(inventory, &facts, &Goal::Converge);
-        if planning.is_blocked() {
-            return (Outcome::Blocked, planning);
-        }
-        if planning.plan.is_empty() {
-            return (Outcome::Converged, planning);
-        }
-        facts = world::after(inventory, facts, &planning);
-    }
-    (Outcome::NotConverged, plan(inventory, &facts, &Goal::Converge))
-}
-
-/// Like [`interrupt`], with facts that `effects` predicts.
-fn interrupt_predicted(name: &str, inventory: &Inventory, mut facts: Facts) -> Result<usize, String> {
-    let (expected, _) = predicted_outcome(inventory, facts.clone());
-    let planning = plan(inventory, &facts, &Goal::Converge);
-    if planning.is_blocked() {
-        return Ok(0);
-    }
-    let (chosen, mut count) = (chosen_steps(name, &planning), 0);
-    for job in &planning.plan.jobs {
-        for step in &job.steps {
-            effects(step, &job.host, inventory, &mut facts);
-            count += 1;
-            if !chosen.contains(&count) {
-                continue;
-            }
-            let (outcome, last) = predicted_outcome(inventory, facts.clone());
-            if outcome != expected {
-                let at = format!("{name}, interrupted after step {count}, {} of {}", step.resource, job.id);
-                return Err(format!("{at}: {outcome:?}, not {expected:?}\n{}", world::listing(&last)));
-            }
-        }
-    }
-    if expected == Outcome::NotConverged {
-        return Err(format!("{name}: not converged after {ROUNDS} rounds"));
-    }
-    Ok(chosen.len())
-}
-
-/// The cases are split over this many tests, which run in parallel.
-const SHARES: usize = 4;
-
 #[test]
-fn next_run_finishes_interrupted_plans_1_of_4() {
-    finish_interrupted_plans(0);
+fn next_run_finishes_interrupted_plans_of_up() {
+    let paths = sampling::subset("up", 16, cases::all());
+    let interruptions = interrupt_cases(&paths, |_| Goal::Converge);
+
+    // A sample can consist of blocked and empty plans.
+    assert!(!sampling::is_full() || interruptions > 100, "{interruptions} interruptions");
 }
 
 #[test]
-fn next_run_finishes_interrupted_plans_2_of_4() {
-    finish_interrupted_plans(1);
+fn next_run_finishes_interrupted_plans_of_other_goals() {
+    let with_goal = cases::all().into_iter().filter(|path| cases::goal(path) != Goal::Converge);
+    let interruptions = interrupt_cases(&sampling::subset("goals", 2, with_goal), cases::goal);
+
+    assert!(!sampling::is_full() || interruptions > 10, "{interruptions} interruptions");
 }
 
-#[test]
-fn next_run_finishes_interrupted_plans_3_of_4() {
-    finish_interrupted_plans(2);
-}
-
-#[test]
-fn next_run_finishes_interrupted_plans_4_of_4() {
-    finish_interrupted_plans(3);
-}
-
-/// Checks every fourth case, starting with number `share`.
-fn finish_interrupted_plans(share: usize) {
-    let start = Instant::now();
-    eprintln!("KUBOARD_HA_SEED={}", *SEED);
-    // Plans and interruptions.
-    let (mut simulated, mut predicted) = ((0, 0), (0, 0));
-    let mut errors = Vec::new();
-    for path in cases::all().into_iter().skip(share).step_by(SHARES) {
-        let name = path.display().to_string();
-        let (sum, result) = if cases::read(&path)["patch"].is_null() {
-            (&mut simulated, interrupt(&name, cases::world(&path)))
+/// Returns the number of interruptions.
+fn interrupt_cases(paths: &[PathBuf], goal: fn(&Path) -> Goal) -> usize {
+    let results = sampling::in_parallel(paths, |path| {
+        let result = if cases::read(path)["patch"].is_null() {
+            interrupt(path, Model::new(cases::world(path)), &goal(path))
         } else {
-            let (inventory, facts) = cases::facts(&path);
-            (&mut predicted, interrupt_predicted(&name, &inventory, facts))
+            let (inventory, facts) = cases::facts(path);
+            interrupt(path, Prediction { inventory, facts }, &goal(path))
         };
-        match result {
-            Ok(count) => *sum = (sum.0 + 1, sum.1 + count),
-            Err(why) => errors.push(why),
+        result.map_err(|why| format!("{}: {why}", path.display()))
+    });
+
+    let errors: Vec<String> = results.iter().filter_map(|result| result.clone().err()).collect();
+    assert!(errors.is_empty(), "{}", errors.join("\n\n"));
+
+    let interruptions = results.into_iter().flatten().sum();
+    eprintln!("{interruptions} interruptions in {} cases", paths.len());
+    interruptions
+}
+
+/// Interrupts the plan of one case. Returns the number of interruptions.
+fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, String> {
+    // A restore that began in format 2 does not record its member. After a second interruption, `--restore HOST` does not
+    // recognise it, and a plain `up` must finish it.
+    let is_format_2 = path.ends_with("member-restore-repeated/case.json");
+    let next_goal = if is_format_2 { Goal::Converge } else { repeated(goal) };
+    let (expected, after) = hosts.run(&next_goal)?;
+    if expected == Outcome::NotConverged {
+        return Err(format!("not converged:\n{}", world::listing(&after.planning(&next_goal))));
+    }
+
+    let planning = hosts.planning(goal);
+    if planning.is_blocked() {
+        assert_eq!(expected, Outcome::Blocked, "{}", path.display());
+        return Ok(0);
+    }
+
+    let count = sampling::count("KUBOARD_HA_INTERRUPTIONS", 2, usize::MAX);
+    let chosen = sampling::choose(path, count, 0..planning.plan.step_count());
+    for (index, (job, step)) in planning.plan.steps().enumerate() {
+        let at = format!("step {}, {} of {}", index + 1, step.resource, job.id);
+        // The jobs are in an order in which every wait succeeds at once.
+        hosts.apply(&job.host, step).map_err(|why| format!("{at}: {why}"))?;
+        if !chosen.contains(&index) {
+            continue;
+        }
+
+        hosts.must_end(&next_goal, &[expected]).map_err(|why| format!("interrupted after {at}: {why}"))?;
+        if next_goal != Goal::Converge {
+            // A plain `up` may ask for the interrupted command instead.
+            let result = hosts.must_end(&Goal::Converge, &[Outcome::Converged, Outcome::Blocked]);
+            result.map_err(|why| format!("plain `up` after {at}: {why}"))?;
         }
     }
-    eprintln!(
-        "{} interruptions of {} simulated plans and {} of {} predicted plans in {:.1} s",
-        simulated.1,
-        simulated.0,
-        predicted.1,
-        predicted.0,
-        start.elapsed().as_secs_f64()
-    );
-    assert!(errors.is_empty(), "{}", errors.join("\n\n"));
-    assert!(simulated.0 > 25 && simulated.1 > 100, "{simulated:?}");
-    assert!(predicted.0 > 20 && predicted.1 > 50, "{predicted:?}");
+    Ok(chosen.len())
+}
+
+/// The goal of the run that follows an interrupted one.
+fn repeated(goal: &Goal) -> Goal {
+    let mut next = goal.clone();
+    match &mut next {
+        // Each run generates its own id.
+        Goal::Restore { id, .. } | Goal::RotateSecrets(Rotation { id, .. }) => "f00d".clone_into(id),
+        // A backup is never continued, and its plan is never empty.
+        Goal::BackUp => return Goal::Converge,
+        _ => {}
+    }
+    next
+}
+
+/// Simulated or predicted hosts.
+trait Hosts: Sized {
+    fn planning(&self, goal: &Goal) -> Planning;
+
+    fn apply(&mut self, host: &HostName, step: &Step) -> Result<(), String>;
+
+    /// Runs a command to its end on a copy of the hosts.
+    fn run(&self, goal: &Goal) -> Result<(Outcome, Self), String>;
+
+    fn must_end(&self, goal: &Goal, allowed: &[Outcome]) -> Result<(), String> {
+        let (outcome, after) = self.run(goal)?;
+        if allowed.contains(&outcome) {
+            return Ok(());
+        }
+        Err(format!("{outcome:?}, not {allowed:?}\n{}", world::listing(&after.planning(goal))))
+    }
+}
+
+impl Hosts for Model {
+    fn planning(&self, goal: &Goal) -> Planning {
+        plan(&self.world.inventory, &self.world.observe(), goal)
+    }
+
+    fn apply(&mut self, host: &HostName, step: &Step) -> Result<(), String> {
+        let world = self.world_mut();
+        world.step(host, step)?;
+        world.host_mut(host).backups.backups.extend(named_backup(step));
+        Ok(())
+    }
+
+    fn run(&self, goal: &Goal) -> Result<(Outcome, Self), String> {
+        let mut simulation = Simulation::new(self.with_goal(goal));
+        let outcome = super::run_alone(&mut simulation)?;
+        Ok((outcome, simulation.environment))
+    }
+}
+
+/// The backup that a step of a restore takes. The next run needs it, and a `World` does not store backups.
+fn named_backup(step: &Step) -> Option<Backup> {
+    let arguments = match &step.action {
+        Action::Call(call) if call.name == "backup.take" => &call.args["arguments"],
+        _ => return None,
+    };
+    // The arguments are `take REASON NAME`.
+    let name = arguments.split(' ').nth(2)?;
+
+    let backup = json!({ "name": name, "age": 0, "revision": 1, "bytes": 1, "users": 1, "clusters": 0 });
+    Some(serde_json::from_value(backup).expect("all required fields are there"))
+}
+
+/// Facts that change as `effects` predicts.
+#[derive(Clone)]
+struct Prediction {
+    inventory: Inventory,
+    facts: Facts,
+}
+
+impl Hosts for Prediction {
+    fn planning(&self, goal: &Goal) -> Planning {
+        plan(&self.inventory, &self.facts, goal)
+    }
+
+    fn apply(&mut self, host: &HostName, step: &Step) -> Result<(), String> {
+        effects(step, host, &self.inventory, &mut self.facts);
+        Ok(())
+    }
+
+    fn run(&self, goal: &Goal) -> Result<(Outcome, Self), String> {
+        let mut hosts = self.clone();
+        for _ in 0..ROUNDS {
+            let planning = hosts.planning(goal);
+            if planning.is_blocked() {
+                return Ok((Outcome::Blocked, hosts));
+            }
+            if planning.plan.is_empty() {
+                return Ok((Outcome::Converged, hosts));
+            }
+            hosts.facts = world::after(&hosts.inventory, hosts.facts, &planning);
+        }
+        Ok((Outcome::NotConverged, hosts))
+    }
 }

@@ -14,12 +14,11 @@ mod simulation;
 mod toy;
 
 use std::path::Path;
-use std::time::Instant;
 
 use kuboard_ha::inventory::Inventory;
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, TestRunner};
+use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use model::Model;
 use shells::Fault;
@@ -27,6 +26,7 @@ use simulation::{Environment, Outcome, Simulation};
 use toy::{Toy, visit};
 use world::hosts::World;
 use world::repairs::{all_members_healthy, repair_scenarios};
+use world::sampling::{by_tier, seed_for, subset};
 
 /// The largest number of beats in a schedule.
 const BEATS: usize = 24;
@@ -55,14 +55,15 @@ fn every_interleaving_of_two_runs_is_safe() {
         vec![Fault::CutHostPower(0, true), Fault::BootHost(0)],
         vec![Fault::SetDiskFull(0, true)],
     ];
-    let start = Instant::now();
+    let faults = by_tier(&faults[..1], &faults[..]);
+
     let (mut states, mut moves) = (0, 0);
     for faults in faults {
-        let visited = visit(&two_runs(2), &faults).unwrap_or_else(|why| panic!("with {faults:?}: {why}"));
+        let visited = visit(&two_runs(2), faults).unwrap_or_else(|why| panic!("with {faults:?}: {why}"));
         states += visited.states;
         moves += visited.moves;
     }
-    eprintln!("{states} states, {moves} moves in {:.1} s", start.elapsed().as_secs_f64());
+    eprintln!("{states} states, {moves} moves");
 }
 
 /// A run must read the lease holder before the facts. Otherwise it misses a step of an orphaned shell that ends in between.
@@ -180,8 +181,9 @@ fn run_alone(simulation: &mut Simulation<Model>) -> Result<Outcome, String> {
 
 /// Plays random schedules. After each one, a single `up` must converge and all members must be healthy.
 fn check(name: &str, cases: u32, start: &Model) {
-    let begin = Instant::now();
-    let config = Config { cases, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
+    let rng_seed = RngSeed::Fixed(seed_for(name));
+    let config =
+        Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
     let outcome = TestRunner::new(config).run(&schedule(start.hosts()), |schedule| {
         let mut simulation = Simulation::new(start.clone());
         let outcome = play(&mut simulation, &schedule)
@@ -205,11 +207,6 @@ fn check(name: &str, cases: u32, start: &Model) {
     if let Err(why) = outcome {
         panic!("{why}");
     }
-    let seconds = begin.elapsed().as_secs_f64();
-    eprintln!(
-        "{name}: {cases} schedules in {seconds:.1} s, {:.0} per minute",
-        f64::from(cases) * 60.0 / seconds
-    );
 }
 
 fn sample(name: &str) -> Inventory {
@@ -218,8 +215,8 @@ fn sample(name: &str) -> Inventory {
 
 #[test]
 fn two_concurrent_first_runs_form_one_cluster() {
-    check("three bare hosts", 100, &Model::new(World::bare(&sample("three-machines.yaml"))));
-    check("one bare host", 150, &Model::new(World::bare(&sample("one-machine.yaml"))));
+    check("three bare hosts", by_tier(2, 100), &Model::new(World::bare(&sample("three-machines.yaml"))));
+    check("one bare host", by_tier(2, 150), &Model::new(World::bare(&sample("one-machine.yaml"))));
 }
 
 #[test]
@@ -231,13 +228,13 @@ fn two_concurrent_rolling_updates_keep_the_cluster_healthy() {
     for name in ["three-machines.yaml", "two-balancers.yaml"] {
         let mut world = World::running(&sample(name));
         world.set_inventory(&world::changed_inventory(&Path::new("inventories").join(name), &patch));
-        check(name, 150, &Model::new(world));
+        check(name, by_tier(2, 150), &Model::new(world));
     }
 }
 
 #[test]
 fn two_concurrent_repairs_leave_all_members_healthy() {
-    for (name, world) in repair_scenarios() {
-        check(name, 20, &Model::new(world));
+    for (name, world) in subset("two runs", 4, repair_scenarios()) {
+        check(name, by_tier(1, 20), &Model::new(world));
     }
 }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use kuboard_ha::facts::Facts;
 use kuboard_ha::facts::model::HostState;
 use kuboard_ha::inventory::Inventory;
+use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Action, Planning, Severity};
 use kuboard_ha::planner::plan;
 use kuboard_ha::resource::HostName;
@@ -18,6 +19,7 @@ use world::hosts::World;
 #[derive(Clone)]
 pub struct Model {
     pub world: World,
+    goal: Goal,
     names: Rc<Vec<HostName>>,
     plans: Rc<RefCell<Plans>>,
     observations: Rc<RefCell<Observations>>,
@@ -68,12 +70,19 @@ impl Model {
         let observed = RefCell::new(vec![None; names.len()]);
         Self {
             world,
+            goal: Goal::Converge,
             names: Rc::new(names),
             plans: Rc::default(),
             observations: Rc::default(),
             observed,
             is_current: Cell::new(false),
         }
+    }
+
+    /// A copy whose runs have this goal.
+    pub fn with_goal(&self, goal: &Goal) -> Self {
+        let plans = if *goal == self.goal { Rc::clone(&self.plans) } else { Rc::default() };
+        Self { goal: goal.clone(), plans, ..self.clone() }
     }
 
     /// The world, for a change.
@@ -119,7 +128,7 @@ impl Environment for Model {
             without: self.world.facts.without.clone(),
             connections: Vec::new(),
         };
-        let plan = Rc::new(sim_plan(&self.world.inventory, &self.names, &facts));
+        let plan = Rc::new(sim_plan(&self.world.inventory, &self.names, &facts, &self.goal));
         let mut plans = self.plans.borrow_mut();
         if plans.len() < CACHED_PLANS {
             plans.insert(key, Rc::clone(&plan));
@@ -177,8 +186,8 @@ impl Environment for Model {
 }
 
 /// Plans with the real planner. Every finding that stops `up` must have a hint.
-fn sim_plan(inventory: &Inventory, names: &[HostName], facts: &Facts) -> SimPlan<Planning> {
-    let planning = plan(inventory, facts, &kuboard_ha::plan::goal::Goal::Converge);
+fn sim_plan(inventory: &Inventory, names: &[HostName], facts: &Facts, goal: &Goal) -> SimPlan<Planning> {
+    let planning = plan(inventory, facts, goal);
     for finding in &planning.findings {
         let stops = matches!(finding.severity, Severity::Blocked | Severity::Unknown);
         assert!(!stops || finding.hint.is_some(), "no hint: {finding:?}");
@@ -199,6 +208,7 @@ fn sim_plan(inventory: &Inventory, names: &[HostName], facts: &Facts) -> SimPlan
     SimPlan {
         blocked: planning.is_blocked(),
         is_first_part: planning.is_first_part,
+        only_waits: planning.plan.only_waits(),
         jobs: sim_jobs.collect(),
         source: planning,
     }

@@ -46,6 +46,8 @@ pub struct SimPlan<P> {
     pub blocked: bool,
     /// Whether the rest is planned afterwards.
     pub is_first_part: bool,
+    /// Whether it changes nothing, so that it may follow a complete plan.
+    pub only_waits: bool,
     pub jobs: Vec<SimJob>,
     /// The plan of the environment.
     pub source: P,
@@ -349,7 +351,7 @@ impl<E: Environment> Simulation<E> {
             self.end_run(run, Outcome::Blocked);
         } else if plan.jobs.is_empty() {
             self.end_run(run, Outcome::Converged);
-        } else if this.completed || this.round > ROUNDS {
+        } else if (this.completed && !plan.only_waits) || this.round > ROUNDS {
             self.end_run(run, Outcome::NotConverged);
         } else {
             let awaited = vec![None; self.hosts.len()];

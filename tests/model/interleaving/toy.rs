@@ -51,7 +51,7 @@ impl Environment for Toy {
                 source.push(counter);
             }
         }
-        Rc::new(SimPlan { blocked, is_first_part: false, jobs, source })
+        Rc::new(SimPlan { blocked, is_first_part: false, only_waits: false, jobs, source })
     }
 
     fn preconditions_hold(&mut self, _: &SimPlan<Vec<u8>>, _: usize) -> bool {
