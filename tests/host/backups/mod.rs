@@ -5,5 +5,6 @@
 mod histories;
 mod objects;
 mod off_site;
+mod rendering;
 mod site;
 mod store;

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use kuboard_ha::facts::backup::BackupFacts;
 use kuboard_ha::facts::model::HostFacts;
 use kuboard_ha::services::backup::{is_name, probe};
+use world::backup_scripts::{AUDIT_LOG, COPY, OBJECTS, SNAPSHOT};
 
 pub const HOUR: i64 = 3600;
 pub const DAY: i64 = 24 * HOUR;
@@ -20,7 +21,6 @@ pub const FOREIGN: &str = "00e54321";
 
 const STUBS: &str = include_str!("stubs.sh");
 const PROBE: &str = include_str!("../../../src/services/backup/probe.sh");
-const RECIPIENT: &str = "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe";
 
 pub type Names = BTreeSet<String>;
 
@@ -101,12 +101,12 @@ impl Host {
 
     /// Runs the backup script. Returns its output or its error.
     pub fn run(&self, arguments: &[&str]) -> Result<String, String> {
-        let file = match self.kind {
-            Kind::Snapshot => "backup.sh",
-            Kind::Objects => "objects.sh",
-            Kind::AuditLog => "audit-log.sh",
+        let rendered = match self.kind {
+            Kind::Snapshot => &SNAPSHOT,
+            Kind::Objects => &OBJECTS,
+            Kind::AuditLog => &AUDIT_LOG,
         };
-        self.shell(&self.script(file), arguments)
+        self.shell(&self.script(rendered), arguments)
     }
 
     /// Lets time pass, changes the data, and takes a scheduled backup. Returns its name.
@@ -125,7 +125,7 @@ impl Host {
     }
 
     pub fn copy_with(&self, arguments: &[&str]) -> Result<String, String> {
-        self.shell(&self.script("copy.sh"), arguments)
+        self.shell(&self.script(&COPY), arguments)
     }
 
     pub fn backups(&self) -> Names {
@@ -163,20 +163,17 @@ impl Host {
         facts.failure.or(facts.audit_log_failure).map(|failure| failure.reason)
     }
 
-    fn script(&self, file: &str) -> String {
-        let golden = fs::read_to_string(Path::new("tests/golden/backup").join(file)).unwrap();
-        let lines = golden.lines().map(|line| match line.split_once('=') {
+    fn script(&self, rendered: &str) -> String {
+        let lines = rendered.lines().map(|line| match line.split_once('=') {
             Some(("state", _)) => "state=$STATE\n".to_owned(),
             Some(("data", _)) => "data=$ROOT/data\n".to_owned(),
             Some(("host", _)) => format!("host={}\n", self.name),
             Some(("has_kuboard", _)) => format!("has_kuboard={}\n", self.has_kuboard),
-            Some(("is_copied", _)) => "is_copied=true\n".to_owned(),
             _ => format!("{line}\n"),
         });
         let script = lines
             .collect::<String>()
             .replace("s3:bucket/kuboard", &format!("s3:{}", self.shared("copies").display()))
-            .replace("age1recipient", RECIPIENT)
             .replace("$programs/", "")
             .replace("pgwire_login()", "unused()")
             .replace("exec runuser", "daemon");
