@@ -438,6 +438,8 @@ fn no_secret_leaves_the_host() {
     std::fs::write(path("says"), says.join("\n")).unwrap();
     let systemctl = "[ \"$1\" = show ] || exit 0; echo LoadState=loaded; echo ActiveState=failed; echo ExecMainCode=1; echo ExecMainStatus=1; echo InvocationID=ab";
     let stubs = [
+        // A busy machine can exceed the limits of the probes.
+        ("timeout", "shift; exec \"$@\"".to_owned()),
         ("systemctl", systemctl.to_owned()),
         ("journalctl", format!("cat {}", path("says"))),
         (

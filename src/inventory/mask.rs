@@ -236,8 +236,8 @@ mod tests {
 
     #[test]
     fn masking_takes_linear_time() {
-        let start = cpu_seconds();
-        for piece in [
+        let start = world::cpu::thread_time();
+        let pieces = [
             "passw",
             "password: ",
             "token:\"",
@@ -246,17 +246,13 @@ mod tests {
             "secret: 'x, ",
             "secret: 'x",
             "password: a, ",
-        ] {
+        ];
+        for piece in world::sampling::subset("pieces", 2, pieces) {
             let text = piece.repeat((1 << 20) / piece.len());
             assert_eq!(masked(&text, &[]).len(), text.len());
         }
-        let took = cpu_seconds() - start;
-        assert!(took < 30, "{took} s");
-    }
 
-    /// CPU time of this thread, which does not depend on the load of the machine.
-    fn cpu_seconds() -> u64 {
-        let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
-        text.split(' ').next().unwrap().parse::<u64>().unwrap() / 1_000_000_000
+        let cost = world::cpu::thread_time().saturating_sub(start);
+        assert!(cost.as_secs() < 30, "{cost:?}");
     }
 }

@@ -8,23 +8,30 @@ use std::process::{Command, Output};
 use kuboard_ha::digest::Sha256Digest;
 
 const NAME: &str = "20261217T055600Z-etcd2";
+/// A snapshot that the program reads in several pieces.
+const LARGE: usize = 3_000_000;
 const INVENTORY: &str = "cluster: kuboard\n";
 const RECIPIENT: &str = "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe";
 const IDENTITY: &str = "AGE-SECRET-KEY-16AGAUZL75VWL5R68QTXXS6YAED0QXL6TUTELMYZG7DDLR7629P9QAFW3TL";
 
 /// A snapshot as etcd writes it: it ends with its own digest.
-fn snapshot() -> Vec<u8> {
-    let mut bytes = vec![7; 3_000_000];
+fn snapshot(size: usize) -> Vec<u8> {
+    let mut bytes = vec![7; size];
     let digest = Sha256Digest::of(&bytes);
     let digits = digest.as_str().as_bytes().chunks(2);
     bytes.extend(digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()));
     bytes
 }
 
+/// At least three chunks of age. Its cipher is slow without optimisation.
+fn encrypted_size() -> usize {
+    world::sampling::by_tier(150_000, LARGE)
+}
+
 fn archive(data: &[u8]) -> Vec<u8> {
-    let info = b"taken 1797486960\nrevision 41877\nsize 3000032\nusers 3\nclusters 2\n";
+    let info = format!("taken 1797486960\nrevision 41877\nsize {}\nusers 3\nclusters 2\n", data.len());
     let members: [(&str, &[u8]); 4] = [
-        ("info", info),
+        ("info", info.as_bytes()),
         ("inventory.yaml", INVENTORY.as_bytes()),
         ("secrets/agent-key", b"k"),
         ("etcd.db", data),
@@ -49,8 +56,8 @@ impl Folder {
     fn new() -> Self {
         let folder = Self(tempfile::tempdir().unwrap());
         folder.write("key.txt", IDENTITY.as_bytes());
-        folder.write("backup.tar", &archive(&snapshot()));
-        folder.write("backup.tar.age", &encrypted(&archive(&snapshot())));
+        folder.write("backup.tar", &archive(&snapshot(LARGE)));
+        folder.write("backup.tar.age", &encrypted(&archive(&snapshot(encrypted_size()))));
         folder
     }
 
@@ -99,10 +106,10 @@ fn identity_is_read_as_editors_save_it() {
 #[test]
 fn damaged_and_other_files_are_refused() {
     let folder = Folder::new();
-    let mut data = snapshot();
+    let mut data = snapshot(LARGE);
     data[9000] ^= 1;
     folder.write("flipped.tar", &archive(&data));
-    let whole = archive(&snapshot());
+    let whole = archive(&snapshot(encrypted_size()));
     folder.write("short.tar", &whole[..whole.len() / 2]);
     folder.write("short.tar.age", &encrypted(&whole)[..whole.len() / 2]);
     folder.write("other.tar", b"not a backup");

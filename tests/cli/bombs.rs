@@ -5,21 +5,26 @@
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+
+use world::sampling::subset;
+
+use crate::hang;
 
 /// Limit for the program's virtual memory in KiB; with libraries and threads it needs a third of this.
 const MEMORY_LIMIT: u32 = 1_000_000;
-/// The program needs 0.1 s, but the machine may be busy.
-const TIME_LIMIT: Duration = Duration::from_secs(30);
+/// Limit for the program's CPU time in seconds.
+const CPU_LIMIT: u32 = 30;
 
 /// Runs the program with these limits and returns its output.
 #[track_caller]
 fn run(arguments: &[&str], code: i32) -> String {
-    let start = Instant::now();
     let Output { status, stdout, stderr } = Command::new("sh")
         .args([
             "-c",
-            &format!("ulimit -v {MEMORY_LIMIT}; exec timeout 60 \"$@\""),
+            &format!(
+                "ulimit -v {MEMORY_LIMIT}; ulimit -t {CPU_LIMIT}; exec timeout {} \"$@\"",
+                hang::SECONDS
+            ),
             "sh",
             env!("CARGO_BIN_EXE_kuboard-ha"),
         ])
@@ -30,12 +35,7 @@ fn run(arguments: &[&str], code: i32) -> String {
     let output = format!("{}{}", String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     let head: String = output.chars().take(2000).collect();
     assert_eq!(status.code(), Some(code), "{head}");
-    assert!(
-        start.elapsed() < TIME_LIMIT && output.len() < 200_000,
-        "{:?}, {} bytes",
-        start.elapsed(),
-        output.len()
-    );
+    assert!(output.len() < 200_000, "{} bytes", output.len());
     output
 }
 
@@ -55,7 +55,7 @@ fn exploding_inventories_are_refused_with_position() {
         |level: usize| format!("a{level}: &a{level} [{}]\n", vec![format!("*a{}", level - 1); 9].join(", "));
     let anchors = "a0: &a0 [x, x]\n".to_owned() + &(1..40).map(level).collect::<String>();
     assert!(refused(anchors.as_bytes()).contains(":1:"));
-    for nested in ["[", "{a: ", "- ", "? ", "&a [", "!!map {a: "] {
+    for nested in subset("nested", 2, ["[", "{a: ", "- ", "? ", "&a [", "!!map {a: "]) {
         refused(repeated(nested, 500_000).as_bytes());
     }
     refused(
@@ -65,7 +65,7 @@ fn exploding_inventories_are_refused_with_position() {
         format!("{{{}}}", (0..4_000).map(|i| format!("\"k{i}\": {{x: \"{i}\"}}, ")).collect::<String>())
             .as_bytes(),
     );
-    for line in [
+    let lines = [
         "passw",
         "password: ",
         "token: 'x",
@@ -77,7 +77,8 @@ fn exploding_inventories_are_refused_with_position() {
         "#",
         "a：，",
         "\u{a0}a: b\n",
-    ] {
+    ];
+    for line in subset("lines", 2, lines) {
         refused(repeated(line, 1 << 20).as_bytes());
     }
     assert!(refused(b"cluster: c\n\xff\xfe").contains("line 2, column 1: this is not UTF-8"));

@@ -11,6 +11,8 @@ use kuboard_ha::facts::model::{Facts, HostState};
 use kuboard_ha::resource::HostName;
 use serde_json::Value;
 
+use crate::hang;
+
 const HOSTS: [&str; 6] = ["etcd1", "etcd2", "etcd3", "questdb", "kuboard-1", "kuboard-2"];
 
 fn kuboard_ha() -> Command {
@@ -470,19 +472,17 @@ fn send_signal(name: &str, pid: u32) {
     assert!(Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status().unwrap().success());
 }
 
-const REFUSED: &str = "echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255";
+/// An error after which the program does not pause and try again.
+const DENIED: &str = "echo 'Permission denied (publickey).' >&2; exit 255";
 
 #[test]
 fn signal_while_observing_exits_with_130() {
     for (command, signal) in [("check", "INT"), ("plan", "TERM"), ("up", "HUP"), ("status", "INT")] {
-        let folder = with_ssh("touch \"$0.started\"; exec sleep 20");
+        let folder = with_ssh("touch \"$0.started\"; while [ -e \"$0\" ]; do sleep 0.1; done");
         let mut run = kuboard_ha();
         run.args([command, "inventories/one-machine.yaml"]).env("PATH", on_path(&folder));
         let child = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let started = folder.path().join("ssh.started");
-        while !started.exists() {
-            std::thread::yield_now();
-        }
+        hang::until("ssh runs", || folder.path().join("ssh.started").exists());
         send_signal(signal, child.id());
         let output = check(child.wait_with_output().unwrap(), 130);
         let printed = text(&output.stdout) + &text(&output.stderr);
@@ -492,17 +492,13 @@ fn signal_while_observing_exits_with_130() {
 
 #[test]
 fn signal_that_the_parent_process_ignores_stays_ignored() {
-    let folder = with_ssh(
-        "touch \"$0.started\"; while [ ! -e \"$0.go\" ]; do sleep 0.1; done; \
-         echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255",
-    );
+    let folder =
+        with_ssh(&format!(r#"touch "$0.started"; until [ -e "$0.go" ]; do sleep 0.1; done; {DENIED}"#));
     let mut run = Command::new("nohup");
     run.args([env!("CARGO_BIN_EXE_kuboard-ha"), "check", "inventories/one-machine.yaml"]);
     run.current_dir(env!("CARGO_MANIFEST_DIR")).env("PATH", on_path(&folder));
     let child = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    while !folder.path().join("ssh.started").exists() {
-        std::thread::yield_now();
-    }
+    hang::until("ssh runs", || folder.path().join("ssh.started").exists());
     send_signal("HUP", child.id());
     std::fs::write(folder.path().join("ssh.go"), "").unwrap();
     let error = text(&check(child.wait_with_output().unwrap(), 4).stderr);
@@ -510,6 +506,7 @@ fn signal_that_the_parent_process_ignores_stays_ignored() {
 }
 
 #[test]
+#[ignore = "waits 5.5 s for the slow host"]
 fn status_waits_longer_for_slow_hosts_than_for_unreachable_ones() {
     let folder = with_ssh(
         r#"for word in "$@"; do case $word in ConnectTimeout=*) patience=${word#*=} ;; esac; last=$word; done
@@ -517,9 +514,9 @@ log=$(printf '%s\n' "$@" | sed -n '/^-E$/{n;p;}')
 case $last in
 10.99.16.11) sleep 5.5; echo 'Permission denied (publickey).' >"$log" ;;
 10.99.16.13) echo 'Permission denied (publickey).' >"$log" ;;
-*) sleep "$patience"; echo "ssh: connect to host $last port 22: Connection timed out" >"$log" ;;
+*) echo "ssh: connect to host $last port 22: Connection timed out" >"$log" ;;
 esac
-touch "$0.$last"
+echo "$patience" >>"$0.$last"
 exit 255"#,
     );
     let mut run = kuboard_ha();
@@ -528,17 +525,16 @@ exit 255"#,
     let why = |host: &str| status["hosts"][host]["why"].as_str().unwrap_or_default().to_owned();
     assert!(why("etcd1").contains("Permission denied"), "{}", why("etcd1"));
     assert!(why("etcd2").contains("timed out"), "{}", why("etcd2"));
-    let ended = |host: &str| {
-        let file = folder.path().join(format!("ssh.{host}"));
-        std::fs::metadata(file).unwrap().modified().unwrap()
-    };
-    let gap = ended("10.99.16.11").duration_since(ended("10.99.16.12")).unwrap();
-    assert!(gap.as_secs_f64() > 0.5, "status gave up the unreachable host only {gap:?} before the slow one");
+
+    let limits = std::fs::read_to_string(folder.path().join("ssh.10.99.16.12")).unwrap();
+    let seconds: u32 = limits.lines().next().unwrap().parse().unwrap();
+    assert!(seconds < 5, "status waits {seconds} s for a connection");
 }
 
 #[test]
+#[ignore = "waits 3 s between the attempts"]
 fn refused_connections_are_tried_three_times_in_every_command() {
-    let folder = with_ssh(REFUSED);
+    let folder = with_ssh("echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255");
     let runs = ["check", "plan", "up"].map(|command| {
         let mut run = kuboard_ha();
         run.args([command, "inventories/manual.yaml", "-o", "plain"]).env("PATH", on_path(&folder));
@@ -592,7 +588,7 @@ echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255"#;
 
 #[test]
 fn json_output_of_up_is_one_event_per_line() {
-    let folder = with_ssh(REFUSED);
+    let folder = with_ssh(DENIED);
     let mut run = kuboard_ha();
     run.args(["up", "inventories/one-machine.yaml", "-o", "json"]).env("PATH", on_path(&folder));
     let output = check(run.output().unwrap(), 4);
@@ -610,7 +606,7 @@ fn json_output_of_up_is_one_event_per_line() {
 
 #[test]
 fn closed_output_streams_do_not_stop_a_run() {
-    let folder = with_ssh(REFUSED);
+    let folder = with_ssh(DENIED);
     for form in ["auto", "json"] {
         let shell = format!(
             "exec {} up inventories/one-machine.yaml -o {form} >&- 2>&-",

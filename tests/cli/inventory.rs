@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use expect_test::expect_file;
 use kuboard_ha::catalog;
@@ -376,10 +376,11 @@ fn yaml_bomb_is_refused_quickly() {
     let line =
         |level: usize| format!("a{level}: &a{level} [{}]\n", vec![format!("*a{}", level - 1); 9].join(", "));
     let bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n".to_owned() + &many(1..30, &line);
-    let start = Instant::now();
+    let start = world::cpu::thread_time();
     let problems = load_at(root(), &bomb).unwrap_err();
     assert_eq!(problems[0].message, "YAML anchors and aliases (`&`, `*`) are not supported here");
-    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
+    let cost = world::cpu::thread_time().saturating_sub(start);
+    assert!(cost < Duration::from_secs(5), "{cost:?}");
 }
 
 #[test]
@@ -397,11 +398,12 @@ fn thousands_of_mistakes_are_reported_quickly() {
     assert_eq!(problems.len(), 1, "{problems:?}");
 }
 
-/// Checks that positions are inside the text and that reading ends in time, even on a busy machine.
+/// Checks that positions are inside the text and that reading takes little CPU time.
 fn check_problems(text: &str) {
-    let start = Instant::now();
+    let start = world::cpu::thread_time();
     let loaded = load_at(root(), text);
-    assert!(start.elapsed() < Duration::from_secs(30), "{:?}", start.elapsed());
+    let cost = world::cpu::thread_time().saturating_sub(start);
+    assert!(cost < Duration::from_secs(30), "{cost:?}");
     let Err(problems) = loaded else { return };
     assert!(!problems.is_empty());
     // In YAML a carriage return alone also ends a line.
@@ -414,7 +416,7 @@ fn check_problems(text: &str) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: world::sampling::by_tier(32, 256), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn any_text_gives_valid_problems(text in "(?s).{0,400}") {

@@ -5,6 +5,8 @@ mod bombs;
 mod commands;
 #[path = "../host/executable.rs"]
 mod executable;
+#[path = "../host/hang.rs"]
+mod hang;
 mod inventory;
 mod language;
 mod layers;

@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::hang::{self, until};
+
 const HEALTHY: u16 = 200;
 const FAILS: u16 = 500;
 const LACKS_THE_PAGE: u16 = 404;
@@ -108,14 +110,18 @@ impl Balancer {
     /// Starts HAProxy in the foreground, with this configuration and an additional option.
     fn run(configuration: &str, option: &str) -> Self {
         let replicas = [Replica::start(), Replica::start()];
-        let port = TcpListener::bind(("127.0.0.1", 0)).unwrap().local_addr().unwrap().port();
+        let (port, _reserved) = crate::port::reserve();
         let log = UdpSocket::bind(("127.0.0.1", 0)).unwrap();
-        log.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+        log.set_read_timeout(Some(hang::LIMIT)).unwrap();
         let configuration = configuration
             .replace("10.99.16.20:80", &format!("127.0.0.1:{port}"))
             .replace("10.99.16.21:80", &format!("127.0.0.1:{}", replicas[0].port))
             .replace("10.99.16.22:80", &format!("127.0.0.1:{}", replicas[1].port))
             .replace("inter 2s fastinter 500ms downinter 1s", "inter 100ms fastinter 25ms downinter 50ms");
+        // The replicas always answer, but on a busy machine they may be late.
+        let check_limit = regex::Regex::new(r"timeout check \d+s").unwrap();
+        let configuration =
+            check_limit.replace_all(&configuration, format!("timeout check {}s", hang::SECONDS));
         assert!(
             configuration.contains("inter 100ms") && !configuration.contains("10.99."),
             "{configuration}"
@@ -150,7 +156,7 @@ impl Balancer {
 
     fn send(&self, method: &str, path: &str, cookie: Option<usize>, headers: &str) -> TcpStream {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+        stream.set_read_timeout(Some(hang::LIMIT)).unwrap();
         let cookie = cookie
             .map_or_else(String::new, |index| format!("Cookie: KUBOARD_REPLICA=kuboard-{}\r\n", index + 1));
         stream
@@ -180,7 +186,7 @@ impl Balancer {
         self.signal("USR2");
         let mut statuses = BTreeSet::new();
         while start.elapsed() < Duration::from_secs(1) || workers().contains(before.trim()) {
-            assert!(start.elapsed() < Duration::from_secs(10), "HAProxy did not reload within 10 s");
+            assert!(start.elapsed() < hang::LIMIT, "HAProxy did not reload");
             statuses.insert(self.ask("GET", "/", None).0);
         }
         statuses
@@ -225,15 +231,6 @@ impl Drop for Balancer {
 fn is_open(terminal: &mut TcpStream) -> bool {
     let mut echo = [0; 4];
     terminal.write_all(b"ping").is_ok() && terminal.read_exact(&mut echo).is_ok() && &echo == b"ping"
-}
-
-#[track_caller]
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(10), "timed out after 10 s: {what}");
-        thread::sleep(Duration::from_millis(20));
-    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::host::session::{Frame, JobEnd, Lease, Session, SessionOptions};
@@ -12,6 +12,9 @@ use kuboard_ha::resource::Sha256Digest;
 use kuboard_ha::secret::{Secret, SecretId};
 use kuboard_ha::shell::{JobScript, StepScript, quote};
 use tempfile::TempDir;
+
+use crate::clock::{self, EXPIRE};
+use crate::hang;
 
 /// A host under test, with temporary directories instead of `/var/lib` and `/run`.
 pub struct Site {
@@ -27,7 +30,7 @@ impl Site {
     }
 
     pub fn options(&self, run: &str) -> SessionOptions {
-        let mut options = SessionOptions::new("demo", run, "greet() { printf 'hello %s\\n' \"$1\"; }");
+        let mut options = clock::patient_options(run, "greet() { printf 'hello %s\\n' \"$1\"; }");
         options.state_root = self.path("state");
         options.run_root = self.path("run");
         options.interpreter.clone_from(&self.interpreter);
@@ -42,6 +45,17 @@ impl Site {
         Session::open(self.host.as_ref(), self.options(run)).await.unwrap()
     }
 
+    /// Opens a session in which a script replaces a program.
+    async fn open_with_stub(&self, program: &str, text: &str) -> Session {
+        let bin = self.path("bin");
+        std::fs::create_dir_all(&bin).unwrap();
+        crate::executable::script(&Path::new(&bin).join(program), text);
+
+        let mut options = self.options("r1");
+        options.interpreter = format!("env PATH={bin}:/usr/sbin:/usr/bin:/sbin:/bin {}", self.interpreter);
+        Session::open(self.host.as_ref(), options).await.unwrap()
+    }
+
     pub async fn leased(&self, run: &str) -> Session {
         let mut session = self.open(run).await;
         assert_eq!(session.lease().await.unwrap(), Lease::Leased { stale: false });
@@ -49,7 +63,7 @@ impl Site {
     }
 }
 
-/// Runs all tests of the contract.
+/// Runs all tests of the contract, except [`step_that_ignores_signals_times_out`].
 pub async fn all(site: &dyn Fn() -> Site) {
     tokio::join!(
         async { observation_creates_no_files(&site()).await },
@@ -57,7 +71,6 @@ pub async fn all(site: &dyn Fn() -> Site) {
         async { values_are_not_interpreted(&site()).await },
         async { steps_report_status_and_changes(&site()).await },
         async { step_times_out_with_its_children(&site()).await },
-        async { step_that_ignores_signals_times_out(&site()).await },
         async { cancelled_job_stops_after_the_current_step(&site()).await },
         async { only_one_run_holds_the_lease(&site()).await },
         async { running_step_keeps_the_lease_of_a_killed_shell(&site()).await },
@@ -71,22 +84,17 @@ pub async fn all(site: &dyn Fn() -> Site) {
         async { file_is_synced_before_the_rename(&site()).await },
         async { folder_is_sent_as_an_archive(&site()).await },
         async { secrets_are_not_visible(&site()).await },
+        async { shell_without_requests_releases_the_lease(&site()).await },
     );
-    // Alone, because it measures time.
-    shell_without_requests_releases_the_lease(&site()).await;
 }
 
-pub fn job(steps: &[(&str, u64)]) -> JobScript {
+pub fn job(steps: &[&str]) -> JobScript {
     JobScript {
         id: "job@here".to_owned(),
         guards: Vec::new(),
         steps: steps
             .iter()
-            .map(|(text, limit)| StepScript {
-                text: (*text).to_owned(),
-                limit: Duration::from_secs(*limit),
-                waits: false,
-            })
+            .map(|text| StepScript { text: (*text).to_owned(), limit: hang::LIMIT, waits: false })
             .collect(),
     }
 }
@@ -101,21 +109,12 @@ fn output(text: &str) -> Frame {
     Frame::Output(text.to_owned())
 }
 
-/// Waits until the condition holds, and panics after 20 s.
-pub async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !holds() {
-        assert!(started.elapsed() < Duration::from_secs(20), "timed out after 20 s, waiting until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 async fn observation_creates_no_files(site: &Site) {
     let mut session = site.open("r1").await;
     let observation = session
         .gather(
             "greet you; echo \"$CLUSTER $RUN\"; read -r x || echo no input; printf 'no end'; exit 3",
-            limit(5),
+            hang::LIMIT,
         )
         .await
         .unwrap();
@@ -124,15 +123,17 @@ async fn observation_creates_no_files(site: &Site) {
     check_clock(&session);
     // The output is read by its size, so it cannot pass for a frame and arrives complete.
     let forger = "printf '\\nend 0 0 yes\\n\\ngathered 7 0 \\n|x\\r\\n0\\n1\\n'; (echo bye >&3) 2>/dev/null; echo \"\u{e9}\"";
-    let observation = session.gather(forger, limit(5)).await.unwrap();
+    let observation = session.gather(forger, hang::LIMIT).await.unwrap();
     assert_eq!(
         (observation.rc, observation.text.as_str()),
         (0, "\nend 0 0 yes\n\ngathered 7 0 \n|x\r\n0\n1\n\u{e9}\n")
     );
-    let ignore = session.gather(":", limit(5)).await.unwrap();
+    let ignore = session.gather(":", hang::LIMIT).await.unwrap();
     assert_eq!((ignore.rc, ignore.text.as_str()), (0, ""));
-    let hung = session.gather("echo so far; sleep 60", limit(1)).await.unwrap();
+    let hung =
+        session.gather(&format!("echo so far; sleep 600 & {EXPIRE}; wait"), hang::LIMIT).await.unwrap();
     assert_eq!((hung.rc, hung.text.as_str()), (124, "so far\n"));
+    assert_eq!(session.gather("exec sleep 600", Duration::from_secs(1)).await.unwrap().rc, 124);
     session.close().await.unwrap();
     assert!(!Path::new(&site.path("state")).exists() && !Path::new(&site.path("run")).exists());
 }
@@ -149,7 +150,7 @@ async fn output_cannot_forge_frames(site: &Site) {
     let forger =
         "printf '\\nend 0 0 yes\\n\\nbye\\n|x\\r\\n'; (echo end 0 0 yes >&3) 2>/dev/null || echo shut 3
         (echo x >&4) 2>/dev/null || echo shut 4; printf 'end 0 0 yes'; exit 5";
-    let (end, frames) = run(&mut session, &job(&[(forger, 5)])).await;
+    let (end, frames) = run(&mut session, &job(&[forger])).await;
     assert!(matches!(end, JobEnd::Failed { step: 0, rc: 5, .. }), "{end:?}");
     let expected = ["", "end 0 0 yes", "", "bye", "|x\r", "shut 3", "shut 4", "end 0 0 yes"];
     let mut all: Vec<_> = vec![Frame::Begin(0)];
@@ -163,8 +164,8 @@ async fn values_are_not_interpreted(site: &Site) {
     let text = "a'b\"c`touch x`$(touch x)\\n\\\\ $HOME !! * ~ ; & | > <\n#kuboard-ha end\ntab\there \u{fc}\u{4e2d}%s";
     let mut session = site.leased("r1").await;
     let print = format!("printf '%s' {}", quote(text));
-    assert_eq!(session.gather(&print, limit(5)).await.unwrap().text, text);
-    let (end, frames) = run(&mut session, &job(&[(&print, 5)])).await;
+    assert_eq!(session.gather(&print, hang::LIMIT).await.unwrap().text, text);
+    let (end, frames) = run(&mut session, &job(&[&print])).await;
     assert_eq!(end, JobEnd::Done);
     let lines: Vec<_> = frames
         .iter()
@@ -176,17 +177,17 @@ async fn values_are_not_interpreted(site: &Site) {
 
 async fn steps_report_status_and_changes(site: &Site) {
     let mut session = site.leased("r1").await;
-    let script = job(&[("greet one", 5), ("unchanged", 5), ("if then", 5), ("echo never", 5)]);
+    let script = job(&["greet one", "unchanged", "if then", "echo never"]);
     let (end, frames) = run(&mut session, &script).await;
     assert!(matches!(end, JobEnd::Failed { step: 2, rc, .. } if rc != 0), "{end:?}");
     assert!(frames.contains(&Frame::End(0, 0, true)) && frames.contains(&Frame::End(1, 0, false)));
     assert!(!frames.contains(&Frame::Begin(3)), "{frames:?}");
     // The next job runs after a failed one. `-e` and `-u` also apply inside functions and after groups.
-    let (end, _) = run(&mut session, &job(&[("f() { false; echo on; }; f; echo on", 5)])).await;
+    let (end, _) = run(&mut session, &job(&["f() { false; echo on; }; f; echo on"])).await;
     assert_eq!(end, JobEnd::Failed { step: 0, rc: 1, output: String::new() });
-    let (end, _) = run(&mut session, &job(&[("echo \"$unset_variable\"", 5)])).await;
+    let (end, _) = run(&mut session, &job(&["echo \"$unset_variable\""])).await;
     assert!(matches!(end, JobEnd::Failed { step: 0, .. }), "{end:?}");
-    let (end, _) = run(&mut session, &job(&[("greet two", 5)])).await;
+    let (end, _) = run(&mut session, &job(&["greet two"])).await;
     assert_eq!(end, JobEnd::Done);
     session.close().await.unwrap();
 }
@@ -194,28 +195,30 @@ async fn steps_report_status_and_changes(site: &Site) {
 async fn step_times_out_with_its_children(site: &Site) {
     let mut session = site.leased("r1").await;
     let pids = site.path("pids");
-    let hanging_step =
-        format!("sleep 600 & echo $! >{pids}; (echo $$; exec sleep 600) & echo $! >>{pids}; echo here; wait");
-    let started = Instant::now();
-    let (end, _) = run(&mut session, &job(&[(&hanging_step, 1)])).await;
+    let hanging_step = format!(
+        "sleep 600 & echo $! >{pids}; (echo $$; exec sleep 600) & echo $! >>{pids}; echo here; {EXPIRE}; wait"
+    );
+    let (end, _) = run(&mut session, &job(&[&hanging_step])).await;
     assert_eq!(end_of(&end), (0, 124));
     assert!(
         matches!(&end, JobEnd::Failed { output, .. } if output.starts_with("here") || output.contains("\nhere"))
     );
-    assert!(started.elapsed() < Duration::from_secs(10), "{:?}", started.elapsed());
     let pids = std::fs::read_to_string(&pids).unwrap();
     assert_eq!(pids.lines().count(), 2);
     for pid in pids.lines() {
-        wait_until("the children of the step have ended", || !is_running(pid)).await;
+        clock::wait_until("the children of the step have ended", || !is_running(pid)).await;
     }
-    let (end, _) = run(&mut session, &job(&[("greet again", 5)])).await;
+    let (end, _) = run(&mut session, &job(&["greet again"])).await;
     assert_eq!(end, JobEnd::Done);
     session.close().await.unwrap();
 }
 
-async fn step_that_ignores_signals_times_out(site: &Site) {
+/// Takes 6 s: the limit, and the time between TERM and KILL.
+pub async fn step_that_ignores_signals_times_out(site: &Site) {
     let mut session = site.leased("r1").await;
-    let (end, _) = run(&mut session, &job(&[("trap '' TERM; while :; do sleep 1 || true; done", 1)])).await;
+    let mut script = job(&["trap '' TERM; while :; do sleep 1 || true; done"]);
+    script.steps[0].limit = Duration::from_secs(1);
+    let (end, _) = run(&mut session, &script).await;
     assert_eq!(end_of(&end), (0, 124));
     session.close().await.unwrap();
 }
@@ -224,8 +227,7 @@ async fn cancelled_job_stops_after_the_current_step(site: &Site) {
     let mut session = site.leased("r1").await;
     let cancel = Cancel::new();
     // The step ends when the request to stop has arrived.
-    let script =
-        job(&[("while [ -s \"$WORK/go\" ]; do sleep 0.05; done; echo whole", 20), ("echo never", 5)]);
+    let script = job(&["while [ -s \"$WORK/go\" ]; do sleep 0.05; done; echo whole", "echo never"]);
     let mut frames = Vec::new();
     let end = session
         .job(&script, &cancel, &mut |frame| {
@@ -251,13 +253,13 @@ async fn only_one_run_holds_the_lease(site: &Site) {
         "a second request changes nothing"
     );
     let mut second = site.open("r2").await;
-    let observation = second.gather(":", limit(5)).await.unwrap();
+    let observation = second.gather(":", hang::LIMIT).await.unwrap();
     let holder = observation.holder.unwrap();
     assert_eq!((holder.run.as_str(), holder.step.as_str()), ("r1", "-"));
-    assert_eq!(first.gather(":", limit(5)).await.unwrap().holder, None, "the own lease is not reported");
+    assert_eq!(first.gather(":", hang::LIMIT).await.unwrap().holder, None, "the own lease is not reported");
     let gate = site.path("gate");
     let slow = format!("until [ -e {gate} ]; do sleep 0.05; done");
-    let script = job(&[(&slow, 30)]);
+    let script = job(&[&slow]);
     let never = Cancel::new();
     let mut during = |_: &Frame| {};
     let working = first.job(&script, &never, &mut during);
@@ -277,7 +279,7 @@ async fn only_one_run_holds_the_lease(site: &Site) {
     };
     let (end, holder) = tokio::join!(working, opening_gate);
     assert_eq!(end.unwrap(), JobEnd::Done);
-    assert_eq!((holder.run.as_str(), holder.limit), ("r1", 30));
+    assert_eq!((holder.run.as_str(), holder.limit), ("r1", hang::SECONDS));
     assert!(holder.since > 1_600_000_000, "{holder:?}");
     first.close().await.unwrap();
     // The first run started a step after the observation of the second.
@@ -293,12 +295,12 @@ async fn running_step_keeps_the_lease_of_a_killed_shell(site: &Site) {
         "read -r _ _ _ shell _ </proc/$PPID/stat; echo $shell >{pid}.new; mv {pid}.new {pid}
         until [ -e {gate} ]; do sleep 0.05; done"
     );
-    let script = job(&[(&step, 60)]);
+    let script = job(&[&step]);
     let never = Cancel::new();
     let mut ignore = |_: &Frame| {};
     let working = session.job(&script, &never, &mut ignore);
     let killing = async {
-        wait_until("the step runs", || Path::new(&pid).exists()).await;
+        clock::wait_until("the step runs", || Path::new(&pid).exists()).await;
         kill_9(std::fs::read_to_string(&pid).unwrap().trim());
     };
     let (end, ()) = tokio::join!(working, killing);
@@ -317,11 +319,11 @@ async fn step_that_ends_during_an_observation_makes_it_stale(site: &Site) {
     let mut first = site.leased("r1").await;
     let (started, gate) = (site.path("started"), site.path("gate"));
     let step = format!(": >{started}; until [ -e {gate} ]; do sleep 0.05; done");
-    let (script, never) = (job(&[(&step, 60)]), Cancel::new());
+    let (script, never) = (job(&[&step]), Cancel::new());
     let mut second = site.open("r2").await;
     let mut ignore = |_: &Frame| {};
     let working = first.job(&script, &never, &mut ignore);
-    let step_started = wait_until("the step runs", || Path::new(&started).exists());
+    let step_started = clock::wait_until("the step runs", || Path::new(&started).exists());
     tokio::select! {
         _ = working => panic!("the step ended too early"),
         () = step_started => {}
@@ -330,7 +332,7 @@ async fn step_that_ends_during_an_observation_makes_it_stale(site: &Site) {
     // The observation starts while the step runs, and ends after it.
     let lock = format!("{}/lease", second.state());
     let text = format!(": >{gate}; until flock -n {lock} true; do sleep 0.05; done");
-    assert_eq!(second.gather(&text, limit(20)).await.unwrap().rc, 0);
+    assert_eq!(second.gather(&text, hang::LIMIT).await.unwrap().rc, 0);
     assert_eq!(second.lease().await.unwrap(), Lease::Leased { stale: true });
     second.close().await.unwrap();
 }
@@ -338,11 +340,11 @@ async fn step_that_ends_during_an_observation_makes_it_stale(site: &Site) {
 /// A plan also rests on the first one: the second may only test the network.
 async fn run_between_two_observations_makes_them_stale(site: &Site) {
     let mut slow = site.open("r1").await;
-    slow.gather(":", limit(5)).await.unwrap();
+    slow.gather(":", hang::LIMIT).await.unwrap();
     site.leased("r2").await.close().await.unwrap();
     let lock = format!("{}/lease", slow.state());
-    assert_eq!(slow.gather(&format!("flock {lock} true"), limit(20)).await.unwrap().rc, 0);
-    slow.gather(":", limit(5)).await.unwrap();
+    assert_eq!(slow.gather(&format!("flock {lock} true"), hang::LIMIT).await.unwrap().rc, 0);
+    slow.gather(":", hang::LIMIT).await.unwrap();
     assert_eq!(slow.lease().await.unwrap(), Lease::Leased { stale: true });
     slow.close().await.unwrap();
 }
@@ -351,7 +353,7 @@ async fn step_does_not_start_if_it_cannot_be_recorded(site: &Site) {
     let mut session = site.leased("r1").await;
     let (holder, done) = (format!("{}/holder", session.state()), site.path("done"));
     let break_holder = format!("rm {holder}; mkdir {holder}");
-    let script = job(&[(&break_holder, 5), (&format!(": >{done}"), 5)]);
+    let script = job(&[&break_holder, &format!(": >{done}")]);
     let (never, mut ignore) = (Cancel::new(), |_: &Frame| {});
     let error = session.job(&script, &never, &mut ignore).await.unwrap_err();
     assert_eq!(error.kind, HostErrorKind::Broken, "{error:?}");
@@ -366,45 +368,43 @@ async fn step_does_not_start_if_it_cannot_be_recorded(site: &Site) {
 
 /// Waits until the session has the lease.
 pub async fn wait_for_lease(session: &mut Session) {
-    let started = Instant::now();
-    while let Lease::Busy(holder) = session.lease().await.unwrap() {
-        assert!(
-            started.elapsed() < Duration::from_secs(20),
-            "timed out after 20 s: {holder:?} has the lease"
-        );
-    }
+    clock::guarded(async { while let Lease::Busy(_) = session.lease().await.unwrap() {} }).await;
 }
 
 async fn background_process_does_not_keep_the_lease(site: &Site) {
     let mut session = site.leased("r1").await;
     let pid = site.path("pid");
-    let started = Instant::now();
-    let (end, _) = run(&mut session, &job(&[(&format!("sleep 600 & echo $! >{pid}"), 20)])).await;
+    let (end, _) = run(&mut session, &job(&[&format!("sleep 600 & echo $! >{pid}")])).await;
     assert_eq!(end, JobEnd::Done);
     session.close().await.unwrap();
     site.leased("r2").await.close().await.unwrap();
-    assert!(started.elapsed() < Duration::from_secs(15));
     kill_9(std::fs::read_to_string(&pid).unwrap().trim());
 }
 
 async fn shell_without_requests_releases_the_lease(site: &Site) {
-    let mut options = site.options("r1");
-    // Shorter than the time between pings.
-    options.watchdog = Duration::from_secs(3);
-    let mut session = Session::open(site.host.as_ref(), options).await.unwrap();
+    // The watchdog counts ten sleeps. They last until the step has started, and then take almost no time.
+    let ticks = site.path("ticks");
+    let sleep = format!(
+        "[ \"$1\" = {} ] || exec /bin/sleep \"$1\"
+        while [ -e \"$0\" ] && [ ! -e {ticks} ]; do /bin/sleep 0.05; done; echo >>{ticks}",
+        hang::SECONDS / 10
+    );
+    let mut session = site.open_with_stub("sleep", &sleep).await;
     assert_eq!(session.lease().await.unwrap(), Lease::Leased { stale: false });
+
     // The limit does not apply while a step runs.
-    let (end, _) = run(&mut session, &job(&[("sleep 3.5", 20)])).await;
+    let step = format!(": >{ticks}; until [ \"$(wc -l <{ticks})\" -gt 15 ]; do /bin/sleep 0.05; done");
+    let (end, _) = run(&mut session, &job(&[&step])).await;
     assert_eq!(end, JobEnd::Done);
     let mut next = site.open("r2").await;
     wait_for_lease(&mut next).await;
-    assert_eq!(session.gather(":", limit(5)).await.unwrap_err().kind, HostErrorKind::Disconnected);
+    assert_eq!(session.gather(":", hang::LIMIT).await.unwrap_err().kind, HostErrorKind::Disconnected);
     next.close().await.unwrap();
 }
 
 async fn failed_precondition_stops_the_job(site: &Site) {
     let mut session = site.leased("r1").await;
-    let mut script = job(&[("echo never", 5)]);
+    let mut script = job(&["echo never"]);
     script.guards = vec![
         ("holds".to_owned(), "true".to_owned()),
         ("no data in /x".to_owned(), "echo found a file; false; true".to_owned()),
@@ -422,20 +422,18 @@ async fn large_job_is_received(site: &Site) {
     let mut session = site.leased("r1").await;
     let large: String = (0..2 * 1024 * 1024 / 32).map(|n| format!("{n:030}'\n")).collect();
     let text = format!("text={}\nprintf '%s' \"$text\" | sha256sum", quote(&large));
-    let (end, frames) = run(&mut session, &job(&[(&text, 30)])).await;
+    let (end, frames) = run(&mut session, &job(&[&text])).await;
     assert_eq!(end, JobEnd::Done);
     assert!(frames.contains(&output(&format!("{}  -", Sha256Digest::of(large.as_bytes())))), "{frames:?}");
     session.close().await.unwrap();
 }
 
 async fn large_file_is_received_and_verified(site: &Site) {
-    // This takes seconds, in which the deadlines of the other tests on this thread would pass.
-    let large_file = tokio::task::spawn_blocking(|| {
-        let bytes: Vec<u8> =
-            (0..20 * 1024 * 1024 + 7_u32).map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes()[2]).collect();
-        (Sha256Digest::of(&bytes), bytes.len() as u64, bytes)
-    });
-    let (digest, length, bytes) = large_file.await.unwrap();
+    // 20 MiB. The length of the piece is a prime, so no two blocks of the transfer are equal.
+    let piece: Vec<u8> = (0..65_537_u32).map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes()[2]).collect();
+    let bytes = piece.repeat(320);
+    let digest = Sha256Digest::of(&bytes);
+    let length = bytes.len() as u64;
     let mut session = site.open("r1").await;
     let path = site.path("stage/archive");
     // A partial file that a killed shell left.
@@ -487,13 +485,9 @@ async fn folder_is_sent_as_an_archive(site: &Site) {
 }
 
 async fn file_is_synced_before_the_rename(site: &Site) {
-    let (bin, synced, path) = (site.path("bin"), site.path("synced"), site.path("stage/archive"));
+    let (synced, path) = (site.path("synced"), site.path("stage/archive"));
     let sync = format!("[ -e {path} ] || for file; do echo \"$file $(cat \"$file\")\"; done >>{synced}");
-    std::fs::create_dir_all(&bin).unwrap();
-    crate::executable::script(&Path::new(&bin).join("sync"), &sync);
-    let mut options = site.options("r1");
-    options.interpreter = format!("env PATH={bin}:/usr/sbin:/usr/bin:/sbin:/bin {}", site.interpreter);
-    let mut session = Session::open(site.host.as_ref(), options).await.unwrap();
+    let mut session = site.open_with_stub("sync", &sync).await;
     let digest = Sha256Digest::of(b"7 bytes");
     session.receive(&path, 7, &digest, &mut &b"7 bytes"[..], &mut |_| {}).await.unwrap();
     session.close().await.unwrap();
@@ -510,18 +504,14 @@ async fn secrets_are_not_visible(site: &Site) {
         # Any other process on this machine may have five dashes in its arguments.
         sed -n 2p "$WORK/secret.tls-key" | grep -qaF -f - /proc/[0-9]*/cmdline /proc/[0-9]*/environ && exit 9
         mkdir -p "$STATE/secrets"; mv "$WORK/secret.tls-key" "$STATE/secrets/tls-key""#;
-    let (end, frames) = run(&mut session, &job(&[(step, 20)])).await;
+    let (end, frames) = run(&mut session, &job(&[step])).await;
     assert_eq!(end, JobEnd::Done, "{frames:?}");
     assert_eq!(frames[1..3], [output("700"), output("600")]);
     assert_eq!(session.read_secret(&id).await.unwrap(), Some(value));
-    let (_, frames) = run(&mut session, &job(&[("cat \"$STATE/secrets/tls-key\"; echo done", 20)])).await;
+    let (_, frames) = run(&mut session, &job(&["cat \"$STATE/secrets/tls-key\"; echo done"])).await;
     assert_eq!(frames[1..5], [output("***"), output("***"), output("***"), output("done")]);
     session.close().await.unwrap();
     assert!(!Path::new(&site.path("run/.work-demo")).exists(), "the shell left its temporary files");
-}
-
-fn limit(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
 }
 
 fn end_of(end: &JobEnd) -> (usize, i32) {

@@ -7,6 +7,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::thread;
 
+use crate::hang;
 use crate::interpreters;
 
 const PASSWORD: &str = "a\"b$c\\d e'%s é";
@@ -94,13 +95,14 @@ fn login(shell: &[&str], behaviour: Behaviour, password: &str) -> Result<(), Str
     run(shell, behaviour, password, "").map(drop)
 }
 
-/// Logs in and runs a query, with these further arguments. Returns what the function prints.
+/// Logs in and runs a query, or the default one if it is empty. Returns what the function prints.
 fn run(shell: &[&str], behaviour: Behaviour, password: &str, query: &str) -> Result<String, String> {
     let server = TcpListener::bind("127.0.0.1:0").map_err(|why| why.to_string())?;
     let port = server.local_addr().map_err(|why| why.to_string())?.port();
     let served =
         thread::spawn(move || server.accept().and_then(|(mut stream, _)| serve(&mut stream, behaviour)));
-    let text = format!("{RUNTIME}\npgwire_login 127.0.0.1 {port} admin qdb {query} <\"$0\"\n");
+    let text =
+        format!("{RUNTIME}\npgwire_login 127.0.0.1 {port} admin qdb '{query}' {} <\"$0\"\n", hang::SECONDS);
     let secret = tempfile::NamedTempFile::new().map_err(|why| why.to_string())?;
     std::fs::write(secret.path(), password).map_err(|why| why.to_string())?;
     let output = Command::new(shell[0])
@@ -132,7 +134,7 @@ fn correct_password_logs_in_and_is_not_exposed() {
 fn answer_of_a_query_is_printed() {
     for shell in interpreters::selected() {
         assert_eq!(run(shell, Behaviour::AcceptsLogin, PASSWORD, ""), Ok(String::new()));
-        assert_eq!(run(shell, Behaviour::AcceptsLogin, PASSWORD, "'select 1' 5"), Ok("1\n".to_owned()));
+        assert_eq!(run(shell, Behaviour::AcceptsLogin, PASSWORD, "select 1"), Ok("1\n".to_owned()));
     }
 }
 

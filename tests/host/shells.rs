@@ -19,6 +19,8 @@ use kuboard_ha::secret::{Secret, SecretId};
 use tokio::io::AsyncWrite;
 use tokio::time::Sleep;
 
+use crate::hang;
+
 #[tokio::test]
 async fn contract_with_the_system_shell() {
     contract::all(&|| Site::new(Local::new("here"), "/bin/sh")).await;
@@ -39,6 +41,14 @@ async fn contract_with_bash() {
 #[ignore = "needs busybox"]
 async fn contract_with_busybox() {
     contract::all(&|| Site::new(Local::new("here"), "/bin/busybox ash")).await;
+}
+
+#[tokio::test]
+#[ignore = "needs dash and busybox, and waits 6 s"]
+async fn step_that_ignores_signals_times_out() {
+    let interpreters = ["/bin/sh", "/usr/bin/dash", "/bin/bash --posix", "/bin/busybox ash"];
+    let sites = interpreters.map(|interpreter| Site::new(Local::new("here"), interpreter));
+    futures::future::join_all(sites.iter().map(contract::step_that_ignores_signals_times_out)).await;
 }
 
 #[tokio::test]
@@ -66,7 +76,7 @@ async fn scripts_do_not_read_the_shell_settings_of_root() {
     );
     let site = login_script(&login);
     let mut session = Session::open(site.host.as_ref(), site.options("r1")).await.unwrap();
-    let observation = session.gather("bash -c 'echo done'", Duration::from_secs(5)).await.unwrap();
+    let observation = session.gather("bash -c 'echo done'", hang::LIMIT).await.unwrap();
     assert_eq!(observation.text, "done\n");
 }
 
@@ -77,7 +87,7 @@ async fn login_without_a_shell_is_explained() {
     assert_eq!(error.kind, HostErrorKind::Shell);
     assert!(error.message.contains("not available"), "{error}");
 
-    let silent = login_script("exec sleep 5");
+    let silent = login_script("read -r never");
     let mut options = silent.options("r1");
     options.deadlines.hello = Duration::from_millis(300);
     let error = Session::open(silent.host.as_ref(), options).await.err().unwrap();
@@ -103,7 +113,7 @@ async fn sudo_gets_its_password_only_when_it_asks() {
         let mut options = site.options("r1");
         options.sudo = Some(Sudo { password: password.map(|text| Secret::new(text.to_owned())) });
         let mut session = Session::open(site.host.as_ref(), options).await?;
-        let observation = session.gather("greet you; echo \"$SUDO_USER\"", Duration::from_secs(5)).await?;
+        let observation = session.gather("greet you; echo \"$SUDO_USER\"", hang::LIMIT).await?;
         assert!(observation.text.starts_with("hello you\n"), "{observation:?}");
         drop(bin);
         session.close().await
@@ -133,7 +143,7 @@ async fn real_sudo_starts_the_shell() {
     options.sudo = Some(Sudo { password: None });
     let mut session = Session::open(site.host.as_ref(), options).await.unwrap();
     let observation =
-        session.gather("/usr/bin/id -u; echo \"${SUDO_UID:-none}\"", Duration::from_secs(5)).await.unwrap();
+        session.gather("/usr/bin/id -u; echo \"${SUDO_UID:-none}\"", hang::LIMIT).await.unwrap();
     assert!(observation.text.starts_with("0\n") && !observation.text.contains("none"), "{observation:?}");
     session.close().await.unwrap();
 }
@@ -142,7 +152,7 @@ async fn real_sudo_starts_the_shell() {
 async fn clock_uncertainty_includes_a_slow_write() {
     let site = Site::new(SlowWrites(Local::new("here")), "/bin/sh");
     let mut session = site.open("r1").await;
-    session.gather(":", Duration::from_secs(5)).await.unwrap();
+    session.gather(":", hang::LIMIT).await.unwrap();
     contract::check_clock(&session);
     session.close().await.unwrap();
 }
@@ -180,7 +190,7 @@ async fn full_disk(interpreter: &str, folder: &str) {
     };
 
     let mut session = site.open("r1").await;
-    session.gather(&fill, Duration::from_secs(5)).await.unwrap();
+    session.gather(&fill, hang::LIMIT).await.unwrap();
     check_error("taking the lease", &session.lease().await.unwrap_err());
 
     let (bytes, mut session) = (vec![7; 200 * 1024], site.leased("r1").await);
@@ -193,11 +203,8 @@ async fn full_disk(interpreter: &str, folder: &str) {
     if folder == "run" {
         let long_text = format!("echo never # {}", "x".repeat(9000));
         for (doing, steps) in [
-            ("writing the text of a step", [(&*fill, 5), (&*long_text, 5)]),
-            (
-                "writing the output of a step",
-                [(&*format!("{fill}; echo what failed; false"), 5), ("echo never", 5)],
-            ),
+            ("writing the text of a step", [&*fill, &*long_text]),
+            ("writing the output of a step", [&*format!("{fill}; echo what failed; false"), "echo never"]),
         ] {
             let (never, mut ignore) = (Cancel::new(), |_: &Frame| {});
             let mut session = site.leased("r1").await;
@@ -205,8 +212,7 @@ async fn full_disk(interpreter: &str, folder: &str) {
         }
         // A job can be cancelled even if the disk is full.
         let (cancel, mut session) = (Cancel::new(), site.leased("r1").await);
-        let steps =
-            [(&*format!("{fill}; while [ -s \"$WORK/go\" ]; do sleep 0.05; done"), 20), ("echo never", 5)];
+        let steps = [&*format!("{fill}; while [ -s \"$WORK/go\" ]; do sleep 0.05; done"), "echo never"];
         let mut stop = |frame: &Frame| {
             if *frame == Frame::Begin(0) {
                 cancel.cancel();
@@ -216,7 +222,7 @@ async fn full_disk(interpreter: &str, folder: &str) {
         assert_eq!(end, JobEnd::Stopped { next: 1 }, "{interpreter}");
 
         let mut session = site.leased("r1").await;
-        session.gather(&fill, Duration::from_secs(5)).await.unwrap();
+        session.gather(&fill, hang::LIMIT).await.unwrap();
         let secret = Secret::new("x".repeat(9000));
         let stored = session.put_secret(&SecretId::new("tls-key"), &secret).await;
         check_error("storing a secret", &stored.unwrap_err());
@@ -225,7 +231,7 @@ async fn full_disk(interpreter: &str, folder: &str) {
 
 async fn runs_scripts(site: &Site) {
     let mut session = site.open("r1").await;
-    let observation = session.gather("greet 'it'\\''s me'", Duration::from_secs(5)).await.unwrap();
+    let observation = session.gather("greet 'it'\\''s me'", hang::LIMIT).await.unwrap();
     assert_eq!(observation.text, "hello it's me\n");
     session.close().await.unwrap();
 }

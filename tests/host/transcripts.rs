@@ -52,7 +52,7 @@ async fn job(host: &Fake) -> (Result<(), HostErrorKind>, Vec<Frame>) {
     (end.map(|_| ()).map_err(|error| error.kind), frames)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn job_without_end_is_disconnected() {
     // The connection ends during a step, or in the middle of the line that reports its success.
     for cut in ["\nbegin 0\n", "\nbegin 0\n|half\n\nend 0 0 ye", "\nbegin 0\n\nend 0 0 yes\n\nbegin 1\n|x"] {
@@ -70,7 +70,7 @@ async fn job_without_end_is_disconnected() {
     assert_eq!(session.close().await.unwrap_err().kind, HostErrorKind::Disconnected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unexpected_frames_fail_and_unknown_lines_are_skipped() {
     let host = Fake::new("far", vec![shell(&[read("job j "), print("\nleased \n"), Act::Hang])]);
     assert_eq!(job(&host).await.0, Err(HostErrorKind::Protocol));
@@ -84,7 +84,7 @@ async fn unexpected_frames_fail_and_unknown_lines_are_skipped() {
     assert_eq!(frames, [&started[..], &[Frame::End(1, 0, false), Frame::Done]].concat());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn frames_in_the_wrong_order_are_refused() {
     for forged in [
         "\ndone j\n",
@@ -106,7 +106,7 @@ async fn frames_in_the_wrong_order_are_refused() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn endless_output_is_refused() {
     let lines = |line: &str, size: usize| line.repeat(size / line.len());
     let host = Fake::new(
@@ -132,7 +132,7 @@ async fn endless_output_is_refused() {
     assert_eq!(error.kind, HostErrorKind::Shell, "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn fatal_error_of_the_shell_is_shown() {
     let host = Fake::new(
         "far",
@@ -143,7 +143,7 @@ async fn fatal_error_of_the_shell_is_shown() {
     assert_eq!(error.message, "far: flock is missing: install util-linux");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn disconnect_names_the_host() {
     let end = [
         read("job j "),
@@ -156,14 +156,14 @@ async fn disconnect_names_the_host() {
     assert!(error.message.starts_with("far: the connection ended"), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn job_times_out_without_frames() {
     let host = Fake::new("far", vec![shell(&[read("job j "), print("\nbegin 0\n"), Act::Hang])]);
     let (end, frames) = job(&host).await;
     assert_eq!((end, frames), (Err(HostErrorKind::Disconnected), vec![Frame::Begin(0)]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn password_is_sent_only_to_the_prompt_of_sudo() {
     // Another program asks for a password with a different prompt.
     let other =
@@ -190,7 +190,7 @@ impl EventSink for Attempts {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_temporary_errors_are_retried() {
     let refuse = |kind| vec![Act::Refuse(HostError::new(kind, "no"))];
     let attempts = |transcripts: Vec<Vec<Act>>| async {
@@ -257,7 +257,7 @@ async fn time_to_give_up(limits: ConnectLimits, other: Option<u64>) -> (Vec<bool
     (attempts.0.into_inner().unwrap(), took)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn silent_host_is_retried_if_other_hosts_are_slow() {
     let ms = Duration::from_millis;
     let short_limits = ConnectLimits { accept: ms(800), again: ms(1200), insists: false };

@@ -150,7 +150,8 @@ mod tests {
         ] {
             plain.render(&event, SystemTime::now());
         }
-        let start = Instant::now();
+        let start = plain.awaited.values().next().unwrap().start;
+        plain.last_line = start;
         let after = |seconds| start + Duration::from_secs(seconds);
         plain.break_silence(after(14));
         assert_eq!(buffer.text(), "");

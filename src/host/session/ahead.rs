@@ -39,7 +39,7 @@ mod tests {
     use crate::host::session::SessionOptions;
     use crate::shell::{RUNTIME, quote};
 
-    const LIMIT: Duration = Duration::from_secs(60);
+    const LIMIT: Duration = Duration::from_secs(120);
 
     async fn session(root: &Path) -> Session {
         let mut options = SessionOptions::new("demo", "r1", RUNTIME);

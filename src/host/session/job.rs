@@ -1,9 +1,10 @@
 //! Sends jobs to the shell and follows them.
 
 use std::fmt::Write as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 use super::{END, Frame, JobEnd, Session, ShellInput, seconds, timed_out};
 use crate::host::HostError;

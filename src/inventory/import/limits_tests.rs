@@ -22,6 +22,7 @@ fn ends_at(most: usize, message: &str, file: impl Fn(usize) -> String) {
 }
 
 #[test]
+#[ignore = "takes several seconds of CPU time"]
 fn each_format_may_have_5000_hosts() {
     let message = "the file has more than 5000 hosts";
     ends_at(5000, message, |count| {

@@ -1,9 +1,10 @@
 //! Takes the leases of all hosts before the first change.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
+use tokio::time::Instant;
 
 use crate::event::{Event, EventSink};
 use crate::host::HostError;

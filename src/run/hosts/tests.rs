@@ -62,7 +62,7 @@ fn reboot() -> ExecRequest {
     ExecRequest::new("e1".to_owned(), vec!["reboot".to_owned()], vec![etcd3()])
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn operations_try_a_dead_host_once() {
     let down = down::phase(&manual(), &DownOptions::default()).unwrap().goal;
     for goal in [Goal::BackUp, Goal::Adopt, Goal::MoveOut, Goal::AcceptDataLoss, down] {
@@ -76,7 +76,7 @@ async fn operations_try_a_dead_host_once() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn later_phases_try_only_a_host_that_has_answered() {
     let refused = vec![Act::Refuse(HostError::new(HostErrorKind::Login, "permission denied"))];
     for (transcript, attempts) in [(silent(), 1), (refused, 2)] {
@@ -92,7 +92,7 @@ async fn later_phases_try_only_a_host_that_has_answered() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn long_commands_reconnect_without_waiting() {
     for goal in [Goal::Converge, Goal::Exec(Box::new(reboot()))] {
         let cluster = OneHost::new(goal, vec![silent(), vec![Act::Hang]]);
@@ -107,7 +107,7 @@ async fn long_commands_reconnect_without_waiting() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn host_that_returns_is_observed_again() {
     let back = vec![Act::Say("\nkuboard-ha hello 1\n".to_owned()), Act::Hear("\ngather 20 ".to_owned())];
     let cluster = OneHost::new(Goal::Converge, vec![silent(), back]);
@@ -134,7 +134,7 @@ fn observations(sections: &[&str]) -> Vec<Act> {
     [hello].into_iter().chain(answers).chain([Act::Hang]).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn busy_host_is_observed_again_unless_a_host_is_missing() {
     for (without, result) in [(vec![], "patient"), (vec![HostName::new("etcd1")], "busy")] {
         let cluster = OneHost::new(Goal::Converge, vec![observations(&["busy", "patient"])]);
@@ -147,7 +147,7 @@ async fn busy_host_is_observed_again_unless_a_host_is_missing() {
 }
 
 /// With a copy of all hosts for each spare session, memory would grow with the square of their number.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn spare_sessions_do_not_copy_the_hosts() {
     let cluster = OneHost::new(Goal::Converge, vec![vec![Act::Hang]]);
     let hosts = cluster.hosts();
@@ -156,7 +156,7 @@ async fn spare_sessions_do_not_copy_the_hosts() {
     assert_eq!(Arc::strong_count(&cluster.host), before);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn host_of_a_command_is_awaited() {
     let request = reboot();
     let cluster = OneHost::new(Goal::Exec(Box::new(request.clone())), vec![silent(); 9]);

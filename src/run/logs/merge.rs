@@ -168,7 +168,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn lines_wait_for_the_past_of_other_logs() {
         let ([a, b], mut events) = merge(LONG);
         send(&a, &[2, 3]);
@@ -179,7 +179,7 @@ mod tests {
         assert!(events.recv().await.is_none());
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn slow_host_holds_up_the_others_only_once() {
         let ([a, b], mut events) = merge(Duration::from_millis(10));
         send(&a, &[2, 3]);
@@ -189,7 +189,7 @@ mod tests {
         expect(&mut events, &["1"]).await;
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn new_line_waits_only_a_moment_for_a_silent_log() {
         let ([a, b], mut events) = merge(LONG);
         let started = Instant::now();

@@ -422,6 +422,7 @@ fn every_combination_has_a_plan_or_a_finding() {
     ];
     let formed = Fixture::formed(3);
     let mut observed = BTreeSet::new();
+    let planned = world::sampling::subset("combinations", 100, 0..9_usize.pow(3));
     for combination in 0..9_usize.pow(3) {
         let digits = [combination % 9, combination / 9 % 9, combination / 81];
         if digits[0] > digits[1] {
@@ -433,6 +434,10 @@ fn every_combination_has_a_plan_or_a_finding() {
         }
         let state = cluster(&fixture);
         observed.insert(state);
+        if !planned.contains(&combination) {
+            continue;
+        }
+
         let (plan, findings) = fixture.plan();
         let blocked = findings.iter().any(|finding| finding.severity <= Severity::Unknown);
         let is_unreachable = (1..=3).any(|number| fixture.facts.host(&host(number)).is_none());
@@ -479,8 +484,9 @@ fn stopped_cluster_starts_with_quorum_or_blocks() {
         },
     ];
     let mut blocking = BTreeSet::new();
+    let formed = Fixture::formed(3);
     for combination in 0..6_usize.pow(3) {
-        let mut fixture = Fixture::formed(3);
+        let mut fixture = formed.clone();
         for number in 1..=3 {
             fixture.stopped(number);
         }

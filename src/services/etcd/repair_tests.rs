@@ -134,7 +134,9 @@ fn members_are_added_one_by_one() {
         let joins: Vec<String> = (from + 1..=to).map(|number| format!("etcd.join@etcd{number}")).collect();
         assert_eq!(repairs(&plan), joins);
         assert_eq!(plan.risk(), Risk::None, "no member is removed");
-        continues_after_any_step(&fixture);
+        if to == 3 || world::sampling::is_full() {
+            continues_after_any_step(&fixture);
+        }
     }
 }
 

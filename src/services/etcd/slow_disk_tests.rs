@@ -90,7 +90,7 @@ fn only_complete_writes_with_a_duration_count() {
 
 /// Runs a probe with `before` as its first lines, in this folder.
 fn run(folder: &Path, before: &str, procedure: &Procedure) -> String {
-    let text = format!("{PRELUDE}{RUNTIME}\nhttp_limit=60\n{before}\n{}", procedure.script());
+    let text = format!("{PRELUDE}{RUNTIME}\nhttp_limit=120\n{before}\n{}", procedure.script());
     String::from_utf8(Command::new("sh").args(["-c", &text]).current_dir(folder).output().unwrap().stdout)
         .unwrap()
 }
@@ -128,6 +128,7 @@ fn test_uses_the_nearest_directory_and_leaves_no_file() {
 }
 
 #[test]
+#[ignore = "waits 3 s for the limit of the disk test"]
 fn test_ends_if_a_write_hangs() {
     for python in ["exec sleep 600", "exit 127"] {
         let folder = tempfile::tempdir().unwrap();

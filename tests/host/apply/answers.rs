@@ -6,7 +6,7 @@ use kuboard_ha::event::Event;
 use kuboard_ha::plan::model::{Action, Guard};
 use kuboard_ha::shell::{Condition, Procedure, Reader};
 
-use super::{Sandbox, job, step};
+use super::{Sandbox, job, limited, step};
 
 /// Holds if the answer is 3. Otherwise the change writes the next number.
 const COUNTED: Reader = Reader {
@@ -27,7 +27,7 @@ impl Sandbox {
 #[tokio::test]
 async fn wait_makes_changes_until_its_condition_holds() {
     let sandbox = Sandbox::new(&["a"]);
-    let wait = step(Action::Await(sandbox.counted("cat \"$root$word\" 2>/dev/null || echo 0", "count")), 20);
+    let wait = step(Action::Await(sandbox.counted("cat \"$root$word\" 2>/dev/null || echo 0", "count")));
     let outcome = sandbox.apply(vec![job("counts", "a", &[], vec![wait, sandbox.note("counted")])]).await;
     assert!(outcome.is_complete(), "{outcome:?}");
     assert_eq!(
@@ -42,7 +42,7 @@ async fn wait_makes_changes_until_its_condition_holds() {
 #[tokio::test]
 async fn timed_out_wait_reports_last_answer_or_error() {
     let sandbox = Sandbox::new(&["a"]);
-    let wait = |text, word| step(Action::Await(sandbox.counted(text, word)), 1);
+    let wait = |text, word| limited(1, step(Action::Await(sandbox.counted(text, word))));
     let jobs = vec![
         job("one", "a", &[], vec![wait("echo none", "")]),
         job("two", "a", &[], vec![wait("fail \"no $word answers\"", "member")]),

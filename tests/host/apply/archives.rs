@@ -15,7 +15,7 @@ use kuboard_ha::resource::{Artifact, Sha256Digest};
 use kuboard_ha::run::apply::{ApplyOutcome, FailureKind};
 use kuboard_ha::run::{Outcome, RunResult};
 
-use super::{Sandbox, job, step};
+use super::{Sandbox, job, limited, step};
 
 #[tokio::test]
 async fn archives_are_uploaded() {
@@ -25,7 +25,7 @@ async fn archives_are_uploaded() {
     std::fs::write(sandbox.path(sha256.as_str()), &bytes).unwrap();
     let artifact =
         Artifact { product: "etcd".into(), version: "1".into(), source: "x".into(), sha256: sha256.clone() };
-    let stage = || step(Action::Stage { artifact: artifact.clone() }, 30);
+    let stage = || step(Action::Stage { artifact: artifact.clone() });
     let check = |host| {
         job(
             "bring",
@@ -33,7 +33,7 @@ async fn archives_are_uploaded() {
             &[],
             vec![
                 stage(),
-                sandbox.call("sha256sum <\"$STATE/stage/$word\" | grep -q \"$word\"", sha256.as_str(), 5),
+                sandbox.call("sha256sum <\"$STATE/stage/$word\" | grep -q \"$word\"", sha256.as_str()),
             ],
         )
     };
@@ -65,10 +65,7 @@ async fn hosts_download_archives_with_transfer_pull() {
         let source = format!("{mirror}/{name}");
         let artifact =
             Artifact { product: "etcd".into(), version: "1".into(), source, sha256: sha256.clone() };
-        vec![
-            step(Action::Stage { artifact }, 30),
-            sandbox.call("[ -f \"$STATE/stage/$word\" ]", sha256.as_str(), 5),
-        ]
+        vec![step(Action::Stage { artifact }), sandbox.call("[ -f \"$STATE/stage/$word\" ]", sha256.as_str())]
     };
     let outcome = sandbox.apply(vec![job("bring", "a", &[], stage("missing"))]).await;
     assert!(matches!(outcome.failed[0].kind, FailureKind::Artifact(_)), "{outcome:?}");
@@ -85,7 +82,7 @@ async fn fetching_an_upload_does_not_count_for_the_step_limit() {
     std::fs::write(sandbox.path(sha256.as_str()), "content").unwrap();
     let artifact = Artifact { product: "etcd".into(), version: "1".into(), source: "x".into(), sha256 };
     let outcome =
-        sandbox.apply(vec![job("bring", "a", &[], vec![step(Action::Stage { artifact }, 1)])]).await;
+        sandbox.apply(vec![job("bring", "a", &[], vec![limited(1, step(Action::Stage { artifact }))])]).await;
     assert!(outcome.is_complete(), "{outcome:?}");
 }
 
@@ -100,7 +97,7 @@ async fn download_by_a_host_times_out() {
     let sha256 = Sha256Digest::of(b"content");
     let artifact = Artifact { product: "etcd".into(), version: "1".into(), source, sha256 };
     let outcome =
-        sandbox.apply(vec![job("bring", "a", &[], vec![step(Action::Stage { artifact }, 1)])]).await;
+        sandbox.apply(vec![job("bring", "a", &[], vec![limited(1, step(Action::Stage { artifact }))])]).await;
     assert!(outcome.failed[0].error.contains("after 1 s"), "{outcome:?}");
     ends_as_a_failed_download(outcome);
 }

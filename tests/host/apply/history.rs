@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use kuboard_ha::event::Silent;
 use kuboard_ha::facts::HostFacts;
 use kuboard_ha::facts::history::{HistoryFacts, RunRecord, probe};
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::host::local::Local;
-use kuboard_ha::host::session::{Session, SessionOptions};
+use kuboard_ha::host::session::Session;
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::lease;
@@ -19,8 +18,7 @@ use kuboard_ha::run::{OpenRecord, Secrets, Target};
 use kuboard_ha::shell::RUNTIME;
 
 use super::{Sandbox, inventory};
-
-const LIMIT: Duration = Duration::from_secs(10);
+use crate::hang;
 
 /// Records a whole run. Returns the hosts on which this failed.
 async fn record(
@@ -38,7 +36,7 @@ async fn record(
 /// The history that a run with this inventory observes.
 async fn observed(session: &mut Session, text: &str) -> HistoryFacts {
     let (probe, mut facts) = (probe(text), HostFacts::default());
-    let answer = session.gather(&probe.procedure.script(), LIMIT).await.unwrap();
+    let answer = session.gather(&probe.procedure.script(), hang::LIMIT).await.unwrap();
     (probe.parse)(&answer.text, &mut facts);
     facts.history
 }
@@ -156,7 +154,7 @@ async fn full_disk_does_not_stop_the_run() {
     let making = "printf %s \"$1\" >\"$2\" && chmod 755 \"$2\"";
     let made = std::process::Command::new("sh").args(["-c", making, "sh", &text, &login]).status().unwrap();
     assert!(made.success());
-    let mut options = SessionOptions::new("demo", "r1", RUNTIME);
+    let mut options = crate::clock::patient_options("r1", RUNTIME);
     (options.state_root, options.run_root) = (disk.clone(), path("run"));
     let host = HostName::new("a");
     let session = Session::open(&Local::new("a").login(&login), options).await.unwrap();
@@ -164,13 +162,13 @@ async fn full_disk_does_not_stop_the_run() {
     assert!(record(&mut sessions, "etcd: { version: 3.5.6 }", "ana on laptop").await.is_empty());
 
     let session = sessions.get_mut(&host).unwrap();
-    session.gather(&format!("cat /dev/zero >{disk}/fill || true"), LIMIT).await.unwrap();
+    session.gather(&format!("cat /dev/zero >{disk}/fill || true"), hang::LIMIT).await.unwrap();
     let large = format!("etcd: {{ version: 3.5.33 }} # {}", "x".repeat(10_000));
     let errors = record(&mut sessions, &large, "ana on laptop").await;
     assert!(errors[&host].contains("No space left on device"), "{errors:?}");
 
     let session = sessions.get_mut(&host).unwrap();
     let script = format!("cat {disk}/demo/inventory.yaml; ls {disk}/demo/history | grep -c new");
-    let left = session.gather(&script, LIMIT).await.unwrap().text;
+    let left = session.gather(&script, hang::LIMIT).await.unwrap().text;
     assert_eq!(left, "etcd: { version: 3.5.6 }0\n", "the old files must be complete");
 }

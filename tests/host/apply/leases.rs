@@ -1,7 +1,7 @@
 //! Leases that another run holds, or held before it died.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kuboard_ha::event::{Event, Silent};
 use kuboard_ha::host::cancel::Cancel;
@@ -10,8 +10,22 @@ use kuboard_ha::host::session::{Session, SessionOptions};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::{LeaseError, lease};
 use kuboard_ha::shell::{JobScript, StepScript};
+use tokio::time::Instant;
 
 use super::{Events, Sandbox, WAIT_FOR_FILE, job};
+use crate::{clock, hang};
+
+async fn lease_is_awaited(sandbox: &Sandbox, name: &str) {
+    let is_wait = |event: &Event| matches!(event, Event::LeaseAwaited { host, .. } if host.as_str() == name);
+    clock::wait_until("a run waits for the lease", || sandbox.events.0.lock().unwrap().iter().any(is_wait))
+        .await;
+}
+
+/// Creates the file `gate` as soon as a run waits for the lease of the host.
+async fn open_when_awaited(sandbox: &Sandbox, host: &str, gate: &str) {
+    lease_is_awaited(sandbox, host).await;
+    std::fs::write(sandbox.path(gate), "").unwrap();
+}
 
 #[tokio::test]
 async fn lease_reports_a_live_run_and_waits_for_an_orphan() {
@@ -21,61 +35,48 @@ async fn lease_reports_a_live_run_and_waits_for_an_orphan() {
     sandbox.fleet = Sandbox::fleet(&sandbox.root, &["a", "b"], "r2");
 
     // A live run: its steps change.
-    let steps = (0..40).map(|_| sandbox.call("sleep 0.3", "", 60)).collect();
-    let gate = vec![sandbox.call(WAIT_FOR_FILE, "gate", 60)];
+    let steps = vec![sandbox.call(WAIT_FOR_FILE, "asked"), sandbox.call(WAIT_FOR_FILE, "gate")];
+    let gate = vec![sandbox.call(WAIT_FOR_FILE, "gate")];
     let working =
         sandbox.apply_with(vec![job("long", "a", &[], steps), job("hold", "b", &[], gate)], &mut first);
     let asking = async {
         let mut second = sandbox.sessions().await;
         let refused = lease(&mut second, &sandbox.events, &Cancel::new()).await.unwrap_err();
-        sandbox.cancel.cancel();
         std::fs::write(sandbox.path("gate"), "").unwrap();
         refused
     };
-    let (_, refused) = tokio::join!(working, asking);
+    let (_, refused, ()) = tokio::join!(working, asking, open_when_awaited(&sandbox, "a", "asked"));
     assert!(
         matches!(refused.as_slice(), [LeaseError::Locked { host, holder }]
             if host.as_str() == "a" && holder.starts_with("r1's user on this machine, started ")),
         "{refused:?}"
     );
-    drop(first);
+    for session in first.into_values() {
+        session.close().await.unwrap();
+    }
 
     // An orphan: its run is gone, but its step is still running.
-    sandbox.cancel = Cancel::new();
     std::fs::remove_file(sandbox.path("gate")).unwrap();
     let mut second = sandbox.sessions().await;
     assert!(!lease(&mut second, &Silent, &sandbox.cancel).await.unwrap());
-    let text = format!("until [ -e {} ]; do sleep 0.02; done", sandbox.path("gate"));
-    let step = StepScript { text, limit: Duration::from_secs(60), waits: false };
+    let started = sandbox.path("started");
+    let text = format!("echo >{started}; until [ -e {} ]; do sleep 0.02; done", sandbox.path("gate"));
+    let step = StepScript { text, limit: hang::LIMIT, waits: false };
     let script = JobScript { id: "orphan@b".into(), guards: Vec::new(), steps: vec![step] };
     {
         let never = Cancel::new();
-        let mut started = false;
-        let mut on_frame = |frame: &_| started |= matches!(frame, kuboard_ha::host::session::Frame::Begin(_));
+        let mut ignore = |_: &_| {};
         let orphan = second.get_mut(&HostName::new("b")).unwrap();
-        let _ =
-            tokio::time::timeout(Duration::from_secs(2), orphan.job(&script, &never, &mut on_frame)).await;
-        assert!(started);
+        tokio::select! {
+            end = orphan.job(&script, &never, &mut ignore) => panic!("the step ended too early: {end:?}"),
+            () = clock::wait_until("the step runs", || !sandbox.lines("started").is_empty()) => {}
+        }
     }
     drop(second);
     sandbox.fleet = Sandbox::fleet(&sandbox.root, &["a", "b"], "r3");
     let mut third = sandbox.sessions().await;
     let waiting = lease(&mut third, &sandbox.events, &sandbox.cancel);
-    let opening = async {
-        let is_waiting = || {
-            !sandbox
-                .events_matching(|event| match event {
-                    Event::LeaseAwaited { host, holder } if host.as_str() == "b" => Some(holder.clone()),
-                    _ => None,
-                })
-                .is_empty()
-        };
-        while !is_waiting() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        std::fs::write(sandbox.path("gate"), "").unwrap();
-    };
-    let (leased, ()) = tokio::join!(waiting, opening);
+    let (leased, ()) = tokio::join!(waiting, open_when_awaited(&sandbox, "b", "gate"));
     assert!(leased.unwrap(), "facts from before the wait are outdated");
 }
 
@@ -87,10 +88,7 @@ async fn run_that_waits_for_the_first_host_leaves_the_others_free() {
     sandbox.fleet = Sandbox::fleet(&sandbox.root, &["a", "b"], "r2");
     let mut loser = sandbox.sessions().await;
     let finishing = async {
-        let is_waiting = |event: &Event| matches!(event, Event::LeaseAwaited { .. }).then(String::new);
-        while sandbox.events_matching(is_waiting).is_empty() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        lease_is_awaited(&sandbox, "a").await;
         lease(&mut winner, &Silent, &Cancel::new()).await.unwrap();
         drop(winner);
     };
@@ -114,7 +112,7 @@ async fn runs_that_start_together_do_not_lock_each_other_out() {
     assert!(one.is_ok() && other.is_ok(), "{one:?} {other:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_host_without_a_lease_is_reported() {
     let open = async |name: &str, answer: &[Act]| {
         let mut acts = hello();
@@ -174,7 +172,7 @@ async fn answers(name: &str, answers: &[impl AsRef<str>]) -> (HostName, Session)
     (HostName::new(name), Session::open(&host, options).await.unwrap())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn orphan_of_the_same_run_is_waited_for() {
     // The orphan stays between two jobs longer than a live run would.
     let mut states = vec!["busy r2 etcd.roll@a/2 1 60 4711"];
@@ -184,7 +182,7 @@ async fn orphan_of_the_same_run_is_waited_for() {
     assert!(lease(&mut sessions, &Silent, &Cancel::new()).await.unwrap());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn orphan_that_just_finished_is_not_a_live_run() {
     let step = "busy r1 etcd.roll@a/2 1 60 4711";
     let done = "busy r1 - 2 0 4711";
@@ -206,10 +204,10 @@ async fn orphan_that_just_finished_is_not_a_live_run() {
     let refused = lease(&mut sessions, &Silent, &Cancel::new()).await.unwrap_err();
     assert_eq!(refused[0].to_string(), "a is locked by another run: an unknown user");
     let seconds = started.elapsed().as_secs_f64();
-    assert!((7.0..12.0).contains(&seconds), "2 s at its step and 5 s after it: {seconds}");
+    assert!((7.0..8.0).contains(&seconds), "2 s at its step and 5 s after it: {seconds}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn endless_step_is_waited_for_until_its_limit() {
     for since in ["1", "99999999999"] {
         let events = Events::default();
@@ -222,13 +220,13 @@ async fn endless_step_is_waited_for_until_its_limit() {
             refused[0].to_string(),
             "a is locked by another run: alice on bastion-1, started 3 min ago"
         );
-        assert!((11.0..20.0).contains(&seconds), "its limit of 1 s and 10 s to end: {seconds}");
+        assert!((11.0..12.0).contains(&seconds), "its limit of 1 s and 10 s to end: {seconds}");
         let waits: Vec<_> = events.0.lock().unwrap().iter().map(|event| format!("{event:?}")).collect();
         assert!(waits.len() == 1 && waits[0].contains("alice on bastion-1, started 3 min ago"), "{waits:?}");
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn cancelling_ends_the_wait_for_a_lease() {
     let mut sessions = BTreeMap::from([busy("a", "etcd.roll@a/2", "1", 600).await]);
     let cancel = Cancel::new();

@@ -12,7 +12,7 @@ mod waits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use kuboard_ha::artifact;
@@ -20,7 +20,7 @@ use kuboard_ha::event::{Event, EventSink, Silent};
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::host::fleet::Fleet;
 use kuboard_ha::host::local::Local;
-use kuboard_ha::host::session::{Session, SessionOptions};
+use kuboard_ha::host::session::Session;
 use kuboard_ha::host::{HostErrorKind, Transport};
 use kuboard_ha::inventory::Context;
 use kuboard_ha::inventory::model::Inventory;
@@ -33,6 +33,8 @@ use kuboard_ha::secret::{Secret, SecretId};
 use kuboard_ha::shell::{Procedure, RUNTIME};
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
+
+use crate::{clock, hang};
 
 /// Hosts that are folders on this machine.
 struct Sandbox {
@@ -65,7 +67,9 @@ impl ArtifactSource for Folder {
         _sink: &'a dyn EventSink,
     ) -> BoxFuture<'a, Result<PathBuf, artifact::Error>> {
         Box::pin(async {
-            tokio::time::sleep(self.1).await;
+            if !self.1.is_zero() {
+                clock::skip(self.1).await;
+            }
             Ok(self.0.join(artifact.sha256.as_str()))
         })
     }
@@ -96,7 +100,7 @@ impl Sandbox {
 
     fn fleet(root: &TempDir, hosts: &[&str], run: &str) -> Fleet {
         let member = |name: &&str| {
-            let mut options = SessionOptions::new("demo", run, RUNTIME);
+            let mut options = clock::patient_options(run, RUNTIME);
             options.started_by = format!("{run}'s user on this machine");
             options.state_root = format!("{}/{name}/state", root.path().display());
             options.run_root = format!("{}/{name}/run", root.path().display());
@@ -151,16 +155,16 @@ impl Sandbox {
 
     /// Appends a word to the log, which shows the order of steps.
     fn note(&self, word: &str) -> Step {
-        self.call("printf '%s\\n' \"$word\" >>\"$log\"", word, 10)
+        self.call("printf '%s\\n' \"$word\" >>\"$log\"", word)
     }
 
     /// Runs shell text that can use `$word`, `$root` and `$log`.
-    fn call(&self, text: &'static str, word: &str, limit: u64) -> Step {
-        step(Action::Call(self.procedure(text, word)), limit)
+    fn call(&self, text: &'static str, word: &str) -> Step {
+        step(Action::Call(self.procedure(text, word)))
     }
 
-    fn wait(&self, text: &'static str, word: &str, limit: u64) -> Step {
-        step(Action::Await(self.procedure(text, word)), limit)
+    fn wait(&self, text: &'static str, word: &str) -> Step {
+        step(Action::Await(self.procedure(text, word)))
     }
 
     fn procedure(&self, text: &'static str, word: &str) -> Procedure {
@@ -169,14 +173,18 @@ impl Sandbox {
     }
 }
 
-fn step(action: Action, limit: u64) -> Step {
+fn step(action: Action) -> Step {
     Step {
         resource: ResourceId::new("test", "thing"),
         action,
         reason: Reason::Missing,
         risk: Risk::None,
-        limit: Duration::from_secs(limit),
+        limit: hang::LIMIT,
     }
+}
+
+fn limited(seconds: u64, step: Step) -> Step {
+    Step { limit: Duration::from_secs(seconds), ..step }
 }
 
 fn job(what: &str, host: &str, after: &[&str], steps: Vec<Step>) -> Job {
@@ -235,19 +243,13 @@ async fn hosts_work_in_parallel() {
                 "one",
                 "a",
                 &[],
-                vec![
-                    sandbox.call(": >\"$root$word\"", "from-a", 5),
-                    sandbox.call(WAIT_FOR_FILE, "from-b", 10),
-                ],
+                vec![sandbox.call(": >\"$root$word\"", "from-a"), sandbox.call(WAIT_FOR_FILE, "from-b")],
             ),
             job(
                 "two",
                 "b",
                 &[],
-                vec![
-                    sandbox.call(WAIT_FOR_FILE, "from-a", 10),
-                    sandbox.call(": >\"$root$word\"", "from-b", 5),
-                ],
+                vec![sandbox.call(WAIT_FOR_FILE, "from-a"), sandbox.call(": >\"$root$word\"", "from-b")],
             ),
         ])
         .await;
@@ -265,13 +267,13 @@ async fn failure_stops_only_dependent_jobs() {
                 &[],
                 vec![
                     sandbox.note("1"),
-                    sandbox.call("echo one; echo two; fail \"no $word left\"", "space", 5),
+                    sandbox.call("echo one; echo two; fail \"no $word left\"", "space"),
                     sandbox.note("never"),
                 ],
             ),
             job("next", "b", &["bad@a"], vec![sandbox.note("never")]),
             job("other", "a", &[], vec![sandbox.note("2")]),
-            job("worse", "c", &[], vec![sandbox.call("sleep 60", "", 1)]),
+            job("worse", "c", &[], vec![limited(1, sandbox.call("sleep 600", ""))]),
         ])
         .await;
     assert_eq!(sandbox.lines("log"), ["1", "2"]);
@@ -297,7 +299,7 @@ async fn job_is_undone_if_a_dependent_job_fails() {
         .apply(vec![
             undone("refused", &[]),
             undone("accepted", &[]),
-            job("check", "b", &["refused@a"], vec![sandbox.call("fail refused", "", 5)]),
+            job("check", "b", &["refused@a"], vec![sandbox.call("fail refused", "")]),
             job("other", "b", &["accepted@a"], vec![sandbox.note("fine")]),
         ])
         .await;
@@ -314,7 +316,7 @@ async fn failed_unit_is_explained_and_its_host_continues() {
     let sandbox = Sandbox::new(&["a"]);
     let unit = "kuboard-ha-absent.service";
     let (change, stamp) = (UnitChange::Restart, Vec::new());
-    let start = step(Action::Unit { unit: unit.to_owned(), change, stamp }, 5);
+    let start = step(Action::Unit { unit: unit.to_owned(), change, stamp });
     let outcome = sandbox
         .apply(vec![
             job("start", "a", &[], vec![start]),
@@ -335,7 +337,7 @@ async fn failed_precondition_asks_for_a_new_plan() {
     let guard = |text| Guard { title: "nothing is there".into(), test: sandbox.procedure(text, "x") };
     guarded.guards = vec![guard("[ -n \"$word\" ]"), guard("[ -z \"$word\" ]")];
     // Preconditions are also checked before a step that waits.
-    let mut waiting = job("waiting", "b", &["one@b"], vec![sandbox.wait("true", "", 5), sandbox.note("w")]);
+    let mut waiting = job("waiting", "b", &["one@b"], vec![sandbox.wait("true", ""), sandbox.note("w")]);
     waiting.guards = vec![guard("[ -n \"$word\" ]")];
     let outcome = sandbox.apply(vec![job("one", "b", &[], vec![sandbox.note("1")]), guarded, waiting]).await;
     assert_eq!(outcome.failed_preconditions.len(), 1);
@@ -353,7 +355,7 @@ async fn secrets_are_generated_copied_and_supplied() {
     let (generated, supplied, lost) =
         (SecretId::new("generated"), SecretId::new("supplied"), SecretId::new("lost"));
     sandbox.secrets.insert(supplied.clone(), Secret::new("a'b\"c $x".into()));
-    let secret = |id: &SecretId, change| step(Action::Secret { id: id.clone(), change }, 10);
+    let secret = |id: &SecretId, change| step(Action::Secret { id: id.clone(), change });
     let copy = || SecretChange::Copy { from: HostName::new("a") };
     let outcome = sandbox
         .apply(vec![
@@ -389,40 +391,33 @@ async fn cancelling_ends_between_steps() {
     let cancel = sandbox.cancel.clone();
     let until_stopped = "while [ -s \"$WORK/go\" ]; do sleep 0.02; done; printf 'whole\\n' >>\"$log\"";
     let jobs = vec![
-        job("one", "a", &[], vec![sandbox.call(until_stopped, "", 20), sandbox.note("never")]),
-        job("two", "b", &[], vec![sandbox.wait("false", "", 60)]),
+        job("one", "a", &[], vec![sandbox.call(until_stopped, ""), sandbox.note("never")]),
+        job("two", "b", &[], vec![limited(600, sandbox.wait("false", ""))]),
         job("three", "b", &["one@a"], vec![sandbox.note("never")]),
     ];
     let watching = async {
-        loop {
-            let started =
-                sandbox.events_matching(|event| matches!(event, Event::StepStarted { .. }).then(String::new));
-            if started.len() == 2 {
-                return cancel.cancel();
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let is_start = |event: &Event| matches!(event, Event::StepStarted { .. }).then(String::new);
+        clock::wait_until("both steps run", || sandbox.events_matching(is_start).len() == 2).await;
+        cancel.cancel();
     };
-    let start = Instant::now();
-    let (outcome, ()) = tokio::join!(sandbox.apply(jobs), watching);
+    let (outcome, ()) = tokio::join!(clock::guarded(sandbox.apply(jobs)), watching);
     assert!(
         outcome.interrupted && outcome.failed.is_empty() && outcome.disconnected.is_empty(),
         "{outcome:?}"
     );
     assert_eq!(sandbox.lines("log"), ["whole"]);
-    assert!(start.elapsed() < Duration::from_secs(10));
 }
 
 #[tokio::test]
 async fn lost_host_is_reported_and_others_continue() {
     let sandbox = Sandbox::new(&["a", "b"]);
     // The resident shell is the grandparent of this process.
-    let kill = "read -r _ _ _ shell _ </proc/$PPID/stat; kill -9 \"$shell\"; sleep 0.5";
+    let kill = "read -r _ _ _ shell _ </proc/$PPID/stat; kill -9 \"$shell\"; : >\"$root$word\"";
     let outcome = sandbox
         .apply(vec![
-            job("dies", "a", &[], vec![sandbox.call(kill, "", 20)]),
+            job("dies", "a", &[], vec![sandbox.call(kill, "killed")]),
             job("then", "a", &["dies@a"], vec![sandbox.note("never")]),
-            job("other", "b", &[], vec![sandbox.call("sleep 0.5", "", 5), sandbox.note("1")]),
+            job("other", "b", &[], vec![sandbox.call(WAIT_FOR_FILE, "killed"), sandbox.note("1")]),
         ])
         .await;
     assert_eq!(sandbox.lines("log"), ["1"]);

@@ -1,23 +1,22 @@
 //! Each request is a round trip to a host unless it is sent ahead, and each session is three.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
 
 use kuboard_ha::event::{Event, Silent};
 use kuboard_ha::host::Transport;
 use kuboard_ha::host::fleet::Fleet;
 use kuboard_ha::host::local::Local;
-use kuboard_ha::host::session::SessionOptions;
 use kuboard_ha::plan::goal::Goal;
-use kuboard_ha::plan::model::{Action, Guard, Risk, SecretChange, Step};
+use kuboard_ha::plan::model::{Action, Guard, Job, Risk, SecretChange, Step};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::lease;
 use kuboard_ha::run::{OpenRecord, Secrets, Target};
 use kuboard_ha::secret::SecretId;
 use kuboard_ha::shell::RUNTIME;
 
-use super::{Sandbox, WAIT_FOR_FILE, job, step};
+use super::{Sandbox, WAIT_FOR_FILE, job, limited, step};
+use crate::clock;
 
 /// Hosts a and b, whose login shells log each session and its input before the shell gets it.
 fn logging_sandbox() -> Sandbox {
@@ -25,13 +24,9 @@ fn logging_sandbox() -> Sandbox {
     let mut members = BTreeMap::new();
     for name in ["a", "b"] {
         let login = sandbox.path(&format!("{name}.login"));
-        let script =
-            "#!/bin/sh\necho session >>\"$0.log\"\ntee /dev/fd/3 3>&1 >>\"$0.log\" | /bin/sh \"$@\"\n";
-        // If this process opened the file, a child of another test could keep it open, and it could not be executed.
-        let write = ["-c", "printf %s \"$1\" >\"$0\"", &login, script];
-        assert!(std::process::Command::new("sh").args(write).status().unwrap().success());
-        std::fs::set_permissions(&login, std::fs::Permissions::from_mode(0o755)).unwrap();
-        let mut options = SessionOptions::new("demo", "r1", RUNTIME);
+        let script = "echo session >>\"$0.log\"\ntee /dev/fd/3 3>&1 >>\"$0.log\" | /bin/sh \"$@\"\n";
+        crate::executable::script(login.as_ref(), script);
+        let mut options = clock::patient_options("r1", RUNTIME);
         options.state_root = sandbox.path(&format!("{name}/state"));
         options.run_root = sandbox.path(&format!("{name}/run"));
         let host: Arc<dyn Transport> = Arc::new(Local::new(name).login(&login));
@@ -39,6 +34,11 @@ fn logging_sandbox() -> Sandbox {
     }
     sandbox.fleet = Fleet::new(members, 8);
     sandbox
+}
+
+/// A job with the longest limits that let an unrelated job share its request.
+fn quick_job(what: &str, host: &str, after: &[&str], steps: Vec<Step>) -> Job {
+    job(what, host, after, steps.into_iter().map(|step| limited(30, step)).collect())
 }
 
 /// The sessions and requests of a host, in their order.
@@ -54,8 +54,8 @@ fn requests(sandbox: &Sandbox, host: &str) -> Vec<String> {
 #[tokio::test]
 async fn steps_after_a_wait_are_sent_with_it() {
     let sandbox = logging_sandbox();
-    let steps = vec![sandbox.wait("true", "", 10), sandbox.note("one"), sandbox.call("exit 3", "", 10)];
-    let outcome = sandbox.apply(vec![job("start", "a", &[], steps)]).await;
+    let steps = vec![sandbox.wait("true", ""), sandbox.note("one"), sandbox.call("exit 3", "")];
+    let outcome = sandbox.apply(vec![quick_job("start", "a", &[], steps)]).await;
     // The last request looks for the cause of the failure.
     assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job", "gather"]);
     assert_eq!((outcome.changed, outcome.failed[0].step, sandbox.lines("log")), (1, 2, vec!["one".into()]));
@@ -70,10 +70,10 @@ async fn steps_after_a_wait_are_sent_with_it() {
 #[tokio::test]
 async fn steps_after_a_wait_run_only_if_it_succeeds() {
     let sandbox = logging_sandbox();
-    let never = vec![sandbox.wait("false", "", 1), sandbox.note("never")];
+    let never = vec![limited(1, sandbox.wait("false", "")), sandbox.note("never")];
     // This status means "not yet" only in a wait.
-    let once = vec![sandbox.wait("true", "", 10), sandbox.note("once"), sandbox.call("exit 75", "", 10)];
-    let outcome = sandbox.apply(vec![job("never", "a", &[], never), job("once", "b", &[], once)]).await;
+    let once = vec![sandbox.wait("true", ""), sandbox.note("once"), sandbox.call("exit 75", "")];
+    let outcome = sandbox.apply(vec![job("never", "a", &[], never), quick_job("once", "b", &[], once)]).await;
     let mut failed: Vec<_> =
         outcome.failed.iter().map(|failed| (failed.host.as_str(), failed.step)).collect();
     failed.sort_unstable();
@@ -84,11 +84,11 @@ async fn steps_after_a_wait_run_only_if_it_succeeds() {
 async fn consecutive_jobs_of_a_host_are_sent_together() {
     let sandbox = logging_sandbox();
     let jobs = vec![
-        job("one", "a", &[], vec![sandbox.note("1")]),
-        job("other", "b", &["one@a"], vec![sandbox.call(": >\"$root$word\"", "from-b", 10)]),
+        quick_job("one", "a", &[], vec![sandbox.note("1")]),
+        quick_job("other", "b", &["one@a"], vec![sandbox.call(": >\"$root$word\"", "from-b")]),
         // It ends only if the end of the first job is reported before.
-        job("two", "a", &["one@a"], vec![sandbox.call(WAIT_FOR_FILE, "from-b", 10), sandbox.note("2")]),
-        job("three", "a", &[], vec![sandbox.note("3"), sandbox.wait("true", "", 10), sandbox.note("4")]),
+        quick_job("two", "a", &["one@a"], vec![sandbox.call(WAIT_FOR_FILE, "from-b"), sandbox.note("2")]),
+        quick_job("three", "a", &[], vec![sandbox.note("3"), sandbox.wait("true", ""), sandbox.note("4")]),
     ];
     let outcome = sandbox.apply(jobs).await;
     assert!(outcome.is_complete(), "{outcome:?}");
@@ -100,10 +100,10 @@ async fn consecutive_jobs_of_a_host_are_sent_together() {
 async fn failure_ends_a_request_and_independent_jobs_are_sent_again() {
     let sandbox = logging_sandbox();
     let jobs = vec![
-        job("one", "a", &[], vec![sandbox.note("1")]),
-        job("fails", "a", &[], vec![sandbox.call("exit 3", "", 10)]),
-        job("dependent", "a", &["fails@a"], vec![sandbox.note("never")]),
-        job("independent", "a", &[], vec![sandbox.note("2")]),
+        quick_job("one", "a", &[], vec![sandbox.note("1")]),
+        quick_job("fails", "a", &[], vec![sandbox.call("exit 3", "")]),
+        quick_job("dependent", "a", &["fails@a"], vec![sandbox.note("never")]),
+        quick_job("independent", "a", &[], vec![sandbox.note("2")]),
     ];
     let outcome = sandbox.apply(jobs).await;
     let failed: Vec<_> = outcome.failed.iter().map(|failed| failed.job.as_str()).collect();
@@ -114,10 +114,11 @@ async fn failure_ends_a_request_and_independent_jobs_are_sent_again() {
 #[tokio::test]
 async fn each_job_of_a_request_checks_its_preconditions() {
     let sandbox = logging_sandbox();
-    let mut guarded = job("guarded", "a", &["one@a"], vec![sandbox.note("never")]);
+    let mut guarded = quick_job("guarded", "a", &["one@a"], vec![sandbox.note("never")]);
     guarded.guards.push(Guard { title: "no log".into(), test: sandbox.procedure("[ ! -e \"$log\" ]", "") });
-    let last = job("last", "a", &[], vec![sandbox.note("never")]);
-    let outcome = sandbox.apply(vec![job("one", "a", &[], vec![sandbox.note("1")]), guarded, last]).await;
+    let last = quick_job("last", "a", &[], vec![sandbox.note("never")]);
+    let outcome =
+        sandbox.apply(vec![quick_job("one", "a", &[], vec![sandbox.note("1")]), guarded, last]).await;
     assert_eq!(outcome.failed_preconditions[0].job.as_str(), "guarded@a");
     assert_eq!(sandbox.lines("log"), ["1"]);
     assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job"]);
@@ -127,10 +128,10 @@ async fn each_job_of_a_request_checks_its_preconditions() {
 async fn restart_and_unrelated_job_after_a_long_one_get_their_own_requests() {
     let sandbox = logging_sandbox();
     let jobs = vec![
-        job("one", "a", &[], vec![sandbox.note("a")]),
-        job("restart", "a", &["one@a"], vec![Step { risk: Risk::Restart, ..sandbox.note("a") }]),
-        job("long", "b", &[], vec![sandbox.call("true", "", 600)]),
-        job("unrelated", "b", &[], vec![sandbox.note("b")]),
+        quick_job("one", "a", &[], vec![sandbox.note("a")]),
+        quick_job("restart", "a", &["one@a"], vec![Step { risk: Risk::Restart, ..sandbox.note("a") }]),
+        job("long", "b", &[], vec![limited(600, sandbox.call("true", ""))]),
+        quick_job("unrelated", "b", &[], vec![sandbox.note("b")]),
     ];
     assert!(sandbox.apply(jobs).await.is_complete());
     for host in ["a", "b"] {
@@ -142,12 +143,12 @@ async fn restart_and_unrelated_job_after_a_long_one_get_their_own_requests() {
 async fn copied_secret_is_not_read_again_from_its_new_host() {
     let sandbox = logging_sandbox();
     let token = SecretId::new("token");
-    let secret = |id, change| vec![step(Action::Secret { id, change }, 10)];
+    let secret = |id, change| vec![step(Action::Secret { id, change })];
     let from = |host| SecretChange::Copy { from: HostName::new(host) };
     let jobs = vec![
-        job("generate", "a", &[], secret(token.clone(), SecretChange::Generate { length: 24 })),
-        job("copy", "b", &["generate@a"], secret(token.clone(), from("a"))),
-        job("back", "a", &["copy@b"], secret(token.copy(), from("b"))),
+        quick_job("generate", "a", &[], secret(token.clone(), SecretChange::Generate { length: 24 })),
+        quick_job("copy", "b", &["generate@a"], secret(token.clone(), from("a"))),
+        quick_job("back", "a", &["copy@b"], secret(token.copy(), from("b"))),
     ];
     assert!(sandbox.apply(jobs).await.is_complete());
     let reads = |host| requests(&sandbox, host).iter().filter(|verb| *verb == "read-secret").count();
@@ -159,11 +160,11 @@ async fn copied_secret_is_not_read_again_from_its_new_host() {
 #[tokio::test]
 async fn secret_is_read_by_the_idle_shell_of_its_host() {
     let sandbox = logging_sandbox();
-    let secret = |change| vec![step(Action::Secret { id: SecretId::new("token"), change }, 10)];
+    let secret = |change| vec![step(Action::Secret { id: SecretId::new("token"), change })];
     let jobs = vec![
-        job("generate", "a", &[], secret(SecretChange::Generate { length: 24 })),
-        job("copy", "b", &["generate@a"], secret(SecretChange::Copy { from: HostName::new("a") })),
-        job("use", "a", &["generate@a"], vec![sandbox.note("used")]),
+        quick_job("generate", "a", &[], secret(SecretChange::Generate { length: 24 })),
+        quick_job("copy", "b", &["generate@a"], secret(SecretChange::Copy { from: HostName::new("a") })),
+        quick_job("use", "a", &["generate@a"], vec![sandbox.note("used")]),
     ];
     assert!(sandbox.apply(jobs).await.is_complete());
     assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job", "read-secret", "job"]);

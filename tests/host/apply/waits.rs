@@ -1,35 +1,26 @@
 //! Steps that wait for a condition.
 
-use std::time::{Duration, Instant};
-
 use kuboard_ha::event::Event;
 use kuboard_ha::plan::model::Action;
 use kuboard_ha::run::apply::FailureKind;
 use kuboard_ha::shell::Procedure;
 
-use super::{Sandbox, job, step};
+use super::{Sandbox, job, limited, step};
 
 #[tokio::test]
 async fn waiting_does_not_block_other_jobs() {
     let sandbox = Sandbox::new(&["a"]);
     let waits = "echo looking; if [ -e \"$root$word\" ]; then echo \"$word is there\"; else echo \"no $word yet\"; false; fi";
-    let start = Instant::now();
     let outcome = sandbox
         .apply(vec![
-            job("waits", "a", &[], vec![sandbox.wait(waits, "file", 20), sandbox.note("seen")]),
+            job("waits", "a", &[], vec![sandbox.wait(waits, "file"), sandbox.note("seen")]),
             // On the same host and later in the plan: this job could never run if the wait blocked the shell.
-            job(
-                "makes",
-                "a",
-                &[],
-                vec![sandbox.call("sleep 0.3; : >\"$root$word\"", "file", 5), sandbox.note("made")],
-            ),
+            job("makes", "a", &[], vec![sandbox.call(": >\"$root$word\"", "file"), sandbox.note("made")]),
         ])
         .await;
     assert!(outcome.is_complete(), "{outcome:?}");
     assert_eq!(outcome.changed, 3, "waiting changes nothing");
     assert_eq!(sandbox.lines("log"), ["made", "seen"]);
-    assert!(start.elapsed() < Duration::from_secs(8));
     let observed = sandbox.events_matching(|event| match event {
         Event::StepWaiting { observed, .. } => Some(observed.clone()),
         _ => None,
@@ -46,11 +37,23 @@ async fn waiting_does_not_block_other_jobs() {
 async fn timed_out_wait_reports_what_was_observed() {
     let sandbox = Sandbox::new(&["a"]);
     let probe = "echo member 1 is well; echo \"1 of 3 members answer\"; exit 1";
-    let outcome = sandbox.apply(vec![job("waits", "a", &[], vec![sandbox.wait(probe, "", 3)])]).await;
+    let outcome =
+        sandbox.apply(vec![job("waits", "a", &[], vec![limited(1, sandbox.wait(probe, ""))])]).await;
     assert_eq!(outcome.failed.len(), 1);
-    assert_eq!(outcome.failed[0].error, "timed out after 3 s: 1 of 3 members answer");
+    assert_eq!(outcome.failed[0].error, "timed out after 1 s: 1 of 3 members answer");
     assert_eq!(outcome.failed[0].evidence, ["member 1 is well"]);
     assert!(matches!(outcome.failed[0].kind, FailureKind::TimedOut));
+}
+
+#[tokio::test]
+#[ignore = "waits 4 s for two slices"]
+async fn unchanged_observation_is_reported_once() {
+    let sandbox = Sandbox::new(&["a"]);
+    // Each slice is a process. The probe succeeds in the third.
+    let probe = r#"echo 1 of 3 members answer; echo $$ >>"$log"; [ "$(uniq "$log" | wc -l)" -ge 3 ]"#;
+    let outcome = sandbox.apply(vec![job("waits", "a", &[], vec![sandbox.wait(probe, "")])]).await;
+    assert!(outcome.is_complete(), "{outcome:?}");
+
     let observed = sandbox.events_matching(|event| match event {
         Event::StepWaiting { observed, .. } => Some(observed.clone()),
         _ => None,
@@ -59,13 +62,15 @@ async fn timed_out_wait_reports_what_was_observed() {
 }
 
 #[tokio::test]
+#[ignore = "waits 3 s for the limit"]
 async fn wait_has_its_cause_if_a_slow_probe_passes_the_limit() {
     let sandbox = Sandbox::new(&["a"]);
     let cause = [("cause", "test.slow"), ("cause_message", "It is slow."), ("cause_hint", "hurry")];
     // The first slice is shorter than the limit, and ends before a diagnosis is due.
     let probe =
         Procedure::new("test.call", "sleep 3.2; exit 1", cause.map(|(name, text)| (name, text.to_owned())));
-    let outcome = sandbox.apply(vec![job("waits", "a", &[], vec![step(Action::Await(probe), 3)])]).await;
+    let outcome =
+        sandbox.apply(vec![job("waits", "a", &[], vec![limited(3, step(Action::Await(probe)))])]).await;
     assert_eq!(outcome.failed[0].error, "timed out after 3 s");
     assert_eq!(outcome.failed[0].cause.as_ref().map(|cause| cause.code.as_str()), Some("test.slow"));
 }

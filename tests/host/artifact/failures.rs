@@ -1,11 +1,10 @@
 //! Failed downloads: the reported error, what is kept and what is removed.
 
-use std::time::Duration;
-
 use kuboard_ha::artifact::{Damage, Error, FetchFailure, FetchLimits};
 use kuboard_ha::resource::Sha256Digest;
 
 use super::server::{Bench, Reply, Server, artifact, limits, payload};
+use crate::hang;
 
 #[track_caller]
 fn failure(error: Error) -> (FetchFailure, u64) {
@@ -106,14 +105,15 @@ async fn long_text_is_refused_early() {
 
 #[tokio::test]
 async fn silent_server_times_out_and_download_is_kept() {
-    let read = Duration::from_millis(500);
-    let (bench, body) = (Bench::with(FetchLimits { read, ..limits() }), payload());
+    let read = hang::LIMIT;
+    let (bench, body) =
+        (Bench::with(FetchLimits { read, connect: read * 2, overall: read * 10, ..limits() }), payload());
     let server = Server::with_body(&body, |number, request, body| {
         Reply::ranged(body, request).stall(if number == 0 { 90_000 } else { 0 })
     })
     .await;
     let wanted = server.artifact(&body);
-    let (failure, kept) = failure(bench.fetch(&wanted).await.unwrap_err());
+    let (failure, kept) = failure(bench.fetch_stalled(&wanted, 90_000).await);
     assert!(matches!(failure, FetchFailure::Timeout { after, .. } if after == read), "{failure:?}");
     assert_eq!(kept, 90_000);
     assert_eq!(bench.part(&wanted).unwrap(), body[..90_000]);
@@ -121,13 +121,13 @@ async fn silent_server_times_out_and_download_is_kept() {
 
 #[tokio::test]
 async fn whole_download_times_out() {
-    let overall = Duration::from_secs(1);
-    let bench = Bench::with(FetchLimits { overall, ..limits() });
+    let overall = hang::LIMIT;
+    let bench = Bench::with(FetchLimits { overall, read: overall * 2, ..limits() });
     let body = payload();
     let server =
         Server::with_body(&body, |_, request, body| Reply::ranged(body, request).stall(90_000)).await;
     let wanted = server.artifact(&body);
-    let (failure, _) = failure(bench.fetch(&wanted).await.unwrap_err());
+    let (failure, _) = failure(bench.fetch_stalled(&wanted, 90_000).await);
     assert_eq!(failure, FetchFailure::Timeout { what: "the download", after: overall });
     let part = bench.part(&wanted).unwrap();
     assert!(!part.is_empty() && body.starts_with(&part));

@@ -131,7 +131,7 @@ async fn login_is_not_sent_to_another_host_after_redirect() {
     assert_eq!(far.requests()[0].authorization, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn server_without_response_times_out() {
     let read = Duration::from_millis(300);
     let bench = Bench::with(FetchLimits { read, tries: 2, ..limits() });

@@ -1,7 +1,7 @@
 //! Debian's `docker-registry` on loopback, with a login. The lab tests use it too.
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -24,7 +24,11 @@ pub struct Registry {
 impl Registry {
     pub fn start() -> Self {
         let folder = TempDir::new().unwrap();
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        // No other test gets the port while this socket is bound, but the registry can listen on it.
+        let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+        reserved.set_reuseaddr(true).unwrap();
+        reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = reserved.local_addr().unwrap().to_string();
         let [users, settings] = ["users", "config.yml"].map(|name| folder.path().join(name));
         let config = json!({
             "version": "0.1",
@@ -37,7 +41,7 @@ impl Registry {
         let mut command = Command::new("docker-registry");
         let server = command.arg("serve").arg(settings).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let mut registry = Self { address, folder, server: server.expect("install docker-registry") };
-        let deadline = Instant::now() + Duration::from_mins(1);
+        let deadline = Instant::now() + Duration::from_mins(2);
         while TcpStream::connect(&registry.address).is_err() {
             let is_starting = registry.server.try_wait().unwrap().is_none() && Instant::now() < deadline;
             assert!(is_starting, "the registry does not start");

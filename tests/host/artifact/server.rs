@@ -10,6 +10,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::{clock, hang};
+
 /// A received request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
@@ -186,7 +188,7 @@ async fn answer(
     }
 }
 
-/// A cache in a temporary folder with low limits, and its events.
+/// A cache in a temporary folder with few and quick tries, and its events.
 pub struct Bench {
     pub dir: TempDir,
     pub cache: Cache,
@@ -224,9 +226,9 @@ impl Events {
 
 pub fn limits() -> FetchLimits {
     FetchLimits {
-        connect: Duration::from_secs(5),
-        read: Duration::from_secs(20),
-        overall: Duration::from_mins(1),
+        connect: hang::LIMIT,
+        read: hang::LIMIT,
+        overall: hang::LIMIT,
         tries: 3,
         backoff: Duration::from_millis(5),
         largest: 1 << 30,
@@ -246,6 +248,16 @@ impl Bench {
 
     pub async fn fetch(&self, artifact: &Artifact) -> Result<Vec<u8>, Error> {
         fetch(artifact, &self.cache, &self.events).await.map(|path| std::fs::read(path).unwrap())
+    }
+
+    /// Fetches from a server that stalls after `sent` bytes. Once they are stored, the clock jumps from limit to limit.
+    pub async fn fetch_stalled(&self, artifact: &Artifact, sent: usize) -> Error {
+        let pausing = async {
+            let is_stored = || self.part(artifact).is_some_and(|part| part.len() == sent);
+            clock::wait_until("the bytes are stored", is_stored).await;
+            tokio::time::pause();
+        };
+        tokio::join!(self.fetch(artifact), pausing).0.unwrap_err()
     }
 
     /// The bytes of the unfinished download.

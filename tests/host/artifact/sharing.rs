@@ -1,13 +1,13 @@
 //! Downloads that several hosts or runs need.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use kuboard_ha::artifact::{Cache, fetch};
 use kuboard_ha::event::Silent;
 use tokio::sync::Semaphore;
 
 use super::server::{Bench, Reply, Server, limits, payload};
+use crate::clock;
 
 #[tokio::test]
 async fn hosts_of_one_run_share_one_download() {
@@ -67,7 +67,7 @@ async fn killed_run_leaves_a_part_and_no_lock() {
         let (bench, wanted) = (Arc::clone(&bench), wanted.clone());
         async move { bench.fetch(&wanted).await }
     });
-    let _ = tokio::time::timeout(Duration::from_secs(10), reached.acquire()).await.unwrap();
+    let _ = clock::guarded(reached.acquire()).await.unwrap();
     run.abort();
     assert!(run.await.unwrap_err().is_cancelled());
     assert_eq!(bench.part(&wanted).unwrap(), body[..100_000]);

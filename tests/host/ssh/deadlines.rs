@@ -1,29 +1,31 @@
 //! Each part of a session times out if the connection hangs.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
+use kuboard_ha::host::HostErrorKind;
 use kuboard_ha::host::session::{Session, SessionOptions};
-use kuboard_ha::host::{Deadlines, HostErrorKind};
 use kuboard_ha::inventory::model;
 use kuboard_ha::resource::Sha256Digest;
 use kuboard_ha::secret::{Secret, SecretId};
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::relay::Wire;
 use super::sshd::Sshd;
-use crate::contract::{self, Site};
+use crate::contract::Site;
+use crate::{clock, hang};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A host behind this connection, and options with short time limits after the login.
+/// A host behind this connection, and its options.
 async fn behind(sshd: &Sshd, wire: &Wire) -> (Site, SessionOptions) {
     let port = wire.forward_to(sshd.port).await;
     let key = std::fs::read_to_string(sshd.path("host.pub")).unwrap();
     let known = std::fs::read_to_string(sshd.path("known_hosts")).unwrap();
     std::fs::write(sshd.path("known_hosts"), format!("{known}[127.0.0.1]:{port} {key}")).unwrap();
     let site = Sshd::site(model::Ssh { port: Some(port), ..sshd.settings() }, None);
-    let mut options = site.options("r1");
-    options.deadlines = Deadlines { answer: SECOND * 2, stall: SECOND, ..Deadlines::default() };
+    let options = site.options("r1");
     (site, options)
 }
 
@@ -36,9 +38,8 @@ async fn server_that_stops_during_the_login_times_out() {
         let (site, mut options) = behind(sshd, &Wire::freezing_after(bytes)).await;
         let deadlines = &mut options.deadlines;
         (deadlines.accept, deadlines.login, deadlines.hello) = (SECOND, SECOND * 2, SECOND * 2);
-        let started = Instant::now();
-        let error = Session::open(site.host.as_ref(), options).await.err().unwrap();
-        assert!(started.elapsed() < SECOND * 10, "{bytes} bytes: {:?}", started.elapsed());
+        deadlines.answer = SECOND * 2;
+        let error = clock::guarded(Session::open(site.host.as_ref(), options)).await.err().unwrap();
         let silent = [HostErrorKind::Silent, HostErrorKind::Unreachable, HostErrorKind::Shell];
         assert!(silent.contains(&error.kind), "{bytes} bytes: {error:?}");
     });
@@ -56,24 +57,27 @@ async fn requests_over_a_silent_connection_time_out() {
         sessions.push(Session::open(site.host.as_ref(), options.clone()).await.unwrap());
     }
     let [mut observation, mut lease, mut upload, close] = <[Session; 4]>::try_from(sessions).ok().unwrap();
+
+    // No answer can arrive any more, so the clock can jump from limit to limit.
     wire.freeze();
+    tokio::time::pause();
+    let in_time = hang::LIMIT + SECOND * 8;
     let (id, value) = (SecretId::new("s"), Secret::new("x".repeat(4 << 20)));
-    let started = Instant::now();
-    let (observation, lease, upload, close) = tokio::join!(
-        observation.gather("greet you", SECOND),
-        lease.lease(),
-        upload.put_secret(&id, &value),
-        close.close(),
-    );
-    assert!(started.elapsed() < SECOND * 8, "{:?}", started.elapsed());
+    let requests = async {
+        tokio::join!(
+            observation.gather("greet you", SECOND),
+            lease.lease(),
+            upload.put_secret(&id, &value),
+            close.close(),
+        )
+    };
+    let (observation, lease, upload, close) = timeout(in_time, requests).await.unwrap();
     for error in [observation.err(), lease.err(), upload.err(), close.err()] {
         assert_eq!(error.unwrap().kind, HostErrorKind::Disconnected);
     }
     // A new session fails as fast, whether it uses the same connection or a new one.
     (options.deadlines.accept, options.deadlines.login) = (SECOND, SECOND * 2);
-    let started = Instant::now();
-    assert!(Session::open(site.host.as_ref(), options).await.is_err());
-    assert!(started.elapsed() < SECOND * 10, "{:?}", started.elapsed());
+    assert!(timeout(in_time, Session::open(site.host.as_ref(), options)).await.unwrap().is_err());
 }
 
 #[tokio::test]
@@ -81,35 +85,46 @@ async fn requests_over_a_silent_connection_time_out() {
 async fn slow_upload_does_not_time_out() {
     let sshd = Sshd::start("").await;
     let wire = Wire::default();
-    let (site, options) = behind(&sshd, &wire).await;
+    let (site, mut options) = behind(&sshd, &wire).await;
+    let limit = hang::LIMIT / 2;
+    options.deadlines.answer = limit;
+    options.deadlines.stall = limit;
     let mut session = Session::open(site.host.as_ref(), options).await.unwrap();
     let bytes: Vec<u8> = (0..200_000_u32).map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes()[3]).collect();
     let digest = Sha256Digest::of(&bytes);
     wire.limit_speed(60_000);
-    let started = Instant::now();
     let path = site.path("archive");
-    session.receive(&path, bytes.len() as u64, &digest, &mut bytes.as_slice(), &mut |_| {}).await.unwrap();
-    assert!(
-        started.elapsed() > SECOND * 2,
-        "faster than the limit for a stalled write: {:?}",
-        started.elapsed()
-    );
+    let written = Notify::new();
+    let sending = async {
+        let mut progress = |_| written.notify_one();
+        session.receive(&path, bytes.len() as u64, &digest, &mut bytes.as_slice(), &mut progress).await
+    };
+    // Both limits pass while the bytes are on their way.
+    let delaying = async {
+        clock::guarded(written.notified()).await;
+        clock::skip(limit + SECOND).await;
+        wire.limit_speed(0);
+    };
+    tokio::join!(sending, delaying).0.unwrap();
+
     // An upload that stalls times out.
     let bytes = vec![7; 64 * 1024 * 1024];
     let digest = Sha256Digest::of(&bytes);
-    wire.limit_speed(0);
-    let mut sent = 0;
-    let started = Instant::now();
+    let mut frozen_at = None;
     let error = session
-        .receive(&site.path("other"), bytes.len() as u64, &digest, &mut bytes.as_slice(), &mut |done| {
-            sent = done;
-            wire.freeze();
+        .receive(&site.path("other"), bytes.len() as u64, &digest, &mut bytes.as_slice(), &mut |_| {
+            if frozen_at.is_none() {
+                wire.freeze();
+                tokio::time::pause();
+                frozen_at = Some(tokio::time::Instant::now());
+            }
         })
         .await
         .unwrap_err();
     assert_eq!(error.kind, HostErrorKind::Disconnected, "{error}");
-    assert!(sent > 0 && started.elapsed() < SECOND * 8, "{:?}", started.elapsed());
-    contract::wait_until("the host has deleted the partial file", || {
+    assert!(frozen_at.unwrap().elapsed() < limit * 2, "on the paused clock");
+    tokio::time::resume();
+    clock::wait_until("the host has deleted the partial file", || {
         std::fs::read_dir(site.root.path()).unwrap().all(|entry| entry.unwrap().file_name() != "other")
     })
     .await;

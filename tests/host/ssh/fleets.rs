@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kuboard_ha::event::{Event, EventSink, Silent};
 use kuboard_ha::host::fleet::{ConnectLimits, Fleet};
@@ -10,10 +10,12 @@ use kuboard_ha::host::ssh::{SshClient, SshTransport};
 use kuboard_ha::host::{HostError, HostErrorKind, Transport};
 use kuboard_ha::inventory::model;
 use kuboard_ha::resource::HostName;
+use tokio::sync::Semaphore;
 
 use super::relay;
 use super::sshd::Sshd;
 use crate::contract::Site;
+use crate::{clock, hang};
 
 /// A fleet with several names for one sshd, each with its own settings.
 fn fleet(site: &Site, parallel: usize, hosts: impl IntoIterator<Item = (String, model::Ssh)>) -> Fleet {
@@ -23,17 +25,19 @@ fn fleet(site: &Site, parallel: usize, hosts: impl IntoIterator<Item = (String, 
             Arc::new(SshTransport::new(name.clone(), settings, None, &SshClient::default()));
         (name, (host, site.options("r1")))
     };
-    Fleet::new(hosts.into_iter().map(member).collect(), parallel)
+    Fleet::new(hosts.into_iter().map(member).collect(), parallel).with(limits(hang::LIMIT))
 }
 
-/// Observes all hosts and returns how long each one took.
-async fn observe_all(fleet: &Fleet, sink: &dyn EventSink) -> BTreeMap<HostName, Result<Duration, HostError>> {
-    let started = Instant::now();
+fn limits(accept: Duration) -> ConnectLimits {
+    ConnectLimits { accept, again: accept, insists: true }
+}
+
+async fn observe_all(fleet: &Fleet, sink: &dyn EventSink) -> BTreeMap<HostName, Result<(), HostError>> {
     fleet
         .each(sink, |mut session| async move {
-            let observation = session.gather("greet you", Duration::from_secs(5)).await?;
+            let observation = session.gather("greet you", hang::LIMIT).await?;
             assert_eq!(observation.text, "hello you\n");
-            session.close().await.map(|()| started.elapsed())
+            session.close().await
         })
         .await
 }
@@ -93,19 +97,21 @@ async fn hanging_host_does_not_delay_others() {
     let settings =
         |(name, port): (&str, u16)| (name.to_owned(), model::Ssh { port: Some(port), ..sshd.settings() });
     let hosts = [("a", silent), ("b", partial), ("c", sshd.port), ("d", sshd.port)].map(settings);
-    let second = Duration::from_secs(1);
-    let patience = ConnectLimits { accept: second * 4, again: second * 4, insists: true };
-    let started = Instant::now();
-    let outcome = observe_all(&fleet(&site, 32, hosts).with(patience), &Silent).await;
-    assert!(started.elapsed() < second * 12, "{:?}", started.elapsed());
-    let outcome: Vec<_> = outcome.into_values().collect();
-    for unreachable in &outcome[..2] {
+
+    let patient = fleet(&site, 32, hosts.clone()).with(limits(Duration::from_secs(600)));
+    let closed = &Semaphore::new(0);
+    let closing =
+        patient.each(&Silent, |session| async move { session.close().await.map(|()| closed.add_permits(1)) });
+    tokio::select! {
+        outcome = closing => panic!("no host hangs: {outcome:?}"),
+        _ = clock::guarded(closed.acquire_many(2)) => {}
+    }
+
+    let hanging = fleet(&site, 32, hosts.into_iter().take(2)).with(limits(Duration::from_secs(1)));
+    for unreachable in clock::guarded(observe_all(&hanging, &Silent)).await.values() {
         let error = unreachable.as_ref().unwrap_err();
         assert_eq!(error.kind, HostErrorKind::Silent);
         assert!(error.message.contains("the host accepted it, but sshd did not answer"), "{error}");
-    }
-    for alive in &outcome[2..] {
-        assert!(*alive.as_ref().unwrap() < second * 8, "delayed: {alive:?}");
     }
 }
 

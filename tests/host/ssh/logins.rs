@@ -1,15 +1,15 @@
 //! Failed logins: host keys, ports, users, keys and passwords.
 
-use std::net::TcpListener;
 use std::process::Command;
-use std::time::Instant;
 
+use kuboard_ha::host::session::Session;
 use kuboard_ha::host::{HostError, HostErrorKind};
 use kuboard_ha::inventory::model::{self, HostKeys};
 
 use super::relay;
 use super::sshd::{Sshd, run};
 use super::{observe, open, refused};
+use crate::clock;
 
 /// The error of a login with changed settings.
 async fn with(sshd: &Sshd, change: impl FnOnce(&mut model::Ssh)) -> HostError {
@@ -32,7 +32,7 @@ fn check_error(error: &HostError, kind: HostErrorKind, what: &str, hint: &str) {
 #[ignore = "needs root and OpenSSH"]
 async fn connection_errors_are_classified() {
     let sshd = Sshd::start("").await;
-    let unused_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let (unused_port, _reserved) = crate::port::reserve();
     let error = with(&sshd, |s| s.port = Some(unused_port)).await;
     check_error(&error, HostErrorKind::Refused, "connection refused", "systemctl status ssh");
     assert!(error.kind.is_retryable());
@@ -44,15 +44,13 @@ async fn connection_errors_are_classified() {
         "getent hosts 'no such host'",
     );
     let other = relay::server_that_sends("HTTP/1.1 400 Bad Request\r\n\r\n").await;
-    let started = Instant::now();
     let mut settings = sshd.settings();
     settings.port = Some(other);
     let mut options = Sshd::site(settings.clone(), None).options("r1");
     options.deadlines.accept = std::time::Duration::from_secs(1);
     let site = Sshd::site(settings, None);
-    let error = kuboard_ha::host::session::Session::open(site.host.as_ref(), options).await.err().unwrap();
+    let error = clock::guarded(Session::open(site.host.as_ref(), options)).await.err().unwrap();
     check_error(&error, HostErrorKind::Silent, "connection timed out", "the host is running");
-    assert!(started.elapsed().as_secs() < 4);
     let error = with(&sshd, |s| s.config_file = Some(sshd.path("missing"))).await;
     assert_eq!(error.kind, HostErrorKind::Local, "{error}");
 }

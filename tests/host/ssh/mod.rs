@@ -19,12 +19,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::contract::{self, Site};
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::host::session::{Frame, Lease, Session, Sudo};
-use kuboard_ha::host::{HostError, HostErrorKind};
+use kuboard_ha::host::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
+use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::Secret;
 use sshd::Sshd;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+
+use crate::{clock, hang};
 
 async fn open(site: &Site) -> Result<Session, HostError> {
     Session::open(site.host.as_ref(), site.options("r1")).await
@@ -34,7 +38,7 @@ async fn observe(site: &Site, sudo: Option<&str>) -> Result<String, HostError> {
     let mut options = site.options("r1");
     options.sudo = Some(Sudo { password: sudo.map(|text| Secret::new(text.to_owned())) });
     let mut session = Session::open(site.host.as_ref(), options).await?;
-    let observation = session.gather("id -un; echo \"${SUDO_USER:-itself}\"", Duration::from_secs(5)).await?;
+    let observation = session.gather("id -un; echo \"${SUDO_USER:-itself}\"", hang::LIMIT).await?;
     session.close().await?;
     Ok(observation.text)
 }
@@ -46,11 +50,39 @@ async fn refused(site: &Site, sudo: Option<&str>) -> HostError {
     error
 }
 
+/// The error of a login whose shell prints a question and waits for the answer.
+async fn unanswered(site: Site) -> HostError {
+    let mut options = site.options("r1");
+    options.deadlines.hello = Duration::from_millis(200);
+    Session::open(&AfterOutput(site.host), options).await.err().unwrap()
+}
+
+/// A host whose commands count as started when their first output has arrived.
+struct AfterOutput(Box<dyn Transport>);
+
+impl Transport for AfterOutput {
+    fn name(&self) -> &HostName {
+        self.0.name()
+    }
+
+    fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
+        let spawning = self.0.spawn(cmd, deadlines);
+        Box::pin(async move {
+            let process = spawning.await?;
+            let mut stdout = BufReader::new(process.stdout);
+            clock::guarded(stdout.fill_buf()).await.unwrap();
+            Ok(Process { stdout: Box::pin(stdout), ..process })
+        })
+    }
+}
+
 #[tokio::test]
 #[ignore = "needs root and OpenSSH"]
 async fn contract_over_ssh() {
     let sshd = Sshd::start("").await;
-    contract::all(&|| Sshd::site(sshd.settings(), None)).await;
+    let site = || Sshd::site(sshd.settings(), None);
+    let stubborn = site();
+    tokio::join!(contract::all(&site), contract::step_that_ignores_signals_times_out(&stubborn));
 }
 
 #[tokio::test]
@@ -65,7 +97,7 @@ async fn sessions_share_one_connection_that_ends_with_the_host() {
     assert_eq!(sshd.logins(), 1);
     assert_eq!(sshd.masters().len(), 1);
     drop(site);
-    contract::wait_until("the master has ended", || sshd.masters().is_empty()).await;
+    clock::wait_until("the master has ended", || sshd.masters().is_empty()).await;
 }
 
 #[tokio::test]
@@ -76,8 +108,7 @@ async fn login_is_repeated_if_its_connection_ended_unused() {
     let mut opening = Box::pin(open(&site));
     // This starts ssh. Then the program stands still, as on an overloaded machine.
     assert!(futures::poll!(&mut opening).is_pending());
-    contract::wait_until("the master has ended", || sshd.logins() == 1 && sshd.connections().is_empty())
-        .await;
+    clock::wait_until("the master has ended", || sshd.logins() == 1 && sshd.connections().is_empty()).await;
     opening.await.unwrap().close().await.unwrap();
     assert_eq!(sshd.logins(), 2);
 }
@@ -90,8 +121,7 @@ async fn lost_connection_leaves_the_lease_to_the_current_step() {
     let mut session = open(&site).await.unwrap();
     assert_eq!(session.lease().await.unwrap(), Lease::Leased { stale: false });
     let gate = site.path("gate");
-    let script =
-        contract::job(&[(&format!("until [ -e {gate} ]; do sleep 0.05; done"), 60), ("touch /never", 5)]);
+    let script = contract::job(&[&format!("until [ -e {gate} ]; do sleep 0.05; done"), "touch /never"]);
     let kill = |frame: &Frame| {
         if *frame == Frame::Begin(0) {
             for master in sshd.masters() {

@@ -4,18 +4,19 @@
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kuboard_ha::host::HostErrorKind;
-use kuboard_ha::host::session::{Lease, Session};
+use kuboard_ha::host::session::Lease;
 use kuboard_ha::host::ssh::{SshClient, SshTransport};
 use kuboard_ha::inventory::model::{self, HostKeys};
 use kuboard_ha::resource::HostName;
 
 use super::bastions::through;
 use super::sshd::{Sshd, run};
-use super::{observe, open, refused};
+use super::{observe, open, refused, unanswered};
 use crate::contract::{self, Site};
+use crate::{clock, hang};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -24,11 +25,9 @@ fn staying(sshd: &Sshd, seconds: u64) -> model::Ssh {
     model::Ssh { persist: Some(SECOND * u32::try_from(seconds).unwrap()), ..sshd.settings() }
 }
 
-/// Runs a command that must succeed, and returns how long it took.
-async fn command(settings: &model::Ssh) -> Duration {
-    let started = Instant::now();
-    open(&Sshd::site(settings.clone(), None)).await.unwrap().close().await.unwrap();
-    started.elapsed()
+/// Runs a command that must succeed before any of its own limits runs out.
+async fn command(settings: &model::Ssh) {
+    clock::guarded(open(&Sshd::site(settings.clone(), None))).await.unwrap().close().await.unwrap();
 }
 
 /// The control sockets of the open connections to an sshd.
@@ -56,9 +55,8 @@ fn kill(pids: &[String]) {
 async fn second_command_needs_no_login() {
     let sshd = Sshd::start("").await;
     let settings = staying(&sshd, 60);
-    let first = command(&settings).await;
-    let second = command(&settings).await;
-    eprintln!("first command {first:?}, second command {second:?}");
+    command(&settings).await;
+    command(&settings).await;
     assert_eq!(sshd.logins(), 1);
     // Without `persist`, a command neither uses nor leaves a connection.
     command(&sshd.settings()).await;
@@ -73,7 +71,7 @@ async fn only_the_connection_stays() {
     let site = Sshd::site(settings.clone(), None);
     assert_eq!(observe(&site, Some("open sesame")).await.unwrap(), "root\nops\n");
     drop(site);
-    contract::wait_until("the shell has ended", || sshd.programs().is_empty()).await;
+    clock::wait_until("the shell has ended", || sshd.programs().is_empty()).await;
     // sudo must not remember the password for the connection.
     for (password, what) in [(None, "is not set"), (Some("wrong"), "refused the password")] {
         let error = refused(&Sshd::site(settings.clone(), None), password).await;
@@ -184,9 +182,11 @@ async fn unusable_login_shell_is_explained_each_time() {
         let mut errors = Vec::new();
         for _ in 0..2 {
             let site = Sshd::site(settings.clone(), None);
-            let mut options = site.options("r1");
-            options.deadlines.hello = SECOND * 3;
-            errors.push(Session::open(site.host.as_ref(), options).await.err().unwrap());
+            errors.push(if user == "asks" {
+                unanswered(site).await
+            } else {
+                open(&site).await.err().unwrap()
+            });
         }
         assert_eq!(errors[0].kind, HostErrorKind::Shell, "{}", errors[0]);
         assert_eq!(errors[0].message, errors[1].message);
@@ -201,20 +201,21 @@ async fn broken_connection_costs_no_more_than_a_new_login() {
     command(&settings).await;
     // The process that keeps the connection is killed, and its socket stays.
     contract::kill_9(&sshd.masters()[0]);
-    assert!(command(&settings).await < SECOND * 5);
+    command(&settings).await;
     assert_eq!(sshd.logins(), 2);
     // The host restarts.
     kill(&sshd.connections());
-    assert!(command(&settings).await < SECOND * 5);
+    command(&settings).await;
     assert_eq!(sshd.logins(), 3);
     // The connection hangs.
     let hanging = sshd.connections();
+    let masters = sshd.masters();
     stop(&hanging);
-    let elapsed = command(&settings).await;
-    assert!(elapsed < SECOND * 8, "{elapsed:?}");
+    command(&settings).await;
+    assert!(masters.iter().any(|pid| contract::is_running(pid)), "the command waited until ssh gave up");
     assert_eq!(sshd.logins(), 4);
     // The next command uses the new connection at once.
-    assert!(command(&settings).await < SECOND * 2);
+    command(&settings).await;
     assert_eq!(sshd.logins(), 4);
     kill(&hanging);
 }
@@ -232,9 +233,10 @@ async fn broken_connection_to_a_bastion_is_replaced() {
     command(&model::Ssh { host_keys: HostKeys::Strict, user: Some("toor".into()), ..settings.clone() }).await;
     assert_eq!((bastion.logins(), inner.logins()), (1, 2));
     let hanging = bastion.connections();
+    let masters = bastion.masters();
     stop(&hanging);
-    let elapsed = command(&settings).await;
-    assert!(elapsed < SECOND * 10, "{elapsed:?}");
+    command(&settings).await;
+    assert!(masters.iter().any(|pid| contract::is_running(pid)), "the command waited until ssh gave up");
     assert_eq!((bastion.logins(), inner.logins()), (2, 3));
     kill(&hanging);
 }
@@ -242,7 +244,9 @@ async fn broken_connection_to_a_bastion_is_replaced() {
 #[tokio::test]
 #[ignore = "needs root and OpenSSH"]
 async fn nothing_is_left_after_the_time() {
-    let (bastion, inner) = (Sshd::start("").await, Sshd::start("").await);
+    let bastion = Sshd::start("").await;
+    // The command waits for a shell until it is killed.
+    let inner = Sshd::start("ForceCommand read -r never").await;
     let settings = model::Ssh { persist: Some(SECOND * 2), ..through(&bastion, &inner) };
     // A killed command cannot close anything.
     let text = format!(
@@ -257,19 +261,25 @@ async fn nothing_is_left_after_the_time() {
     let mut plan = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
     plan.arg("plan").arg(inner.path("cluster.yaml"));
     let mut plan = plan.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    contract::wait_until("the command is connected", || !inner.programs().is_empty()).await;
+    clock::wait_until("the command is connected", || !inner.programs().is_empty()).await;
+    let sockets = sockets(&inner);
+    for pid in [inner.masters(), bastion.masters()].concat() {
+        let arguments = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap();
+        assert!(!arguments.contains("\0-M\0") || arguments.contains("ControlPersist=2s\0"), "{arguments:?}");
+    }
+
     plan.kill().unwrap();
     plan.wait().unwrap();
-    let (sockets, started) = (sockets(&inner), Instant::now());
     assert_eq!(sockets.len(), 1);
-    contract::wait_until("all connections are closed", || {
+    clock::wait_until("all connections are closed", || {
         inner.masters().is_empty() && bastion.masters().is_empty()
     })
     .await;
-    // Twice the time, and a second for each process to notice it.
-    assert!(started.elapsed() < SECOND * 7, "{:?}", started.elapsed());
     assert!(!sockets[0].exists(), "the socket is left");
-    assert!(inner.connections().is_empty() && bastion.connections().is_empty());
+    clock::wait_until("sshd has noticed it", || {
+        inner.connections().is_empty() && bastion.connections().is_empty()
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -284,14 +294,13 @@ async fn simultaneous_commands_do_not_disturb_each_other() {
         let (first, second) = tokio::join!(open(&first), open(&second));
         let (first, mut second) = (first.unwrap(), second.unwrap());
         first.close().await.unwrap();
-        assert_eq!(second.gather("greet you", SECOND * 5).await.unwrap().text, "hello you\n");
+        assert_eq!(second.gather("greet you", hang::LIMIT).await.unwrap().text, "hello you\n");
         second.close().await.unwrap();
         logins.push(sshd.logins());
     }
     assert!(logins[0] <= 2 && logins[0] == logins[1], "{logins:?}");
 }
 
-/// Prints how long the first and the second command take with several hosts.
 #[tokio::test]
 #[ignore = "needs root and OpenSSH"]
 async fn six_hosts_need_one_login_each() {
@@ -299,7 +308,7 @@ async fn six_hosts_need_one_login_each() {
     for _ in 0..6 {
         daemons.push(Sshd::start("").await);
     }
-    for name in ["first", "second"] {
+    for _ in 0..2 {
         let sites: Vec<Site> = daemons
             .iter()
             .map(|sshd| {
@@ -308,11 +317,9 @@ async fn six_hosts_need_one_login_each() {
                 Site::new(ssh, "/bin/sh")
             })
             .collect();
-        let started = Instant::now();
         for session in futures::future::join_all(sites.iter().map(open)).await {
             session.unwrap();
         }
-        eprintln!("six hosts, {name} command: {:?}", started.elapsed());
     }
     assert!(daemons.iter().all(|sshd| sshd.logins() == 1));
 }

@@ -1,13 +1,12 @@
 //! Login shells, their output, and hosts without the required tools or disk space.
 
-use std::time::Duration;
-
 use kuboard_ha::host::HostErrorKind;
 use kuboard_ha::host::session::{JobEnd, Lease, Session};
 
 use super::sshd::Sshd;
-use super::{observe, open, refused};
+use super::{observe, open, refused, unanswered};
 use crate::contract::{self, Site};
+use crate::hang;
 
 #[tokio::test]
 #[ignore = "needs root and OpenSSH"]
@@ -38,10 +37,7 @@ async fn login_shells_that_run_no_commands_are_explained() {
     let mute = refused(&sshd.as_user("mute"), None).await;
     assert!(mute.kind.is_retryable() && mute.hint.unwrap().contains("getent passwd"));
 
-    let site = sshd.as_user("asks");
-    let mut options = site.options("r1");
-    options.deadlines.hello = Duration::from_secs(1);
-    let error = Session::open(site.host.as_ref(), options).await.err().unwrap();
+    let error = unanswered(sshd.as_user("asks")).await;
     assert_eq!(error.kind, HostErrorKind::Shell, "{error}");
     assert!(error.message.contains("Which project?") && error.hint.unwrap().contains(".bashrc"));
 }
@@ -52,7 +48,7 @@ async fn messages_do_not_depend_on_the_language() {
     let sshd = Sshd::start("SetEnv LC_ALL=C.UTF-8 LANGUAGE=de:zh_CN LANG=zh_CN.UTF-8").await;
     let mut session = open(&Sshd::site(sshd.settings(), None)).await.unwrap();
     let observation =
-        session.gather("env | grep ^LANGUAGE; ls /nonexistent 2>&1", Duration::from_secs(5)).await.unwrap();
+        session.gather("env | grep ^LANGUAGE; ls /nonexistent 2>&1", hang::LIMIT).await.unwrap();
     assert_eq!(
         observation.text,
         "LANGUAGE=de:zh_CN\nls: cannot access '/nonexistent': No such file or directory\n"
@@ -81,11 +77,10 @@ async fn host_with_only_busybox_is_supported() {
 /// Checks an observation and a job.
 async fn check_host(site: &Site) {
     let mut session = open(site).await.unwrap();
-    let observation = session.gather("greet you", Duration::from_secs(5)).await.unwrap();
+    let observation = session.gather("greet you", hang::LIMIT).await.unwrap();
     assert_eq!(observation.text, "hello you\n");
     assert_eq!(session.lease().await.unwrap(), Lease::Leased { stale: false });
-    let (end, _) =
-        contract::run(&mut session, &contract::job(&[("greet one; cat <<end\nhere\nend", 5)])).await;
+    let (end, _) = contract::run(&mut session, &contract::job(&["greet one; cat <<end\nhere\nend"])).await;
     assert_eq!(end, JobEnd::Done);
     session.close().await.unwrap();
 }
@@ -125,10 +120,10 @@ async fn noexec_home_and_full_or_read_only_tmp_are_supported() {
         let large = "x".repeat(70_000);
         let script =
             format!("(echo x >/tmp/x) 2>/dev/null || echo no room; bash -c 'wc -c <<end\n{large}\nend'");
-        let observation = session.gather(&script, Duration::from_secs(5)).await.unwrap();
+        let observation = session.gather(&script, hang::LIMIT).await.unwrap();
         assert_eq!(observation.text, "no room\n70001\n", "{change}");
         assert_eq!(session.lease().await.unwrap(), Lease::Leased { stale: false });
-        let (end, _) = contract::run(&mut session, &contract::job(&[("greet one", 5)])).await;
+        let (end, _) = contract::run(&mut session, &contract::job(&["greet one"])).await;
         assert_eq!(end, JobEnd::Done);
         session.close().await.unwrap();
     }
@@ -168,7 +163,7 @@ async fn max_sessions_1_is_supported() {
     let mut first = open(&site).await.unwrap();
     let mut second = open(&site).await.unwrap();
     for session in [&mut first, &mut second] {
-        let observation = session.gather("greet you", Duration::from_secs(5)).await.unwrap();
+        let observation = session.gather("greet you", hang::LIMIT).await.unwrap();
         assert_eq!(observation.text, "hello you\n");
     }
     assert_eq!(sshd.logins(), 2);

@@ -1,6 +1,5 @@
 //! A real sshd with its own users, sudoers, mounts and configuration.
 
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -12,7 +11,8 @@ use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::Secret;
 use tempfile::TempDir;
 
-use crate::contract::{self, Site};
+use crate::clock;
+use crate::contract::Site;
 
 /// `openssl passwd -6 -salt kuboardha 'open sesame'`
 const PASSWORD_HASH: &str =
@@ -83,7 +83,7 @@ impl Sshd {
         for key in ["host", "user", "other"] {
             run(Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(at(key)));
         }
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let (port, _reserved) = crate::port::reserve();
         // sshd uses the first value of an option, and a `Match` block lasts to the end of the file.
         let (start, end) = more.split_at(more.find("Match ").unwrap_or(more.len()));
         std::fs::write(
@@ -117,7 +117,7 @@ impl Sshd {
             .unwrap();
         let mut sshd = Self { folder, port, daemon };
         let log = sshd.path("log");
-        contract::wait_until("sshd listens", || {
+        clock::wait_until("sshd listens", || {
             assert!(sshd.daemon.try_wait().unwrap().is_none(), "sshd ended; it needs root and CAP_SYS_ADMIN");
             std::fs::read_to_string(&log).is_ok_and(|log| log.contains("Server listening"))
         })

@@ -34,6 +34,9 @@ use crate::interpreters;
 
 const HOSTILE: &str = "quote ' double \" dollar $(touch pwned) back `id` \\ {{x}} %n é\nsecond";
 
+/// Lengthens the time limits of probes and requests, which a busy machine can exceed.
+const PATIENT: &str = "patience=60 http_limit=120\n";
+
 struct Scratch {
     folder: tempfile::TempDir,
     shell: &'static [&'static str],
@@ -59,10 +62,17 @@ impl Scratch {
         fs::write(self.state().join("secrets").join(id), value).unwrap();
     }
 
+    /// Replaces a program by a script. Returns the line that a shell text needs to find it.
+    fn stub(&self, program: &str, text: &str) -> &'static str {
+        fs::create_dir_all(self.path("bin")).unwrap();
+        crate::executable::script(&self.path("bin").join(program), text);
+        "PATH=$PWD/bin:$PATH\n"
+    }
+
     /// Runs shell text as a step or an observation does. Returns its stdout, or its stderr if it fails.
     fn run(&self, text: &str) -> Result<String, String> {
         let program = format!(
-            "now=1700000000 up=12.50 STATE={} CLUSTER=c RUN=r1 WORK={}\n{PRELUDE}{RUNTIME}\n( set -eu\n{text}\n)\n",
+            "now=1700000000 up=12.50 STATE={} CLUSTER=c RUN=r1 WORK={}\n{PATIENT}{PRELUDE}{RUNTIME}\n( set -eu\n{text}\n)\n",
             quote(self.state().to_str().unwrap()),
             quote(self.path("work").to_str().unwrap())
         );
@@ -70,22 +80,23 @@ impl Scratch {
         let program = program
             .replace("probes=/run/", "probes=$WORK/")
             .replace("chown -R root:root", "chown -R $(id -u):$(id -g)");
+
+        // Files, as in a step. A pipe would stay open until the last background process has ended.
+        let stdout = tempfile::NamedTempFile::new().unwrap();
+        let stderr = tempfile::NamedTempFile::new().unwrap();
         let mut child = Command::new(self.shell[0])
             .args(&self.shell[1..])
             .current_dir(self.folder.path())
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
+            .stdout(appending(stdout.path()))
+            .stderr(appending(stderr.path()))
             .spawn()
             .unwrap_or_else(|why| panic!("{} is needed for this test: {why}", self.shell[0]));
         child.stdin.take().unwrap().write_all(program.as_bytes()).unwrap();
-        let output = child.wait_with_output().unwrap();
+        let status = child.wait().unwrap();
+
         assert!(!self.path("pwned").exists(), "a value was executed as shell code");
-        if output.status.success() {
-            Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-        } else {
-            Err(String::from_utf8_lossy(&output.stderr).into_owned())
-        }
+        if status.success() { Ok(printed(stdout.path())) } else { Err(printed(stderr.path())) }
     }
 
     fn act(&self, action: Action) -> Result<String, String> {
@@ -112,6 +123,14 @@ impl Scratch {
             check: None,
         })
     }
+}
+
+fn appending(path: &Path) -> fs::File {
+    fs::File::options().append(true).open(path).unwrap()
+}
+
+fn printed(path: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap()).into_owned()
 }
 
 /// The shell text of an action.

@@ -20,6 +20,8 @@ use kuboard_ha::services;
 use kuboard_ha::shell::Procedure;
 
 use super::{Scratch, in_every_shell};
+use crate::clock::EXPIRE;
+use crate::hang;
 
 #[test]
 fn secrets_are_reported_without_a_role() {
@@ -175,7 +177,7 @@ fn answer_is_complete_before_the_server_closes_the_connection() {
         }
     });
     in_every_shell(|scratch| {
-        let answer = scratch.run(&format!("http_limit=2 http_get 127.0.0.1 {port} /members")).unwrap();
+        let answer = scratch.run(&format!("http_get 127.0.0.1 {port} /members")).unwrap();
         assert!(answer.ends_with("\r\n\r\n[]"), "{answer}");
     });
 }
@@ -194,7 +196,8 @@ fn silent_request_leaves_the_others_their_time() {
         parse: |_, _| {},
         next: None,
     };
-    let http = vec![request("first", &silent), request("second", &listener)];
+    let mut http = vec![request("first", &silent), request("second", &listener)];
+    http[1].next = Some((Procedure::new("expire", EXPIRE, []), |_, _| {}));
     std::thread::spawn(move || {
         for mut caller in listener.incoming().flatten() {
             let _ = caller.read(&mut [0; 1000]);
@@ -212,14 +215,17 @@ fn silent_request_leaves_the_others_their_time() {
 fn busy_host_says_that_a_limit_ran_out_and_patience_lengthens_it() {
     let probe =
         |name, text, limit| Probe { procedure: Procedure::new(name, text, []), limit, parse: |_, _| {} };
-    let late = probe("late", "timeout 1 sleep 2.5 && echo answered", Some(Duration::from_secs(1)));
+    let late = probe("late", "timeout 1 late && echo answered", Some(Duration::from_secs(1)));
     let script = |probes| facts_script(&FactRequests { probes, ..FactRequests::default() });
-    let busy = script(vec![late.clone(), probe("reading", "sleep 1.6", None)]);
+    // The reading seems to start at boot, so it is always slow.
+    let busy = script(vec![late.clone(), probe("reading", "reading_started=0.00", None)]);
     // The reading seems to start in the future, so it is never slow.
     let idle = script(vec![late, probe("reading", "reading_started=99999999.00", None)]);
     in_every_shell(|scratch| {
+        // `late` needs 3 s, and no other program times out.
+        let path = scratch.stub("timeout", r#"[ "$2" != late ] || [ "$1" -ge 3 ] || exit 124"#);
         let result = |script: &str| {
-            let output = scratch.run(script).unwrap();
+            let output = scratch.run(&format!("{path}unset patience\n{script}")).unwrap();
             (output.contains("answered"), sections(&output).iter().any(|section| section.name == "busy"))
         };
         scratch.run("record 'file /etc/a' key").unwrap();
@@ -240,28 +246,23 @@ fn failed_find_is_an_error() {
     });
 }
 
-/// A fake Docker client that hangs in one of its calls, and a `timeout` that ends it after 0.3 s.
-const SLOW_DOCKER: &str = r#"mkdir bin
-printf '%s\n' '#!/bin/sh' 'case "$*" in "$(cat hangs)"*) sleep 20 ;; version*) echo version 20.10.24 ;; esac' >bin/docker
-printf '%s\n' '#!/bin/sh' "case \$2 in docker) shift; exec $(command -v timeout) 0.3 \"\$@\" ;; esac" "exec $(command -v timeout) \"\$@\"" >bin/timeout
-chmod +x bin/*
-PATH=$PWD/bin:$PATH
-"#;
-
 #[test]
 fn docker_without_answer_is_unknown() {
     let docker = DockerRequest { containers: ["kuboard".into()].into(), images: ["a/b:1".into()].into() };
     let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
     // The engine seems to run, and only the client can ask it.
     let asks = "is_active() { true; }\nask_docker() { :; }\nbeside docker";
-    let script = format!("{SLOW_DOCKER}{}", facts_script(&requests).replacen("beside docker", asks, 1));
+    let script = facts_script(&requests).replacen("beside docker", asks, 1);
+    let client = format!(
+        r#"case "$*" in "$(cat hangs)"*) {EXPIRE}; exec sleep 600 ;; version*) echo version 20.10.24 ;; esac"#
+    );
     in_every_shell(|scratch| {
+        let script = format!("{}{script}", scratch.stub("docker", &client));
         for (call, answers) in
             [("inspect", false), ("image inspect", false), ("ps", false), ("version", false), ("none", true)]
         {
             fs::write(scratch.path("hangs"), call).unwrap();
             let (facts, _) = read(&requests, &scratch.run(&script).unwrap());
-            fs::remove_dir_all(scratch.path("bin")).unwrap();
             assert_eq!(
                 matches!(facts.docker, Observed::Known(Some(_))),
                 answers,
@@ -293,34 +294,34 @@ fn docker_engine(listener: &UnixListener) {
 }
 
 #[test]
-#[ignore = "needs perl and curl"]
-fn docker_engine_is_asked_with_perl_or_curl() {
+#[ignore = "needs curl"]
+fn docker_engine_is_asked_with_curl_or_its_client() {
     let scratch = Scratch::new(&["sh"]);
     let listener = UnixListener::bind(scratch.path("docker.sock")).unwrap();
     std::thread::spawn(move || docker_engine(&listener));
-    for tool in ["perl", "curl"] {
-        scratch
-            .run(&format!("mkdir {tool}; ln -s /usr/bin/{tool} {tool}; ln -s /bin/false {tool}/docker"))
-            .unwrap();
-        let observe = |image: &str| {
-            let docker = DockerRequest {
-                containers: ["kuboard".into()].into(),
-                images: ["a/b:1".into(), image.into()].into(),
-            };
-            let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
-            let only_tool =
-                format!("is_active() {{ true; }}\ndocker_socket=docker.sock PATH=$PWD/{tool} beside docker");
-            let script = facts_script(&requests).replacen("beside docker", &only_tool, 1);
-            read(&requests, &scratch.run(&script).unwrap()).0.docker
+    scratch.stub("docker", r#"[ "$1" != version ] || echo version 19.03.15"#);
+    scratch.run("ln -s /usr/bin/curl /usr/bin/timeout bin").unwrap();
+    let observe = |image: &str| {
+        let docker = DockerRequest {
+            containers: ["kuboard".into()].into(),
+            images: ["a/b:1".into(), image.into()].into(),
         };
-        let docker = observe("missing:1").known().cloned().flatten().expect(tool);
-        assert_eq!(docker.version.as_deref(), Some("20.10.24"), "{tool}");
-        assert_eq!(docker.images, [("a/b:1".to_owned(), "sha256:ab".to_owned())].into(), "{tool}");
-        assert!(docker.containers["kuboard"].running, "{tool}");
-        for image in ["hangs:1", "cut:1"] {
-            assert_eq!(observe(image).known(), None, "{tool}, {image}");
-        }
+        let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
+        let setup = "is_active() { true; }\ndocker_socket=docker.sock PATH=$PWD/bin beside docker";
+        let script = facts_script(&requests).replacen("beside docker", setup, 1);
+        read(&requests, &scratch.run(&script).unwrap()).0.docker
+    };
+    let docker = observe("missing:1").known().cloned().flatten().unwrap();
+    assert_eq!(docker.version.as_deref(), Some("20.10.24"));
+    assert_eq!(docker.images, [("a/b:1".to_owned(), "sha256:ab".to_owned())].into());
+    assert!(docker.containers["kuboard"].running);
+    for image in ["hangs:1", "cut:1"] {
+        assert_eq!(observe(image).known(), None, "{image}");
     }
+
+    fs::remove_file(scratch.path("bin/curl")).unwrap();
+    let docker = observe("missing:1").known().cloned().flatten().unwrap();
+    assert_eq!(docker.version.as_deref(), Some("19.03.15"));
 }
 
 #[test]
@@ -421,8 +422,9 @@ fn agents_are_counted_by_their_connections() {
     let port = listener.local_addr().unwrap().port();
     // Has the same network as this test, and plays the container.
     let start = |port: u16| {
-        let mut program = std::process::Command::new("sleep");
-        program.arg("60").env("KUBOARD_AGENT_SERVER_TCP_PORT", port.to_string()).spawn().unwrap()
+        let mut program = std::process::Command::new("cat");
+        program.stdin(std::process::Stdio::piped());
+        program.env("KUBOARD_AGENT_SERVER_TCP_PORT", port.to_string()).spawn().unwrap()
     };
     let (mut replica, mut other) = (start(port), start(1));
     in_every_shell(|scratch| {
@@ -437,7 +439,7 @@ fn agents_are_counted_by_their_connections() {
         let agent = TcpStream::connect(("127.0.0.1", port)).unwrap();
         let found = agents().unwrap();
         assert_eq!(found.hosts, [agent.local_addr().unwrap().ip()].into());
-        assert!(found.seconds < 60, "{found:?}");
+        assert!(found.seconds < hang::SECONDS, "{found:?}");
         write("3.pid", replica.id());
         assert_eq!(agents(), None, "it is unclear which one is the replica");
     });

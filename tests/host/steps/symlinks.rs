@@ -25,7 +25,8 @@ use world::cases;
 const OFFLINE: &str = "systemctl() { :; }
 docker() { return 1; }
 curl() { return 1; }
-timeout() { shift; case $1 in bash | curl | docker | journalctl) return 1 ;; esac; \"$@\"; }
+timeout() { offline \"$@\"; }
+offline() { shift; case $1 in bash | curl | docker | journalctl) return 1 ;; esac; \"$@\"; }
 ";
 
 /// `nobody`, in place of the services' users.
@@ -222,7 +223,10 @@ fn links_of_services_are_not_followed() {
             let scratch = Scratch::new(&["dash"]);
             let outside = Outside::new(&names);
             let before = outside.state(&names);
-            let mut text = original.clone();
+            // An observation defines its own `timeout`, and asks Docker without a shell function.
+            let mut text = original
+                .replace("command timeout $timeout_kill", "offline")
+                .replace("/run/docker.sock", "absent.sock");
             for directory in all.directories.iter().filter(|directory| original.contains(directory.as_str()))
             {
                 let here = scratch.path(&directory[1..]);
