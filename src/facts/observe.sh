@@ -367,29 +367,13 @@ read_docker() {
 
 # ask_docker 'IMAGE...' : answers of the engine, each followed by `url ADDRESS STATUS`, with status 000 if there was
 # none. The list of containers does not contain environments. The version is taken from the headers, because the
-# engine runs programs to answer a question for it. Perl starts in 2 ms, curl in 12 ms. Needs a subshell.
+# engine runs programs to answer a question for it. Prints nothing without curl. Needs a subshell.
 docker_socket=/run/docker.sock
 ask_docker() {
 	[ -S "$docker_socket" ] || return 0
 	set -- "$1" 'http://docker/containers/json?all=1'
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
-	if command -v perl >/dev/null 2>&1; then
-		# AF_UNIX and SOCK_STREAM are 1. Loading the module with their names costs time.
-		# shellcheck disable=SC2016  # Perl fills in its own variables
-		exec perl -e 'my $socket = pack "S Z*", 1, shift;
-			sub silent { print "\nurl $url 000\n"; exit }
-			$SIG{ALRM} = $SIG{PIPE} = \&silent;
-			undef $/;
-			for $url (@ARGV) {
-				alarm 4;
-				socket(ENGINE, 1, 1, 0) && connect(ENGINE, $socket) or silent;
-				syswrite ENGINE, "GET " . substr($url, length "http://docker") . " HTTP/1.0\r\nHost: docker\r\n\r\n";
-				my $answer = <ENGINE>;
-				$answer =~ m{^HTTP/\S+ (\d+)} or silent;
-				print "$answer\nurl $url $1\n";
-			}' "$docker_socket" "$@"
-	fi
 	exec curl -s -g -i -m 4 --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
 }
 

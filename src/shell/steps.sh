@@ -481,25 +481,6 @@ check_version() {
 	esac
 }
 
-# inflate FILE : like gzip -dc. Python's zlib needs a third less time than GNU gzip.
-inflate() {
-	python3 -I -S -c 'import zlib' 2>/dev/null || {
-		gzip -dc "$1"
-		return
-	}
-	python3 -I -S -c '
-import sys, zlib
-data, member = b"", None
-while True:
-    data = data or sys.stdin.buffer.read(16384)
-    if not data:
-        break
-    if not member or member.eof:
-        member = zlib.decompressobj(31)
-    sys.stdout.buffer.write(member.decompress(data))
-    data = member.unused_data' <"$1" 2>/dev/null
-}
-
 # unpack SHA256 DIRECTORY PROGRAM VERSION [MEMBER...] : unpacks an archive into a new directory, checks its
 # version (see check_version), and moves it into place in one rename.
 unpack() {
@@ -515,7 +496,7 @@ unpack() {
 	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
 	unpack_syncs=$!
 	unpack_failed=0
-	inflate "$STATE/stage/$unpack_sha" |
+	gzip -dc "$STATE/stage/$unpack_sha" |
 		tar -x -f - -C "$unpack_dir.new" --no-same-owner --strip-components=1 || unpack_failed=$?
 	kill "$unpack_syncs" 2>/dev/null || true
 	[ "$unpack_failed" = 0 ] || exit "$unpack_failed"

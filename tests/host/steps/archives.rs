@@ -1,7 +1,6 @@
 //! Archives: upload, download, verification and installation.
 
 use std::fs;
-use std::io::Write as _;
 use std::path::Path;
 
 use kuboard_ha::facts::requests::FactRequests;
@@ -55,24 +54,6 @@ fn archive_is_verified_installed_and_recorded() {
         fs::write(format!("{directory}/tool"), "tampered").unwrap();
         assert_ne!(scratch.run(&format!("tree_stamp {}", quote(&directory))).unwrap(), stamp);
         assert!(!intact());
-    });
-}
-
-#[test]
-fn every_part_of_an_archive_is_inflated_with_and_without_python() {
-    let text: String = (0..100_000).map(|number| format!("{number}\n")).collect();
-    let part = |text: &str| {
-        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        encoder.write_all(text.as_bytes()).unwrap();
-        encoder.finish().unwrap()
-    };
-    let parts = [part(&text), part(""), part("end")].concat();
-    in_every_shell(|scratch| {
-        fs::write(scratch.path("parts.gz"), &parts).unwrap();
-        for before in ["", "python3() { return 127; }"] {
-            let inflated = scratch.run(&format!("{before}\ninflate parts.gz")).unwrap();
-            assert!(inflated == format!("{text}end"), "{} bytes after {before:?}", inflated.len());
-        }
     });
 }
 
