@@ -14,7 +14,7 @@ subnet() { docker network inspect -f '{{(index .IPAM.Config 0).Subnet}}' "$(netw
 # ---- boot
 
 boot() {
-    local kind=full wanted='' topology='' hosts=() suites=() volumes=() suite artifacts directory disk_size='' lean=''
+    local kind=full wanted='' topology='' hosts=() suites=() volumes=() capabilities suite artifacts directory disk_size='' lean=''
     while [ $# -gt 0 ]; do
         case $1 in
             --subnet) wanted=${2:?--subnet needs A.B.C.0/24}; shift ;;
@@ -52,6 +52,7 @@ boot() {
 
     [ -z "$lean" ] || write_lean_settings "$directory/lean"
     [ -n "$official" ] || start_mirror "$artifacts"
+    mapfile -t capabilities < <(capability_options)
     local started=$SECONDS
     host_boot() {
         local address=${1#*=} suite=$kind
@@ -117,6 +118,19 @@ start_mirror() {
         die "the mirror does not start"
 }
 
+# --privileged would fail on machines without CAP_SYS_RESOURCE. With CAP_SYS_TIME, a host could change this machine's clock.
+capability_options() {
+    local held=ffffffff process
+    # For Docker after 20.10, ALL means the engine's own capabilities, and it refuses to drop any other.
+    if is_at_least "$(docker version -f '{{.Server.Version}}')" 23 && process=$(cat /var/run/docker.pid 2> /dev/null); then
+        held=$(awk '/^CapEff:/ { print $2 }' "/proc/$process/status" 2> /dev/null) || held=ffffffff
+    fi
+
+    echo --cap-add=ALL
+    [ $((0x$held >> 24 & 1)) = 0 ] || echo --cap-drop=SYS_RESOURCE
+    [ $((0x$held >> 25 & 1)) = 0 ] || echo --cap-drop=SYS_TIME
+}
+
 # start_host IMAGE HOST ADDRESS
 start_host() {
     local name
@@ -131,10 +145,9 @@ start_host() {
         make_disk "$2" "$disk_size"
         disk=(-v "$(disk_of "$2"):/disk" -v "$lab_source/host/on-disk:/on-disk:ro")
     fi
-    # --privileged would fail on machines without CAP_SYS_RESOURCE. With CAP_SYS_TIME, a host could change this machine's clock.
     docker run -d --name "$name" --hostname "$2" --label "kuboard-ha.lab=$lab" --label "kuboard-ha.lab.host=$2=$3" \
         --network "$(network)" --ip "$3" --memory "$(memory_limit)" \
-        --cap-add ALL --cap-drop SYS_RESOURCE --cap-drop SYS_TIME \
+        "${capabilities[@]}" \
         --security-opt seccomp=unconfined --security-opt apparmor=unconfined --security-opt systempaths=unconfined \
         --cgroupns=private --tmpfs /run --tmpfs /run/lock --tmpfs /tmp -v /var/lib/docker \
         -e container=docker -e LAB_KEY="$(cat "$(lab_dir)/id_ed25519.pub")" --stop-signal SIGRTMIN+3 \

@@ -92,7 +92,7 @@ check_memory() {
 # The two modes have different versions of etcd, and different images with one name.
 check_mode() {
     local remove='To switch, first remove it with its data, while Docker runs: make demo-down'
-    [ -e "$(lab_dir)/inventory.yaml" ] || return 0
+    [ -e "$(lab_dir)/hosts" ] || return 0
 
     if [ -e "$(lab_dir)/official" ]; then
         [ -n "$official" ] || problem "The existing demo was built with OFFICIAL=1." "To continue it: make demo OFFICIAL=1" "$remove"
