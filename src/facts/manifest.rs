@@ -29,6 +29,7 @@ pub(crate) const RESTORE_SOURCE: &str = "backup source";
 pub(crate) const BASELINE: &str = "data baseline";
 pub(crate) const CLUSTER_ID: &str = "etcd cluster-id";
 pub(crate) const MIGRATED_CONTAINER: &str = "moving container";
+pub(crate) const IMPORTED: &str = "imported ";
 pub(crate) const DRAINED: &str = "drained ";
 pub(crate) const SELINUX_BOOLEAN: &str = "selinux haproxy_connect_any";
 pub(crate) const STOPPED_BY: &str = "stopped by";

@@ -14,4 +14,5 @@ mod monitoring;
 mod readme;
 mod released;
 mod reviewed_plans;
+mod saved_facts;
 mod user_files;

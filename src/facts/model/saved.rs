@@ -1,6 +1,7 @@
 //! Facts that are safe to save and to share: weak passwords cannot be guessed from them.
 
 use super::{Facts, FileState, HostFacts, HostState, Observed};
+use crate::facts::manifest::IMPORTED;
 use crate::resource::{ContentKey, Sha256Digest};
 use crate::secret::Fingerprint;
 
@@ -24,7 +25,15 @@ impl Facts {
 
 fn hide(host: &mut HostFacts, keyed: Keyed<'_>) {
     let by_hand = host.kuboard.as_mut().and_then(|kuboard| kuboard.by_hand.as_mut()?.agent_key.as_mut());
-    host.secrets.values_mut().chain(by_hand).for_each(|print| *print = fingerprint(print, keyed));
+    let authority = host.etcd_certificate.as_mut().map(|certificate| &mut certificate.authority);
+    for print in host.secrets.values_mut().chain(by_hand).chain(authority) {
+        *print = fingerprint(print, keyed);
+    }
+    for (entry, value) in &mut host.manifest {
+        if entry.starts_with(IMPORTED) && value.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            *value = keyed(value);
+        }
+    }
     for (_, value) in host.manifest.iter_mut().filter(|(entry, _)| entry.starts_with("file ")) {
         // `KEY SUM`. The digest of the whole file would reveal a password in it too.
         let (recorded, sum) = value.split_once(' ').unwrap_or((value, ""));

@@ -14,6 +14,7 @@ pub(crate) use findings::udp_agents;
 pub use import::{effects, plan};
 pub use probe::requests;
 
+use crate::facts::manifest::IMPORTED;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::plan::builder::JobBuilder;
@@ -27,23 +28,21 @@ fn credentials<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
 
 /// The manifest entry on the host of the replica that imported a cluster: [`PENDING`], or the fingerprint of its kubeconfig.
 fn entry(name: &str) -> String {
-    format!("{ENTRY}{name}")
+    format!("{IMPORTED}{name}")
 }
-
-const ENTRY: &str = "imported ";
 
 /// The value of [`entry`] while the import file is in the container.
 const PENDING: &str = "pending";
 
 /// Whether the container on this host may have the import file.
 pub fn is_importing(observed: &HostFacts) -> bool {
-    observed.manifest.iter().any(|(entry, value)| entry.starts_with(ENTRY) && value == PENDING)
+    observed.manifest.iter().any(|(entry, value)| entry.starts_with(IMPORTED) && value == PENDING)
 }
 
 /// Removes the records of finished imports. They describe data that was replaced, so `up` must import missing clusters again.
 pub(crate) fn forget_imports(job: &mut JobBuilder<'_, '_>) {
     let entries = job.host().into_iter().flat_map(|observed| &observed.manifest);
-    let finished = entries.filter(|(entry, value)| entry.starts_with(ENTRY) && *value != PENDING);
+    let finished = entries.filter(|(entry, value)| entry.starts_with(IMPORTED) && *value != PENDING);
     for entry in finished.map(|(entry, _)| entry.clone()).collect::<Vec<_>>() {
         job.forget(&entry, Reason::Needed("the new data may lack this cluster".to_owned()));
     }
