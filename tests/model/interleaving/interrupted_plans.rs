@@ -60,10 +60,7 @@ fn interrupt_cases(paths: &[PathBuf], goal: fn(&Path) -> Goal) -> usize {
 
 /// Interrupts the plan of one case. Returns the number of interruptions.
 fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, String> {
-    // A restore that began in format 2 does not record its member. After a second interruption, `--restore HOST` does not
-    // recognise it, and a plain `up` must finish it.
-    let is_format_2 = path.ends_with("member-restore-repeated/case.json");
-    let next_goal = if is_format_2 { Goal::Converge } else { repeated(goal) };
+    let next_goal = repeated(goal);
     let (expected, after) = hosts.run(&next_goal)?;
     if expected == Outcome::NotConverged {
         return Err(format!("not converged:\n{}", world::listing(&after.planning(&next_goal))));

@@ -74,7 +74,12 @@ pub(super) fn decide<'d, 'a: 'd>(
     }
     let decision = match (journal.unfinished(), request) {
         (Some(record), Some(request)) if is_same(history, record, request) => {
-            resume(builder, history, record, &request.id)
+            // A record of format 2 does not name the member. The next attempt needs that to recognise the same request.
+            let mut record = record.clone();
+            if let RestoreSource::Member { host, .. } = &request.source {
+                record.subject = host.to_string();
+            }
+            resume(builder, history, &record, &request.id)
         }
         (_, Some(request)) => start(builder, history, request),
         (Some(record), None) if *builder.goal == Goal::AbandonRestore => abandon(builder, history, record),
