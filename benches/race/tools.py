@@ -87,7 +87,7 @@ class Released(Ours):
     def build() -> Path:
         """Builds it, unless it exists. The name of its folder is its commit."""
         script = lab.REPOSITORY / "tests" / "released" / "build"
-        return Path(subprocess.run([script], stdout=subprocess.PIPE, text=True, check=True).stdout.strip())
+        return Path(subprocess.run([script, "e01a0c4d"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip())
 
 
 class Floor(Tool):

@@ -1,4 +1,4 @@
-//! Today's version reads the files that the released version wrote (`tests/released/fixtures`).
+//! Today's version reads the files that the released versions wrote (`tests/released/fixtures`).
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -6,23 +6,35 @@ use std::fs;
 use std::io::Read as _;
 use std::process::Command;
 
-use kuboard_ha::facts::history;
 use kuboard_ha::facts::model::HostFacts;
 use kuboard_ha::facts::probe::files;
+use kuboard_ha::facts::{Facts, HostState, history};
+use kuboard_ha::secret::SecretId;
 use serde_json::Value;
-use world::released::{FIXTURES, assert_events_keep_fields, assert_keeps_fields, fixture, json};
+use world::released::{FORMAT_3, FORMATS, Format, assert_events_keep_fields, assert_keeps_fields, json};
 
 /// The saved facts of the hosts in a state.
-fn facts(state: &str) -> String {
-    let file = fs::File::open(format!("{FIXTURES}/{state}/facts.json.gz")).unwrap();
+fn facts(format: Format, state: &str) -> String {
+    let file = fs::File::open(format.path(&format!("{state}/facts.json.gz"))).unwrap();
     let mut text = String::new();
     flate2::read::GzDecoder::new(file).read_to_string(&mut text).unwrap();
+
+    // Format 3's `--save-facts` masked the fingerprint of etcd's CA, but not its copy in each certificate.
+    let facts: Facts = serde_json::from_str(&text).unwrap();
+    for state in facts.hosts.values() {
+        if let HostState::Reached(host) = state
+            && let Some(certificate) = &host.etcd_certificate
+        {
+            text = text
+                .replace(certificate.authority.as_str(), host.secrets[&SecretId::new("etcd-ca")].as_str());
+        }
+    }
     text
 }
 
 /// The sorted names in a folder of the fixtures.
-fn names(folder: &str, ending: &str) -> Vec<String> {
-    let entries = fs::read_dir(format!("{FIXTURES}/{folder}")).unwrap();
+fn names(format: Format, folder: &str, ending: &str) -> Vec<String> {
+    let entries = fs::read_dir(format.path(folder)).unwrap();
     let all = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut names: Vec<String> = all.filter(|name| name.ends_with(ending)).collect();
     names.sort();
@@ -30,21 +42,25 @@ fn names(folder: &str, ending: &str) -> Vec<String> {
 }
 
 /// Runs the program in the folder of the fixtures, with an `ssh` that always fails.
-fn run(arguments: &[&str], code: i32) -> String {
+fn run(format: Format, arguments: &[&str], code: i32) -> String {
     let programs = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink("/bin/false", programs.path().join("ssh")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
     command.env_clear().env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()));
-    let output = command.args(arguments).current_dir(FIXTURES).output().unwrap();
+    let output = command.args(arguments).current_dir(format.0).output().unwrap();
     assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// The JSON output of a command for the hosts in a state.
-fn document(state: &str, arguments: &[&str]) -> Value {
+fn document(format: Format, state: &str, arguments: &[&str]) -> Value {
+    document_of(format, &facts(format, state), arguments, 0)
+}
+
+fn document_of(format: Format, facts: &str, arguments: &[&str], code: i32) -> Value {
     let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, facts(state)).unwrap();
-    json(&run(&[arguments, &["-o", "json", "--facts", file.path().to_str().unwrap()]].concat(), 0))
+    fs::write(&file, facts).unwrap();
+    json(&run(format, &[arguments, &["-o", "json", "--facts", file.path().to_str().unwrap()]].concat(), code))
 }
 
 /// The steps of a plan, each with its job.
@@ -59,16 +75,18 @@ fn restores_etcd(plan: &Value) -> bool {
 
 #[test]
 fn manifests_are_read_as_before() {
-    for state in ["running", "interrupted-restore", "interrupted-rotation"] {
-        let facts: kuboard_ha::facts::Facts = serde_json::from_str(&facts(state)).unwrap();
-        assert_eq!(facts.hosts.len(), 3);
-        for host in facts.hosts.keys() {
-            let text = fixture(&format!("{state}/{host}.manifest"));
-            let manifest = files::manifest(&text.lines().collect::<Vec<_>>());
-            // Saved facts have the same keys, but mask the digests in the values.
-            assert!(manifest.keys().eq(facts.host(host).unwrap().manifest.keys()), "{state}, {host}");
-            for (key, value) in manifest {
-                assert!(text.contains(&format!("{key} {value}\n")), "{state}, {host}: {key}");
+    for format in FORMATS {
+        for state in ["running", "interrupted-restore", "interrupted-rotation"] {
+            let facts: Facts = serde_json::from_str(&facts(format, state)).unwrap();
+            assert_eq!(facts.hosts.len(), 3);
+            for host in facts.hosts.keys() {
+                let text = format.text(&format!("{state}/{host}.manifest"));
+                let manifest = files::manifest(&text.lines().collect::<Vec<_>>());
+                // Saved facts have the same keys, but mask the digests in the values.
+                assert!(manifest.keys().eq(facts.host(host).unwrap().manifest.keys()), "{state}, {host}");
+                for (key, value) in manifest {
+                    assert!(text.contains(&format!("{key} {value}\n")), "{state}, {host}: {key}");
+                }
             }
         }
     }
@@ -76,89 +94,166 @@ fn manifests_are_read_as_before() {
 
 #[test]
 fn history_is_read() {
-    let records: String =
-        names("history", ".json").iter().map(|name| fixture(&format!("history/{name}"))).collect();
-    let mut facts = HostFacts::default();
-    (history::probe("").parse)(&records, &mut facts);
-    let [first, second] = &facts.history.runs[..] else { panic!("{:?}", facts.history) };
-    assert_eq!(first.started_by, "root on laptop");
-    assert_eq!(first.result.as_ref().unwrap().exit, 0);
-    assert_eq!(second.changes[0].after.as_deref(), Some("50000"));
+    for format in FORMATS {
+        let records: String = names(format, "history", ".json")
+            .iter()
+            .map(|name| format.text(&format!("history/{name}")))
+            .collect();
+        let mut facts = HostFacts::default();
+        (history::probe("").parse)(&records, &mut facts);
+        let [first, second] = &facts.history.runs[..] else { panic!("{:?}", facts.history) };
+        assert_eq!(first.started_by, "root on laptop");
+        assert_eq!(first.result.as_ref().unwrap().exit, 0);
+        assert_eq!(second.changes[0].after.as_deref(), Some("50000"));
+    }
 }
 
 #[test]
 fn running_cluster_keeps_its_data_and_secrets() {
-    assert_eq!(document("running", &["status"])["etcd"]["quorum"]["healthy"], 3);
-    let secrets = facts("running");
-    for (_, step) in steps(&document("running", &["plan"])) {
-        assert!(step["risk"] == "none" || step["risk"] == "restart", "{step}");
-        let secret = step["resource"].as_str().unwrap().strip_prefix("secret:");
-        assert!(secret.is_none_or(|id| !secrets.contains(&format!("\"{id}\":"))), "{step}");
+    for format in FORMATS {
+        assert_eq!(document(format, "running", &["status"])["etcd"]["quorum"]["healthy"], 3);
+        let secrets = facts(format, "running");
+        for (_, step) in steps(&document(format, "running", &["plan"])) {
+            assert!(step["risk"] == "none" || step["risk"] == "restart", "{step}");
+            let secret = step["resource"].as_str().unwrap().strip_prefix("secret:");
+            assert!(secret.is_none_or(|id| !secrets.contains(&format!("\"{id}\":"))), "{step}");
+        }
     }
 }
 
 #[test]
 fn interrupted_restore_is_continued() {
-    let plan = document("interrupted-restore", &["plan"]);
-    assert!(restores_etcd(&plan), "{plan:#}");
+    for format in FORMATS {
+        let plan = document(format, "interrupted-restore", &["plan"]);
+        assert!(restores_etcd(&plan), "{plan:#}");
+    }
 }
 
 #[test]
 fn interrupted_rotation_is_continued() {
-    let plan = document("interrupted-rotation", &["plan"]);
-    let changes = steps(&plan).filter(|(_, step)| step["resource"] == "secret:sso-secret");
-    let hosts: Vec<&Value> = changes.map(|(job, _)| &job["host"]).collect();
-    assert_eq!(hosts, ["node-2", "node-3"], "only node-1 has the new value: {plan:#}");
+    for format in FORMATS {
+        let plan = document(format, "interrupted-rotation", &["plan"]);
+        let changes = steps(&plan).filter(|(_, step)| step["resource"] == "secret:sso-secret");
+        let hosts: Vec<&Value> = changes.map(|(job, _)| &job["host"]).collect();
+        assert_eq!(hosts, ["node-2", "node-3"], "only node-1 has the new value: {plan:#}");
+    }
 }
 
 #[test]
 fn plain_and_encrypted_backups_can_be_restored() {
-    for ending in [".tar", ".tar.age"] {
-        let file = &names("", ending)[0];
-        assert_eq!(
-            run(&["backup", "--inventory", file, "--identity", "test-key.txt"], 0),
-            fixture("inventory.yaml")
-        );
-        let plan = document("running", &["up", "--restore", file, "--identity", "test-key.txt"]);
-        assert!(restores_etcd(&plan), "{file}: {plan:#}");
+    for format in FORMATS {
+        for ending in [".tar", ".tar.age"] {
+            let file = &names(format, "", ending)[0];
+            assert_eq!(
+                run(format, &["backup", "--inventory", file, "--identity", "test-key.txt"], 0),
+                format.text("inventory.yaml")
+            );
+            let plan = document(format, "running", &["up", "--restore", file, "--identity", "test-key.txt"]);
+            assert!(restores_etcd(&plan), "{file}: {plan:#}");
+        }
     }
 }
 
 #[test]
 fn json_documents_keep_their_fields() {
-    for (name, list, arguments) in [
-        ("status.json", "/etcd/members", &["status"][..]),
-        ("history.json", "/runs", &["status", "--history"]),
-        ("check.json", "/findings", &["check"]),
-        ("backups.json", "/backups", &["backup", "--list"]),
-        ("plan.json", "/jobs", &["up", "--dry-run", "--restore", "newest"]),
-    ] {
-        let today = document("running", arguments);
-        assert!(today.pointer(&format!("{list}/0")).is_some(), "{name}: {list} is empty");
-        assert_keeps_fields(name, &json(&fixture(name)), &today);
+    for format in FORMATS {
+        for (name, list, arguments) in [
+            ("status.json", "/etcd/members", &["status"][..]),
+            ("history.json", "/runs", &["status", "--history"]),
+            ("check.json", "/findings", &["check"]),
+            ("backups.json", "/backups", &["backup", "--list"]),
+            ("plan.json", "/jobs", &["up", "--dry-run", "--restore", "newest"]),
+        ] {
+            let today = document(format, "running", arguments);
+            assert!(today.pointer(&format!("{list}/0")).is_some(), "{name}: {list} is empty");
+            assert_keeps_fields(name, &json(&format.text(name)), &today);
+        }
     }
 }
 
-/// The lab with six hosts checks the events that need a host.
+/// The lab `options_and_logs` checks the events that need a host.
 #[test]
 fn events_keep_their_fields() {
-    assert_events_keep_fields(&run(&["up", "-o", "json"], 4), &["run-started", "host-connecting", "outcome"]);
+    assert_events_keep_fields(
+        &run(FORMAT_3, &["up", "-o", "json"], 4),
+        &["run-started", "host-connecting", "outcome"],
+    );
+}
+
+#[test]
+fn record_of_down_is_read() {
+    let status = document(FORMAT_3, "stopped", &["status"]);
+    assert_eq!(status["stopped"]["finished"], true, "{status:#}");
+
+    let plan = document(FORMAT_3, "stopped", &["plan"]);
+    assert!(steps(&plan).any(|(_, step)| step["resource"] == "unit:etcd.service"), "{plan:#}");
+}
+
+#[test]
+fn finished_operations_do_not_start_again() {
+    let manifest = FORMAT_3.text("stopped/node-1.manifest");
+    assert!(
+        manifest.contains("operation restore:") && manifest.contains("operation rotation:"),
+        "{manifest}"
+    );
+
+    let plan = document(FORMAT_3, "stopped", &["plan"]);
+    assert!(!restores_etcd(&plan), "{plan:#}");
+    assert!(steps(&plan).all(|(_, step)| step["resource"] != "secret:sso-secret"), "{plan:#}");
+}
+
+#[test]
+fn hosts_without_a_ca_get_that_of_the_backup() {
+    let without_ca = facts(FORMAT_3, "running").replace("\"etcd-ca\":", "\"unknown\":");
+    let file = &names(FORMAT_3, "", ".tar.age")[0];
+    let plan =
+        document_of(FORMAT_3, &without_ca, &["up", "--restore", file, "--identity", "test-key.txt"], 0);
+
+    let (_, first) = steps(&plan).find(|(_, step)| step["resource"] == "secret:etcd-ca").unwrap();
+    assert!(first["title"].as_str().unwrap().contains("backup"), "{first:#}");
+}
+
+#[test]
+fn bundle_is_verified() {
+    let check = ["check", "--offline", "--bundle", "bundle/bundle.tar"];
+    run(FORMAT_3, &[&check[..], &["bundle/inventory.yaml"]].concat(), 0);
+    run(FORMAT_3, &[&check[..], &["inventory.yaml"]].concat(), 8);
+}
+
+#[test]
+fn saved_plan_applies_only_to_its_changes() {
+    let up = ["up", "--plan", "saved-plan.json"];
+    let plan = document(FORMAT_3, "planned", &up);
+    assert_eq!(
+        steps(&plan).filter(|(_, step)| step["resource"] == "file:/etc/etcd.env").count(),
+        3,
+        "{plan:#}"
+    );
+
+    let refusal = document_of(FORMAT_3, &facts(FORMAT_3, "stopped"), &up, 5);
+    assert_eq!(refusal["findings"][0]["code"], "plan.stale");
 }
 
 /// Runs the script for off-site copies with an rclone that lists one released name and an earlier copy of this
 /// installation, at a time when no copy is due.
 #[test]
 fn names_of_off_site_copies_are_recognised() {
-    let names = fixture("off-site-names.txt");
-    assert!(names.contains(".no-users.") && names.contains(".audit-log."), "{names}");
     let setup = r#"mkdir secrets && : >secrets/rclone-config
-        echo 'backup installation 1a2b3c4d' >manifest
-        own=kuboard-20261225T040000Z-node-1_1a2b3c4d_g0_l2_r2_b1.snapshot.tar.age
-        printf '#!/bin/sh\necho "1;%s"\necho "1;%s"\n' "$own" "$NAME" >rclone && chmod +x rclone && PATH=$PWD:$PATH
-        date() { command date -u -d '2026-12-25 08:00' "$@"; }"#;
-    let script = fs::read_to_string("tests/golden/backup/copy.sh").unwrap();
-    let script = format!("{setup}\n{}", script.replace("/var/lib/kuboard-ha/kuboard", "$PWD"));
-    for name in names.lines() {
+        id=$(echo "${NAME}_1a2b3c4d" | cut -d _ -f 2)
+        time=$(echo "$NAME" | sed -E 's/^kuboard-([0-9]+)T([0-9]{4}).*/\1 \2 UTC/')
+        echo "backup installation $id" >manifest
+        own=kuboard-$(date -u -d "$time 2 hours ago" +%Y%m%dT%H%M%SZ)-node-1_${id}_g0_l2_r2_b1.snapshot.tar.age
+        printf '#!/bin/sh\necho "1;%s"\necho "-1;%s"\n' "$own" "$NAME" >rclone && chmod +x rclone && PATH=$PWD:$PATH
+        date() { command date -u -d "$time 1 hour" "$@"; }"#;
+    let script = world::backup_scripts::COPY.replace("/var/lib/kuboard-ha/kuboard", "$PWD");
+    let script = format!("{setup}\n{script}");
+
+    let names = FORMATS.map(|format| format.text("off-site-names.txt"));
+    assert!(
+        names.iter().all(|names| names.contains(".no-users.") && names.contains(".audit-log.")),
+        "{names:?}"
+    );
+    for name in names.concat().lines() {
         let state = tempfile::tempdir().unwrap();
         let output =
             Command::new("sh").args(["-c", &script]).env("NAME", name).current_dir(&state).output().unwrap();

@@ -1,13 +1,26 @@
-//! Reads the files that the released version wrote, and compares JSON with them.
+//! Reads the files that the released versions wrote, and compares JSON with them.
 
 use std::mem::discriminant;
 
 use serde_json::Value;
 
-pub const FIXTURES: &str = "tests/released/fixtures";
+/// The folder with the files of a released format.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Format(pub &'static str);
 
-pub fn fixture(name: &str) -> String {
-    std::fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap_or_else(|why| panic!("{name}: {why}"))
+pub const FORMAT_2: Format = Format("tests/released/fixtures");
+pub const FORMAT_3: Format = Format("tests/released/fixtures/format-3");
+pub const FORMATS: [Format; 2] = [FORMAT_2, FORMAT_3];
+
+impl Format {
+    pub fn path(self, name: &str) -> String {
+        format!("{}/{name}", self.0)
+    }
+
+    pub fn text(self, name: &str) -> String {
+        let path = self.path(name);
+        std::fs::read_to_string(&path).unwrap_or_else(|why| panic!("{path}: {why}"))
+    }
 }
 
 pub fn json(text: &str) -> Value {
@@ -38,9 +51,11 @@ pub fn assert_keeps_fields(path: &str, released: &Value, today: &Value) {
 
 /// The output of `up -o json` must have events of these kinds, with the released fields.
 pub fn assert_events_keep_fields(output: &str, kinds: &[&str]) {
-    let released = fixture("up.jsonl");
-    for kind in kinds {
-        assert_keeps_fields(kind, &first_event(&released, kind), &first_event(output, kind));
+    for format in FORMATS {
+        let released = format.text("up.jsonl");
+        for kind in kinds {
+            assert_keeps_fields(kind, &first_event(&released, kind), &first_event(output, kind));
+        }
     }
 }
 
