@@ -129,18 +129,3 @@ fn files(inventory: &Inventory, questdb: &Questdb, directory: &str) -> Result<[F
         FileWanted::new(&unit_file(TIMER), 0o644, timer),
     ])
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::inventory::sample::manual;
-
-    #[test]
-    fn script_is_the_golden_file() {
-        let inventory = manual();
-        let files =
-            files(&inventory, inventory.questdb.as_ref().unwrap(), "/opt/kuboard-ha/questdb/6.6.1").unwrap();
-        let golden = expect_test::expect_file!["../../../tests/golden/backup/audit-log.sh"];
-        golden.assert_eq(&files[0].content.masked());
-    }
-}

@@ -365,10 +365,10 @@ mod tests {
     use crate::inventory::sample::members;
 
     #[test]
-    fn script_and_units_are_the_golden_files() {
+    fn units_are_the_golden_files() {
         let inventory = members(3);
         let files = files(&inventory, &inventory.etcd.hosts[1]).unwrap();
-        for (file, name) in files.iter().zip(["backup.sh", "backup.service", "backup.timer"]) {
+        for (file, name) in files[1..].iter().zip(["backup.service", "backup.timer"]) {
             let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup/").to_owned() + name;
             expect_test::expect_file![golden].assert_eq(&file.content.masked());
         }

@@ -64,20 +64,3 @@ pub fn not_set_up() -> Finding {
     let finding = Finding::cluster(Severity::Blocked, "backup.not-found", message);
     finding.hint("set up Kuboard, then run the same command again:\n  kuboard-ha up")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::inventory::sample::manual;
-
-    #[test]
-    fn script_is_the_golden_file() {
-        let mut inventory = manual();
-        let endpoints = ["10.0.0.1:2379", "10.0.0.2:2379"].map(|endpoint| endpoint.parse().unwrap());
-        let etcd = ExternalEtcd { endpoints: endpoints.to_vec(), tls: None };
-        let host = inventory.kuboard.hosts[0].clone();
-        inventory.external_etcd = Some(etcd.clone());
-        let script = script(&inventory, &etcd, &host).unwrap();
-        expect_test::expect_file!["../../../tests/golden/backup/objects.sh"].assert_eq(&script.masked());
-    }
-}

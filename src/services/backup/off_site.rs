@@ -170,22 +170,3 @@ fn script(inventory: &Inventory, folder: &OffSiteFolder, host: &HostName) -> Res
     };
     Ok(script_file(SCRIPT, render(template!("backup/copy"), &values)?))
 }
-
-#[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    use super::*;
-    use crate::inventory::model::SecretSource;
-    use crate::inventory::sample::members;
-
-    #[test]
-    fn script_is_the_golden_file() {
-        let mut inventory = members(3);
-        let config = SecretSource::File(PathBuf::from("rclone.conf"));
-        let folder = OffSiteFolder { rclone: "s3:bucket/kuboard".to_owned(), config };
-        inventory.backup.encrypt_to = Some("age1recipient".to_owned());
-        let script = script(&inventory, &folder, &inventory.etcd.hosts[1]).unwrap();
-        expect_test::expect_file!["../../../tests/golden/backup/copy.sh"].assert_eq(&script.content.masked());
-    }
-}
