@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -9,17 +9,18 @@ with_tools = PATH="$$PWD/$(tools)/bin:$$PATH"
 ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:
-	@echo 'make demo        build a highly available Kuboard on eight lab hosts on this machine (Debian 12, root or sudo)'
+	@echo 'make demo        build a highly available Kuboard on eight lab hosts on this machine (root or sudo)'
+	@echo '                 OFFICIAL=1 downloads the official archives and the real image, and needs no Go, Maven or JDK'
 	@echo '                 KUBOARD_IMAGE=NAME:TAG runs an image of the local Docker in place of the stand-in'
 	@echo 'make image-test  check the assumptions about Kuboard against KUBOARD_IMAGE'
 	@echo 'make demo-down   remove that lab'
-	@echo 'cargo test       the tests that need only Rust and a C compiler'
-	@echo 'make check       all tests that need no lab, and one lab test'
-	@echo 'make test        all tests'
+	@echo 'cargo test       the quick tests, which need only Rust and a C compiler'
+	@echo 'make check       also the tests that need root, and one lab'
+	@echo 'make test        all tests. PART=NAME runs a part, and LAB=NAME one lab: see tests/run --list'
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, shellcheck'
 	@echo 'make advisories  known vulnerabilities of the dependencies (downloads the RustSec database)'
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
-	@echo 'make upgrade-test  build a cluster with the released version, and continue with this one'
+	@echo 'make upgrade-test  build a cluster with each released version, and continue with this one'
 	@echo 'make bench       compare with a shell script, pyinfra and Ansible (one hour; see benches/README.md)'
 	@echo 'make bench-failover  measure how long requests fail after each kind of host failure (15 min)'
 	@echo 'make install     install kuboard-ha with cargo'
@@ -30,16 +31,8 @@ help:
 build:
 	cargo build --release --locked
 
-# The demo needs no optimised program: the dev profile compiles in a third of the time.
 demo:
-	@$(lab) prepare --packages
-	@$(MAKE) --no-print-directory -j 2 demo-lab demo-build
-	@$(lab) inventory eight "$${KUBOARD_IMAGE:-}" > "$$($(lab) dir)/inventory.yaml"
-	$(target)/debug/kuboard-ha up "$$($(lab) dir)/inventory.yaml"
-	@$(target)/debug/kuboard-ha status "$$($(lab) dir)/inventory.yaml"
-	@echo
-	@echo "Open http://$$(sed -n 's/^  address: //p' "$$($(lab) dir)/inventory.yaml")/ ($${KUBOARD_IMAGE:-a stand-in for Kuboard} answers there)."
-	@echo "Next: $(lab) help, $(target)/debug/kuboard-ha plan $$($(lab) dir)/inventory.yaml. To remove it: make demo-down"
+	@$(lab) demo
 
 demo-lab:
 	@$(lab) prepare
@@ -51,23 +44,32 @@ demo-build:
 demo-down:
 	@$(lab) down --lab demo --images
 
-# .config/nextest.toml says what runs side by side.
-test: test-lab
-	cargo test --locked --no-fail-fast
-	@$(MAKE) --no-print-directory test-ignored
+test:
+	@tests/run $(PART) $(LAB)
 
-# The tests that `cargo test` leaves out.
+# The simulations plan so often that optimising them saves time.
+test-unsampled:
+	KUBOARD_HA_TESTS=full cargo test --locked --no-fail-fast \
+	    --config profile.dev.package.kuboard-ha.opt-level=1 --config profile.dev.package.world.opt-level=1 --test model
+	KUBOARD_HA_TESTS=full cargo test --locked --no-fail-fast --lib --test cli --test host --test lab --test plan_cases
+	cargo test --locked --doc
+
+# The ignored tests without a lab.
+test-root: $(tools)/installed
+	@$(lab) prepare --tests --packages
+	$(ignored_tests) -E 'not binary(lab)'
+
+# The tests that `cargo test` leaves out. .config/nextest.toml says what runs side by side.
 test-ignored: test-lab
 	$(ignored_tests)
 
-check:
-	@$(lab) prepare --tests --packages
-	@$(MAKE) --no-print-directory -j 2 check-images test-build
+check: small-lab
 	cargo test --locked --no-fail-fast
-	$(ignored_tests) -E 'not binary(lab) or test(one_machine)'
+	@$(MAKE) --no-print-directory test-root
+	@tests/run lifecycle
 
 check-images:
-	@$(lab) prepare
+	@$(lab) prepare --with '$(WITH)'
 
 test-lab:
 	@$(lab) prepare --tests --packages
@@ -79,34 +81,33 @@ test-images:
 test-build: $(tools)/installed
 	cargo test --locked --no-run
 
+# Prepares the labs that need only the extras in WITH.
 small-lab:
-	@$(lab) prepare --packages
+	@$(lab) prepare --tests --packages
 	@$(MAKE) --no-print-directory -j 2 check-images test-build
 
-image-test: small-lab
-	$(ignored_tests) --no-capture -E 'binary(lab) and test(/^image::/)'
+image-test:
+	@tests/run image
 
-upgrade-test: small-lab
-	tests/released/build
-	$(ignored_tests) --no-capture --ignore-default-filter -E 'binary(lab) and test(/^upgrade::/)'
+upgrade-test:
+	@tests/run upgrade
 
 # The report is in target/torture afterwards.
-torture: test-lab
-	KUBOARD_HA_KILLS=$${KILLS:-200} $(ignored_tests) --no-capture -E 'test(torture::torture)'
+torture:
+	@KUBOARD_HA_KILLS=$${KILLS:-200} tests/run torture
 
 # Nothing else may run on the machine meanwhile.
 bench:
 	benches/run
 
-bench-failover: small-lab
-	$(ignored_tests) --no-capture --ignore-default-filter -E 'binary(lab) and test(/^failover::benchmark/)'
+bench-failover:
+	@tests/run failover
 
 lint: $(tools)/installed
-	@command -v go > /dev/null || $(lab) prepare --packages
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	$(with_tools) cargo deny check licenses sources bans
-	cd examples/lab/standin && CGO_ENABLED=0 go vet -trimpath .
+	cd examples/lab/standin && CGO_ENABLED=0 ../lab go vet -trimpath .
 	@# Scripts with what they source, and the texts that the program runs on hosts.
 	$(with_tools) shellcheck -x -a $$(git grep -lE '^#!/(usr/)?bin/(env )?(ba)?sh' -- ':!*.rs' ':!*.j2') $$(git ls-files 'src/*.sh' 'tests/lab/*.sh')
 

@@ -1,9 +1,8 @@
 //! A cluster that was built by hand with the commands of Kuboard's manual. `up --adopt` takes it over in place.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use crate::checks::{BOOT, converged, is_healthy, login_works};
+use crate::checks::{converged, is_healthy, login_works};
 use crate::course::Course;
 use crate::etcd::Etcd;
 use crate::lab::{Image, Lab};
@@ -17,7 +16,7 @@ const NETWORK: &str = "10.99.57";
 const MEMBERS: [&str; 3] = ["node-1", "node-2", "node-3"];
 const REPLICAS: [&str; 2] = ["node-1", "node-2"];
 const AUDIT_LOG: &str = "node-3";
-const ETCD: &str = include_str!("states/manual.sh");
+const ETCD: &str = include_str!("etcd_states/manual.sh");
 const OTHERS: &str = include_str!("adopt.sh");
 /// The key of every Kuboard image.
 const AGENT_KEY: &str = "32b7d6572c6255211b4eec9009e4a816";
@@ -25,7 +24,7 @@ const AGENT_KEY: &str = "32b7d6572c6255211b4eec9009e4a816";
 #[test]
 #[ignore = "needs root and Docker"]
 fn cluster_from_the_manual_is_adopted() {
-    let lab = Lab::boot("test-adopt", NETWORK, Image::Full, "three", |text| inventory(&text));
+    let lab = Lab::boot("adopt", NETWORK, Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);
     course.must("the manual's commands build a cluster", build);
     course.early("init reads it through a bastion", init_through_a_bastion);
@@ -61,20 +60,20 @@ fn build(lab: &Lab) {
     let etcd = ETCD.replace("10.99.31.", &format!("{NETWORK}."));
     lab.exec_all(lab.hosts.keys(), &etcd);
     for member in MEMBERS {
-        until(BOOT, "the member is healthy", || Etcd::is_healthy(lab.address(member)));
+        until("the member is healthy", || Etcd::is_healthy(lab.address(member)));
     }
     let text = lab.inventory.text();
     let tag = text.lines().find_map(|line| line.trim().strip_prefix("image: eipwork/kuboard:")).unwrap();
     let run = |what: &str| format!("set -- {what} http://{NETWORK}.2 {NETWORK} {tag}\n{OTHERS}");
     lab.exec(AUDIT_LOG, &run("questdb"));
     let query = |text| pgwire::query(lab.address(AUDIT_LOG), "quest", text);
-    until(BOOT, "QuestDB answers", || query("select 1"));
+    until("QuestDB answers", || query("select 1"));
     lab.exec_all(&REPLICAS.map(str::to_owned), &run("replica"));
     for replica in REPLICAS {
         cold::wait_for_login(lab.address(replica), 80);
     }
     lab.exec("node-1", "for i in 1 2 3; do etcdctl put /kind/KuboardAuthUser/cluster/GLOBAL/user$i $i; done");
-    until(BOOT, "the audit table exists", || query("select * from audit_events"));
+    until("the audit table exists", || query("select * from audit_events"));
 }
 
 /// The SSH configuration has a wrong port and no key for the replica, so the login works only with the options.
@@ -128,7 +127,7 @@ fn refuse(lab: &Lab) {
     lab.run(&["up", "--adopt", "--yes", "-o", "plain"]).exits(4).says(AUDIT_LOG);
     lab.hosts_do("unpause", &[AUDIT_LOG]);
     for member in MEMBERS {
-        until(BOOT, "the member is healthy", || Etcd::is_healthy(lab.address(member)));
+        until("the member is healthy", || Etcd::is_healthy(lab.address(member)));
     }
     let copies = "ls /etc/*.before-kuboard-ha /var/lib/kuboard-ha 2>/dev/null || true";
     assert!(
@@ -190,7 +189,7 @@ fn adopt(lab: &Lab) {
         "test -d /root/.questdb/db && cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password",
     );
     pgwire::query(lab.address(AUDIT_LOG), &password, "select * from audit_events").unwrap();
-    lab.until_status(Duration::from_mins(1), "healthy", is_healthy);
+    lab.until_status("healthy", is_healthy);
     lab.run(&["status", "-o", "plain"]).exits(0).says("kuboard-ha up --rotate-secrets=agent-key");
     converged(lab);
 }

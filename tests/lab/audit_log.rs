@@ -1,6 +1,6 @@
 //! Replicas while the audit log is down, and an audit log that failed at its first start.
 
-use crate::checks::{BOOT, built, converged, login_works};
+use crate::checks::{built, converged, login_works};
 use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::poll::until;
@@ -33,7 +33,7 @@ pub fn down(lab: &Lab) {
     lab.hosts_do("kill", &[HOST]);
     let up = ["up", "--yes", "--without", HOST];
     lab.exec("node-2", "docker stop kuboard");
-    until(BOOT, "the other members have a leader", || Etcd::is_healthy(lab.address("node-2")));
+    until("the other members have a leader", || Etcd::is_healthy(lab.address("node-2")));
     lab.run(&up).exits(0).says("It records nothing");
     let before = running();
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { KUBOARD_SERVER_LOGRUS_LEVEL: debug }\n");

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, converged};
+use crate::checks::converged;
 use crate::lab::Lab;
-use crate::poll::until;
+use crate::poll::{LIMIT, until};
 
 /// A private key for tests.
 pub const KEY_FILE: &str = "tests/released/fixtures/test-key.txt";
@@ -58,11 +57,11 @@ pub fn killed(lab: &Lab) {
         chmod 755 /opt/shim && mount --bind /opt/shim {etcdutl}"
     ));
     let mut run = lab.start(&["backup"]);
-    until(BOOT, "the backup is being verified", || lab.try_exec("etcd1", "pgrep -x etcdutl"));
+    until("the backup is being verified", || lab.try_exec("etcd1", "pgrep -x etcdutl"));
     run.kill();
     assert_eq!(run.finish().code, None);
     lab.exec("etcd1", &format!("umount --lazy {etcdutl} && rm /run/held"));
-    lab.until_status(BOOT, "no host is locked", |status| status["running"].is_null());
+    lab.until_status("no host is locked", |status| status["running"].is_null());
     back_up(lab, &MEMBERS);
 }
 
@@ -70,7 +69,7 @@ pub fn killed(lab: &Lab) {
 pub fn copied_by_name(lab: &Lab) {
     let etcd = lab.etcd(&MEMBERS);
     let older = back_up(lab, &MEMBERS);
-    etcd.put(USER, 0, Duration::from_secs(5)).unwrap();
+    etcd.put(USER, 0, LIMIT).unwrap();
     back_up(lab, &MEMBERS);
     let folder = tempfile::tempdir().unwrap();
     let to = folder.path().to_str().unwrap();

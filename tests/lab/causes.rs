@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::audit_log;
-use crate::checks::{BOOT, built, healthy, is_healthy};
+use crate::checks::{built, healthy, is_healthy};
 use crate::course::Course;
 use crate::etcd::{Etcd, base64};
 use crate::lab::{Image, Lab};
@@ -21,7 +21,7 @@ const TIMED_OUT: &str = "timed out after";
 #[test]
 #[ignore = "needs root and Docker"]
 fn failures_have_a_cause_and_a_hint() {
-    let lab = Lab::boot("test-causes", "10.99.37", Image::Full, "three", |text| {
+    let lab = Lab::boot("causes", "10.99.37", Image::Full, "three", |text| {
         text.replace("etcd:\n", "etcd:\n  settings: { ETCD_QUOTA_BACKEND_BYTES: \"1048576\" }\n")
     });
     let mut course = Course::new(&lab);
@@ -167,7 +167,7 @@ fn fits_terminal(outcome: &Outcome) {
 fn full_database(lab: &Lab) {
     let address = lab.address("node-1");
     let body = json!({ "key": base64("/causes/fill"), "value": base64(&"x".repeat(90_000)) }).to_string();
-    until(Duration::from_secs(20), "etcd refuses to write", || {
+    until("etcd refuses to write", || {
         let answer = net::post(address, 2379, "/v3/kv/put", &body, Duration::from_secs(5))?;
         if answer.body.contains("database space exceeded") { Ok(()) } else { Err(answer.body) }
     });
@@ -178,5 +178,5 @@ fn full_database(lab: &Lab) {
     lab.run(&["up"]).exits(0).says("database is full");
     Etcd::is_healthy(address).unwrap();
     // The login server checks etcd every 15 s.
-    lab.until_status(BOOT, "logins work again", is_healthy);
+    lab.until_status("logins work again", is_healthy);
 }

@@ -7,9 +7,7 @@ use serde_json::Value;
 use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::net;
-
-/// Time limit for a host to boot and for its services to start.
-pub const BOOT: Duration = Duration::from_mins(2);
+use crate::poll::LIMIT;
 
 /// Whether the cluster is healthy and has no drift.
 pub fn is_healthy(status: &Value) -> bool {
@@ -46,7 +44,7 @@ pub fn built(lab: &Lab) {
 /// The cluster is healthy and has no drift. On a busy machine, `status` may miss a late answer, or a failed backup may need a retry.
 #[track_caller]
 pub fn healthy(lab: &Lab) {
-    lab.until_status(Duration::from_secs(45), "healthy without drift", is_healthy);
+    lab.until_status("healthy without drift", is_healthy);
 }
 
 /// The cluster is healthy, and `up` changes nothing.
@@ -60,7 +58,7 @@ pub fn converged(lab: &Lab) {
 /// Kuboard's login page answers at `address:port`. Each request creates a key in etcd.
 #[track_caller]
 pub fn login_works(address: &str, port: u16) {
-    let answer = net::get(address, port, "/sso/auth", Duration::from_secs(5)).unwrap();
+    let answer = net::get(address, port, "/sso/auth", LIMIT).unwrap();
     assert_eq!(answer.status, 302, "{address}:{port}: {answer:?}");
 }
 

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use crate::checks::BOOT;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
@@ -28,7 +27,7 @@ pub fn start_all(lab: &Lab, what: &str, spread: Duration) {
 /// Waits until logins work, without running `up`.
 pub fn wait_for_login(address: &str, port: u16) {
     let started = Instant::now();
-    until(BOOT, &format!("{address}:{port} answers"), || {
+    until(&format!("{address}:{port} answers"), || {
         let answer = net::get(address, port, "/sso/auth", Duration::from_secs(5))?;
         if answer.status == 302 { Ok(()) } else { Err(format!("{answer:?}")) }
     });

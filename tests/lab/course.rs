@@ -6,7 +6,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use crate::lab::Lab;
-use crate::retry::is_too_slow;
 
 /// The scenarios of one lab.
 pub struct Course<'a> {
@@ -14,15 +13,13 @@ pub struct Course<'a> {
     started: Instant,
     /// The name of each failed scenario, with its message.
     failures: Vec<String>,
-    /// How many of the failures were only too slow.
-    slow: usize,
     from: Option<String>,
 }
 
 impl<'a> Course<'a> {
     pub fn new(lab: &'a Lab) -> Self {
         let from = std::env::var("KUBOARD_HA_LAB_FROM").ok();
-        Self { lab, started: Instant::now(), failures: Vec::new(), slow: 0, from }
+        Self { lab, started: Instant::now(), failures: Vec::new(), from }
     }
 
     /// Runs a scenario that later ones depend on. If it fails, the test ends.
@@ -58,7 +55,6 @@ impl<'a> Course<'a> {
             eprintln!("   ok: {name} ({:.1} s)", started.elapsed().as_secs_f64());
             return;
         };
-        self.slow += usize::from(is_too_slow(&*panic));
         self.failures.push(format!("{name}: {}", summary(&*panic)));
         eprintln!("   FAILED: {name} ({:.1} s)\n{}", started.elapsed().as_secs_f64(), self.lab.evidence());
         let repair = || {
@@ -82,9 +78,6 @@ impl<'a> Course<'a> {
 
     fn conclude(&self) {
         eprintln!("== total: {:.0} s", self.started.elapsed().as_secs_f64());
-        if self.slow > 0 && self.slow == self.failures.len() {
-            self.lab.retry_permit().grant();
-        }
         assert!(self.failures.is_empty(), "failed: {}", self.failures.join("\nfailed: "));
     }
 }

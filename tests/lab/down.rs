@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checks::{BOOT, built, is_healthy, login_works};
+use crate::checks::{built, is_healthy, login_works};
 use crate::lab::Lab;
 use crate::processes::processes;
 use crate::sequences::{MANAGED, kill_at};
@@ -52,7 +52,7 @@ pub fn traces(lab: &Lab, host: &str) -> String {
 }
 
 /// The programs of the services that run on any host.
-fn running(lab: &Lab) -> Vec<String> {
+pub fn running(lab: &Lab) -> Vec<String> {
     processes(lab)
         .into_keys()
         .filter(|name| !name.ends_with("dockerd") && !name.ends_with("containerd"))
@@ -62,7 +62,7 @@ fn running(lab: &Lab) -> Vec<String> {
 /// Boots a host that missed a `down`. Its boot does not finish, because its member waits for a quorum.
 fn boot_alone(lab: &Lab, host: &str) {
     lab.hosts_do("start", &[host]);
-    lab.until_status(BOOT, "the host answers", |status| status["hosts"][host]["reachable"] == true);
+    lab.until_status("the host answers", |status| status["hosts"][host]["reachable"] == true);
 }
 
 /// For three hosts that run everything.
@@ -119,7 +119,7 @@ pub fn uninstall(lab: &Lab) {
     lab.run(&["status"]).exits(0).says("uninstalled by");
 
     lab.up();
-    let status = lab.until_status(BOOT, "healthy after a new installation", is_healthy);
+    let status = lab.until_status("healthy after a new installation", is_healthy);
     assert_eq!(status["etcd"]["cluster_id"], cluster);
     assert!(MANAGED.users(lab).contains(USER));
     assert_eq!(lab.exec_all(lab.hosts.keys(), SECRETS), secrets);

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, is_healthy, login};
+use crate::checks::{built, is_healthy, login};
 use crate::course::Course;
 use crate::etcd::Etcd;
-use crate::lab::Lab;
+use crate::lab::{Image, Lab};
 use crate::poll::until;
 use crate::tool::Outcome;
 use crate::writer::Writer;
@@ -21,12 +21,21 @@ const STATE: &str = "/var/lib/kuboard-ha/kuboard";
 const PATIENCE: Duration = Duration::from_secs(3);
 const INTERVAL: Duration = Duration::from_millis(100);
 
-pub fn scenarios(course: &mut Course<'_>) {
+#[test]
+#[ignore = "needs root and Docker"]
+fn commands_run_on_the_hosts() {
+    let lab = Lab::boot("exec", "10.99.27", Image::Full, "three", |text| {
+        let two = text.replace("[node-1, node-2, node-3]", "[node-1, node-2]");
+        two.replace("etcd:\n  hosts: [node-1, node-2]", "etcd:\n  hosts: [node-1, node-2, node-3]")
+    });
+    let mut course = Course::new(&lab);
+    course.must("up builds the cluster", built);
     course.step("exec keeps arguments, masks secrets and names failures", at_once);
     course.step("exec --rolling stops at the first failure", first_failure);
     course.step("up ends the drain of a killed exec --rolling", killed);
     course.step("exec --rolling reboots all hosts while users work", reboots);
     course.step("exec names a host that is down, and --rolling refuses", one_host_down);
+    course.end();
 }
 
 fn at_once(lab: &Lab) {
@@ -107,17 +116,17 @@ fn killed(lab: &Lab) {
         "-c",
         script,
     ];
-    let mut run = until(BOOT, "the command starts", || {
+    let mut run = until("the command starts", || {
         let mut run = lab.start(&command);
         let has_started =
             std::iter::from_fn(|| run.next_event()).any(|event| event["job"] == "exec.run@node-2");
         if has_started { Ok(run) } else { Err(run.finish().transcript()) }
     });
-    until(BOOT, "the command runs", || lab.try_exec("node-2", "test -e /root/runs"));
+    until("the command runs", || lab.try_exec("node-2", "test -e /root/runs"));
     run.kill();
     lab.exec("node-2", "touch /root/go");
     assert_eq!(drained(lab), ["node-2", "node-2"]);
-    until(BOOT, "a browser with the cookie of node-2 gets node-1", || {
+    until("a browser with the cookie of node-2 gets node-1", || {
         let request = format!(
             "curl -si -b KUBOARD_REPLICA=node-2 http://{}/kuboard-resources/version.json",
             lab.floating()
@@ -125,21 +134,17 @@ fn killed(lab: &Lab) {
         let answer = lab.try_exec("node-3", &request)?;
         if answer.contains("KUBOARD_REPLICA=node-1") { Ok(()) } else { Err(answer) }
     });
-    lab.until_status(BOOT, "status names the drain", |status| {
+    lab.until_status("status names the drain", |status| {
         status["reasons"].to_string().contains("node-2 is drained")
     });
     // The lock of the killed run ends when its shells notice that.
-    lab.until_status(BOOT, "no run holds a lock", |status| status["running"].is_null());
+    lab.until_status("no run holds a lock", |status| status["running"].is_null());
     lab.up();
     assert!(drained(lab).is_empty());
     assert_eq!(lab.exec("node-2", "cat /root/runs"), "\n");
 }
 
 fn reboots(lab: &Lab) {
-    let network = lab.floating().replace(".20", ".1");
-    let with_client = format!("etcd:\n  clients: [{network}]\n");
-    lab.inventory.edit("etcd:\n", &with_client);
-    lab.up();
     rolling(lab, &["exec", "--rolling", "--dry-run", "--", "reboot"]).exits(0).says("The audit log pauses");
     let writer = Mutex::new(Writer::start(&lab.etcd(&NODES), "reboots"));
     let is_over = AtomicBool::new(false);
@@ -157,9 +162,7 @@ fn reboots(lab: &Lab) {
     let event = outcome.exits(0).last_event();
     assert_eq!((field(&event, "rebooted"), boots), (vec![Value::Bool(true); 3], 3));
     assert!(drained(lab).is_empty());
-    lab.until_status(BOOT, "healthy without `up`", is_healthy);
-    lab.inventory.edit(&with_client, "etcd:\n");
-    lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
+    lab.until_status("healthy without `up`", is_healthy);
 }
 
 /// Plays the hardware, because `reboot` ends a container. A host stays off until the others have shown that they work without it.
@@ -173,8 +176,8 @@ fn power(lab: &Lab, writer: &Mutex<Writer>, is_over: &AtomicBool) -> usize {
             Etcd::status(lab.address(other))
                 .unwrap_or_else(|why| panic!("{off} is off, and etcd on {other} too: {why}"));
         }
-        writer.lock().unwrap().writes(3, BOOT);
-        until(BOOT, &format!("a login without {off}"), || login(&lab.floating(), PATIENCE));
+        writer.lock().unwrap().writes(3);
+        until(&format!("a login without {off}"), || login(&lab.floating(), PATIENCE));
         lab.hosts_do("start", &[&off]);
         boots += 1;
     }
@@ -216,12 +219,12 @@ fn one_host_down(lab: &Lab) {
     let event = lab.run(&["exec", "--yes", "-o", "json", "--", "true"]).exits(4).last_event();
     assert_eq!(field(&event, "result"), ["done", "done", "unreachable"]);
     lab.hosts_do("start", &["node-3"]);
-    lab.until_status(BOOT, "healthy", is_healthy);
+    lab.until_status("healthy", is_healthy);
 }
 
 /// Runs a rolling command. On a busy machine, a service may answer too late, and the command then refuses before any change.
-fn rolling(lab: &Lab, arguments: &[&str]) -> Outcome {
-    until(BOOT, "the cluster can spare each host", || {
+pub fn rolling(lab: &Lab, arguments: &[&str]) -> Outcome {
+    until("the cluster can spare each host", || {
         let outcome = lab.run(arguments);
         let printed = format!("{}{}", outcome.stdout, outcome.stderr);
         let is_refused = outcome.code == Some(5) && printed.contains("; no host ");

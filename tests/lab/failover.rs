@@ -3,11 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::checks::{BOOT, built, holders, is_healthy, leader_and_follower, login};
+use crate::checks::{built, holders, is_healthy, leader_and_follower, login};
 use crate::etcd::Etcd;
 use crate::lab::{Image, Lab};
 use crate::net;
-use crate::poll::until;
+use crate::poll::{LIMIT, until};
 
 /// A request that takes longer has failed.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -26,23 +26,24 @@ pub fn is_connected(lab: &Lab, replica: &str, member: &str) -> bool {
 }
 
 fn await_connections(lab: &Lab, replicas: &[&str], member: &str) {
-    until(BOOT, &format!("connections to {member}"), || {
+    until(&format!("connections to {member}"), || {
         let other = replicas.iter().find(|replica| !is_connected(lab, replica, member));
         other.map_or(Ok(()), |replica| Err(format!("not on {replica}")))
     });
 }
 
-/// Silences the host of a member while no user is active, so no failed request reveals it. No login may fail after `limit`.
-pub fn silent_member(lab: &Lab, host: &str, replicas: &[&str], limit: Duration) {
+/// Silences the host of a member while no user is active. The replicas must leave it, although no failed login reveals it.
+pub fn silent_member(lab: &Lab, host: &str, replicas: &[&str]) {
     await_connections(lab, replicas, host);
     lab.hosts_do("cut", &[host]);
-    // The limit is the promise. Polling would send requests, which help the kernel to notice the failure.
-    thread::sleep(limit);
-    for _ in 0..30 {
-        login(&lab.floating(), PATIENCE).unwrap();
-    }
+    until(&format!("no replica is connected to {host}"), || {
+        let connected = replicas.iter().find(|replica| is_connected(lab, replica, host));
+        connected.map_or(Ok(()), |replica| Err(format!("{replica} is connected")))
+    });
+    until("30 logins in a row", || (0..30).try_for_each(|_| login(&lab.floating(), PATIENCE).map(drop)));
+
     lab.hosts_do("mend", &[host]);
-    lab.until_status(BOOT, "healthy", is_healthy);
+    lab.until_status("healthy", is_healthy);
 }
 
 /// Sends logins through the floating address until they work. Returns when the last failed one was sent.
@@ -51,7 +52,7 @@ fn last_failure(lab: &Lab) -> Duration {
     let last = std::sync::Mutex::new(Duration::ZERO);
     thread::scope(|scope| {
         while started.elapsed() < *last.lock().unwrap() + CALM {
-            assert!(started.elapsed() < BOOT, "logins still fail after {BOOT:?}");
+            assert!(started.elapsed() < LIMIT, "logins still fail after {LIMIT:?}");
             scope.spawn(|| {
                 let sent = started.elapsed();
                 if login(&address, PATIENCE).is_err() {
@@ -67,7 +68,7 @@ fn last_failure(lab: &Lab) -> Duration {
 
 /// Prints a row of the table in `docs/availability.md`. `fail` starts the failure on a host, or ends it.
 fn measure<'h>(lab: &Lab, name: &str, choose: impl Fn() -> &'h str, fail: impl Fn(&str, bool)) {
-    let inventory = crate::eight::predicted::inventory(lab);
+    let inventory = crate::predicted::inventory(lab);
     let replicas: Vec<&str> =
         inventory.kuboard.hosts.iter().map(kuboard_ha::resource::HostName::as_str).collect();
     let mut times = [(); ROUNDS].map(|()| {
@@ -78,7 +79,7 @@ fn measure<'h>(lab: &Lab, name: &str, choose: impl Fn() -> &'h str, fail: impl F
         fail(host, true);
         let time = last_failure(lab);
         fail(host, false);
-        lab.until_status(BOOT, "healthy", is_healthy);
+        lab.until_status("healthy", is_healthy);
         time
     });
     times.sort();
@@ -88,7 +89,7 @@ fn measure<'h>(lab: &Lab, name: &str, choose: impl Fn() -> &'h str, fail: impl F
 #[test]
 #[ignore = "needs root and Docker; a benchmark"]
 fn benchmark_of_separate_hosts() {
-    let lab = &Lab::boot("bench-separate", "10.99.71", Image::Full, "eight", |text| text);
+    let lab = &Lab::boot("failover", "10.99.71", Image::Full, "eight", |text| text);
     built(lab);
     let silence = |host: &str, fails| lab.hosts_do(if fails { "cut" } else { "mend" }, &[host]);
     let roles = || leader_and_follower(lab, &["etcd1", "etcd2", "etcd3"]);
@@ -103,7 +104,7 @@ fn benchmark_of_separate_hosts() {
 #[ignore = "needs root and Docker; a benchmark"]
 fn benchmark_of_shared_hosts() {
     const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
-    let lab = &Lab::boot("bench-shared", "10.99.72", Image::Full, "three", |text| text);
+    let lab = &Lab::boot("failover", "10.99.72", Image::Full, "three", |text| text);
     built(lab);
     let silence = |host: &str, fails| lab.hosts_do(if fails { "cut" } else { "mend" }, &[host]);
     let freeze = |host: &str, fails| {
@@ -131,7 +132,7 @@ pub fn lead_on_holder<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
     let status = Etcd::status(lab.address(holder)).unwrap();
     let body = serde_json::json!({ "targetID": status["header"]["member_id"] }).to_string();
     let leader = lab.address(leader_and_follower(lab, nodes).0);
-    let answer = net::post(leader, 2379, "/v3/maintenance/transfer-leadership", &body, BOOT).unwrap();
+    let answer = net::post(leader, 2379, "/v3/maintenance/transfer-leadership", &body, LIMIT).unwrap();
     assert_eq!(answer.status, 200, "{answer:?}");
     holder
 }

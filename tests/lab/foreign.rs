@@ -2,11 +2,10 @@
 //! and each command that it prints solves the problem. Also hosts that are removed from the inventory, and a replaced host.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, healthy, holders, is_healthy};
+use crate::checks::{healthy, holders, is_healthy};
 use crate::course::Course;
 use crate::footprint::Footprint;
 use crate::lab::{Image, Lab};
@@ -22,7 +21,7 @@ const BY_HAND: &str = "systemctl start docker && curl -fs http://10.99.33.2/kubo
 #[test]
 #[ignore = "needs root and Docker"]
 fn foreign_resources_are_not_changed() {
-    let lab = Lab::boot("test-strangers", NETWORK, Image::Full, "eight", |text| {
+    let lab = Lab::boot("foreign", NETWORK, Image::Full, "eight", |text| {
         text.replace("  etcd2: 10.99.33.12\n  etcd3: 10.99.33.13\n", "  other: 10.99.33.30\n")
             .replace("[etcd1, etcd2, etcd3]", "[etcd1]")
     });
@@ -55,7 +54,7 @@ fn refused(lab: &Lab) {
             scope.spawn(move || lab.exec(host, script));
         }
     });
-    until(Duration::from_secs(20), "the other host holds its floating address", || {
+    until("the other host holds its floating address", || {
         let held = lab.exec("other", "ip -o addr show to 10.99.33.40");
         if held.is_empty() { Err("not yet".to_owned()) } else { Ok(()) }
     });
@@ -161,7 +160,7 @@ fn audit_log_replaced(lab: &Lab) {
     asked.says("--yes");
     lab.exec("questdb", "test ! -e /var/lib/questdb");
     lab.run(&["up", "-o", "plain", "--yes"]).exits(0);
-    lab.until_status(BOOT, "healthy with an empty audit log", is_healthy);
+    lab.until_status("healthy with an empty audit log", is_healthy);
 }
 
 /// Every file on each host with its size and its last change, except files that the system itself changes. Only for hosts without a

@@ -9,14 +9,12 @@ use crate::net;
 use crate::poll::until;
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
-/// Two failed checks with 1 s between them, and an election.
-const FAILOVER: Duration = Duration::from_secs(15);
 const GATEWAY: u16 = 7070;
 
 #[test]
 #[ignore = "needs root and Docker"]
 fn forwarded_ports_without_haproxy_and_without_keepalived() {
-    let lab = Lab::boot("test-forward", "10.99.29", Image::Full, "three", |text| {
+    let lab = Lab::boot("forward", "10.99.29", Image::Full, "three", |text| {
         let (hosts, _) = text.split_once("etcd:\n").unwrap();
         format!(
             "{hosts}load_balancer:\n  address: 10.99.29.20\n  hosts: [node-1, node-2, node-3]\n  forward:\n    80,{GATEWAY}: [node-1, \
@@ -65,22 +63,20 @@ fn move_to_service(lab: &Lab) {
     let other = NODES.into_iter().find(|host| *host != holder).unwrap();
     serve(lab, other);
     let start = Instant::now();
-    until(FAILOVER, "the address moves to the only host that serves", || {
+    until("the address moves to the only host that serves", || {
         if holders(lab, &NODES) == [other] && answers(lab) { Ok(()) } else { Err("not yet".to_owned()) }
     });
     eprintln!("  the address reached the only serving host after {:.1} s", start.elapsed().as_secs_f64());
     for host in NODES.into_iter().filter(|host| *host != other) {
         serve(lab, host);
     }
-    lab.until_status(FAILOVER, "all machines answer", |status| status["verdict"] == "healthy");
+    lab.until_status("all machines answer", |status| status["verdict"] == "healthy");
     assert_eq!(holders(lab, &NODES), [other], "a host that serves again does not take the address back");
     stop_serving(lab, other);
     let start = Instant::now();
-    until(FAILOVER, "another host takes the address", || {
-        if answers(lab) { Ok(()) } else { Err("not yet".to_owned()) }
-    });
+    until("another host takes the address", || if answers(lab) { Ok(()) } else { Err("not yet".to_owned()) });
     eprintln!("  the service at the address was interrupted for {:.1} s", start.elapsed().as_secs_f64());
-    lab.until_status(FAILOVER, "the failed machine is reported", |status| status["verdict"] == "degraded");
+    lab.until_status("the failed machine is reported", |status| status["verdict"] == "degraded");
     serve(lab, other);
 }
 
@@ -95,10 +91,10 @@ fn change_to_loopback(lab: &Lab) {
     stop_serving(lab, "node-2");
     let get = "systemctl -q is-active keepalived && exit 1; curl -sf -m 3 http://127.0.0.1:8080/ >/dev/null";
     for host in NODES {
-        until(FAILOVER, "requests go to the other machines", || lab.try_exec(host, get));
+        until("requests go to the other machines", || lab.try_exec(host, get));
     }
-    lab.until_status(FAILOVER, "the failed machine is reported", |status| status["verdict"] == "degraded");
+    lab.until_status("the failed machine is reported", |status| status["verdict"] == "degraded");
     serve(lab, "node-2");
-    lab.until_status(FAILOVER, "all machines answer", |status| status["verdict"] == "healthy");
+    lab.until_status("all machines answer", |status| status["verdict"] == "healthy");
     lab.up().says("nothing changed");
 }

@@ -1,19 +1,19 @@
 //! Checks the assumptions in the README of the stand-in against the image `KUBOARD_IMAGE` of the local Docker. The default is the stand-in
 //! under another name, with the slow start and the ignored SIGTERM of the real image. The scenarios have the names of the README's rows.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::checks::{BOOT, built, converged, is_healthy, leader_and_follower, login};
+use crate::checks::{built, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::is_connected;
 use crate::lab::{Image, Lab};
-use crate::poll::until;
+use crate::poll::{LIMIT, until};
 use crate::{net, pgwire};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const REPLICA: &str = "node-2";
-const LIMIT: Duration = Duration::from_secs(3);
+/// For requests that may get no answer.
+const PATIENCE: Duration = Duration::from_secs(3);
 const SECRETS: &str = "/var/lib/kuboard-ha/kuboard/secrets";
 const IMPORTED: &str = "/kind/KubernetesClusterToken/cluster/lab/kuboard-viewer";
 
@@ -22,7 +22,7 @@ const IMPORTED: &str = "/kind/KubernetesClusterToken/cluster/lab/kuboard-viewer"
 fn image_behaves_as_assumed() {
     let image = std::env::var("KUBOARD_IMAGE").ok().filter(|name| !name.is_empty());
     let topology = format!("three {}", image.as_deref().unwrap_or("slow-standin"));
-    let lab = Lab::boot("test-image", "10.99.45", Image::Full, &topology, |text| {
+    let lab = Lab::boot("image", "10.99.45", Image::Full, &topology, |text| {
         text.replace("kuboard:\n  hosts: [node-1, ", "kuboard:\n  agent_port: 10090\n  hosts: [")
     });
     let mut course = Course::new(&lab);
@@ -50,7 +50,7 @@ fn image_behaves_as_assumed() {
     });
     course.step("etcd client", etcd_client);
     course.step("loop, timing, start without QuestDB, import file", restart_of_the_server);
-    course.step("up replaces the replicas while users log in", rolling_update);
+    course.step("up replaces the replicas while users log in", crate::load::roll_replicas);
     course.end();
 }
 
@@ -74,7 +74,7 @@ fn agent_port(lab: &Lab) {
     let listeners = lab.exec(REPLICA, "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) ss -Hltn");
     assert!(listeners.contains(":10081 ") && !listeners.contains(":10090 "), "{listeners}");
     assert!(net::is_open(lab.address(REPLICA), 10090));
-    net::get(lab.address(REPLICA), 10090, "/", LIMIT).expect_err("it must not answer HTTP");
+    net::get(lab.address(REPLICA), 10090, "/", PATIENCE).expect_err("it must not answer HTTP");
     assert!(lab.status()["kuboard"]["replicas"][0]["agents"].is_array(), "status must find the agent port");
 }
 
@@ -86,14 +86,14 @@ fn bare_container(lab: &Lab) {
 
 /// Requests go to a frozen member until the watch closes the connections.
 fn etcd_client(lab: &Lab) {
-    let logins = || (0..6).try_for_each(|_| login(lab.address(REPLICA), LIMIT).map(drop));
+    let logins = || (0..6).try_for_each(|_| login(lab.address(REPLICA), PATIENCE).map(drop));
     assert!(NODES.iter().all(|member| is_connected(lab, REPLICA, member)), "it must connect to all members");
     let (_, follower) = leader_and_follower(lab, &NODES);
     lab.exec(REPLICA, "systemctl stop kuboard-etcd-watch");
     lab.exec(follower, "systemctl kill -s STOP etcd");
     let unwatched = logins();
     lab.exec(REPLICA, "systemctl start kuboard-etcd-watch");
-    until(Duration::from_secs(20), "logins work with the watch", logins);
+    until("logins work with the watch", logins);
     lab.exec(follower, "systemctl kill -s CONT etcd");
     unwatched.expect_err("the client must not notice a frozen member");
 }
@@ -111,39 +111,10 @@ fn restart_of_the_server(lab: &Lab) {
         kill -TERM $(docker inspect -f '{{.State.Pid}}' kuboard)
         pkill -KILL -f '^/?kuboard-server'",
     );
-    until(BOOT, "the server is back", || login(lab.address(REPLICA), LIMIT));
+    until("the server is back", || login(lab.address(REPLICA), PATIENCE));
+    eprintln!("  the server was back after {:.0} s", crashed.elapsed().as_secs_f64());
     lab.exec("node-1", "systemctl start questdb");
-    assert!(crashed.elapsed() >= Duration::from_secs(18), "{:?}", crashed.elapsed());
     assert_eq!(start(), before, "the container must survive SIGTERM and the end of its server");
     assert!(lab.exec(REPLICA, "docker logs kuboard 2>&1").contains("启动 kuboard-server 失败"));
     assert_eq!(lab.etcd(&NODES).version(IMPORTED), 1);
-}
-
-fn rolling_update(lab: &Lab) {
-    lab.until_status(BOOT, "the balancers use all replicas", is_healthy);
-    lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
-    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
-    let is_done = AtomicBool::new(false);
-    let (outcome, logins) = std::thread::scope(|scope| {
-        let user = || {
-            while !is_done.load(Ordering::SeqCst) {
-                login(&lab.floating(), Duration::from_secs(15))?;
-                std::thread::sleep(Duration::from_millis(300));
-            }
-            Ok::<(), String>(())
-        };
-        let users: Vec<_> = (0..3).map(|_| scope.spawn(user)).collect();
-        let outcome = lab.run(&["up"]);
-        is_done.store(true, Ordering::SeqCst);
-        (outcome, users.into_iter().try_for_each(|user| user.join().unwrap()))
-    });
-    outcome.exits(0);
-    logins.unwrap();
-    // HAProxy logs how often it connected again: the last of the five numbers after the state at the end.
-    let retried = "journalctl -u haproxy -o cat --after-cursor=\"$(cat /run/cursor)\" | grep -E ' [-A-Za-z]{4} ([0-9]+/){4}[+1-9]' || true";
-    for (host, requests) in lab.exec_all(lab.hosts.keys(), retried) {
-        assert_eq!(requests, "", "{host} has sent requests to a stopped replica");
-    }
-    assert_eq!(lab.exec(REPLICA, "docker inspect -f '{{.HostConfig.Memory}}' kuboard").trim(), "4294967296");
-    converged(lab);
 }

@@ -7,18 +7,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::etcd::Etcd;
 use crate::inventory::InventoryFile;
+use crate::parts;
 use crate::poll::{until, until_slowly};
-use crate::retry::{Permit, TOO_SLOW};
 use crate::tool::{Outcome, Running};
-
-/// Seconds within which `status` must answer, even if hosts are down.
-const STATUS_LIMIT: f64 = 5.0;
 
 /// The packages on the hosts before the first run.
 #[derive(Clone, Copy)]
@@ -33,7 +29,10 @@ pub enum Image {
 
 /// The hosts of a test. They are removed at its end unless `KEEP_LAB` is set.
 pub struct Lab {
-    name: &'static str,
+    /// For `lab --lab`.
+    name: String,
+    /// For `lab --with`.
+    extras: &'static str,
     /// The first three octets of every address.
     network: &'static str,
     image: Image,
@@ -55,7 +54,8 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Boots new hosts, from `NETWORK.11` upwards. `write` edits the lab's inventory for the topology before the hosts in it
+    /// Boots new hosts for the lab with this name in `parts.txt`, from `NETWORK.11` upwards.
+    /// `write` edits the lab's inventory for the topology before the hosts in it
     /// are booted. An image of the local Docker may follow the topology, after a space.
     pub fn boot(
         name: &'static str,
@@ -92,12 +92,12 @@ impl Lab {
         lab
     }
 
-    fn prepare(name: &'static str, network: &'static str, image: Image) -> Self {
-        Permit::of(name).check();
+    fn prepare(module: &str, network: &'static str, image: Image) -> Self {
+        let name = &format!("test-{}", module.replace('_', "-"));
         // The same test in another checkout uses the same addresses.
         let lock = File::create(std::env::temp_dir().join(format!("kuboard-ha-lab-{name}.lock"))).unwrap();
         if lock.try_lock().is_err() {
-            eprintln!("waiting: another checkout is running this test");
+            eprintln!("waiting: another test is using this lab");
             lock.lock().unwrap();
         }
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("lab");
@@ -105,7 +105,8 @@ impl Lab {
         let inventory = InventoryFile::create(folder.join(name).join("inventory.yaml"), "");
         let cache = folder.join("cache").to_string_lossy().into_owned();
         let lab = Self {
-            name,
+            name: name.clone(),
+            extras: parts::extras(module),
             network,
             image,
             disk: None,
@@ -120,7 +121,7 @@ impl Lab {
         };
         if !continues() {
             // Remove the hosts of an earlier run that was killed. Another process may be doing the same.
-            until(Duration::from_mins(1), "the hosts of an earlier run are removed", || lab.lab(&["down"]));
+            until("the hosts of an earlier run are removed", || lab.lab(&["down"]));
             std::fs::create_dir_all(lab.folder.join(name)).unwrap();
         }
         lab
@@ -165,10 +166,6 @@ impl Lab {
         if image == "bare" {
             self.exec_all(self.hosts.keys(), include_str!("short_lists.sh"));
         }
-    }
-
-    pub fn retry_permit(&self) -> Permit {
-        Permit::of(self.name)
     }
 
     // ---- the program
@@ -242,42 +239,10 @@ impl Lab {
         self.run(&["up", "-o", "plain"]).exits(0)
     }
 
-    /// The JSON document of `status`. An unreachable host delays it by 4 s, and by 6 s more if the other hosts are slow too.
-    /// Tries again if a healthy host answered too late, because all hosts share this machine.
+    /// The first JSON document of `status` in which every host without a fault has answered. `status` waits only a few seconds.
     #[track_caller]
     pub fn status(&self) -> Value {
-        let mut left = 6;
-        loop {
-            let status = self.run(&["status", "-o", "json"]).exits(0).within(20.0).document();
-            let late = self.late(&status);
-            left -= 1;
-            if late.is_empty() || left == 0 {
-                return status;
-            }
-            eprintln!("  busy machine: no answer in time from {late:?}, trying again");
-        }
-    }
-
-    /// The JSON document of `status`, which must come within 5 s even if hosts are down. Tries up to five times, because this
-    /// machine may be busy. `truth` checks each document in which all healthy hosts answered.
-    #[track_caller]
-    pub fn status_in_time(&self, truth: impl Fn(&Value)) -> Value {
-        let mut took = Vec::new();
-        while took.len() < 5 {
-            let outcome = self.run(&["status", "-o", "json"]).exits(0);
-            let status = outcome.document();
-            took.push(outcome.seconds);
-            let late = self.late(&status);
-            if !late.is_empty() {
-                eprintln!("  busy machine: no answer in time from {late:?}, trying again");
-                continue;
-            }
-            truth(&status);
-            if outcome.seconds <= STATUS_LIMIT {
-                return status;
-            }
-        }
-        panic!("{TOO_SLOW} status never answered within {STATUS_LIMIT} s: it took {took:.1?}");
+        self.until_status("every host without a fault answers", |status| self.late(status).is_empty())
     }
 
     /// Hosts without a fault that did not answer in time.
@@ -312,7 +277,7 @@ impl Lab {
 
     /// A path in the lab's folder.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(self.name).join(name)
+        self.folder.join(&self.name).join(name)
     }
 
     /// Runs a script as root on a host, through Docker and not over SSH, and returns its output.
@@ -401,8 +366,8 @@ impl Lab {
 
     /// Runs `status` until the document satisfies `good`.
     #[track_caller]
-    pub fn until_status(&self, limit: Duration, what: &str, good: impl Fn(&Value) -> bool) -> Value {
-        until_slowly(limit, what, || {
+    pub fn until_status(&self, what: &str, good: impl Fn(&Value) -> bool) -> Value {
+        until_slowly(what, || {
             let status = self.run(&["status", "-o", "json"]).exits(0).document();
             if good(&status) {
                 return Ok(status);
@@ -442,7 +407,7 @@ impl Lab {
     }
 
     fn lab(&self, arguments: &[&str]) -> Result<String, String> {
-        let mut all = vec![arguments[0], "--lab", self.name];
+        let mut all = vec![arguments[0], "--lab", &self.name, "--with", self.extras];
         all.extend(&arguments[1..]);
         output(
             Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/lab/lab"))
@@ -498,7 +463,7 @@ pub fn continues() -> bool {
 }
 
 fn unusable(why: &str) -> ! {
-    panic!("cannot use the lab: {why}. Run: examples/lab/lab prepare --tests")
+    panic!("cannot use the lab: {why}. To build what it needs, run: make test LAB=NAME")
 }
 
 /// The entries `  NAME: ADDRESS` below `hosts:`.

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, built};
+use crate::checks::built;
 use crate::lab::Lab;
 use crate::poison::Poison;
 use crate::poll::until;
@@ -54,7 +54,7 @@ pub fn one_stream(lab: &Lab) {
         "kuboard-1",
         "\\nformer postgresql://admin:rotated@db \\342\\200\\256\\033]0;x\\007end",
     );
-    let all = until(BOOT, "Docker has stored the line", || {
+    let all = until("Docker has stored the line", || {
         let all = lab.run(&["logs", "--since", "1d", "-o", "json"]).exits(0);
         if all.stdout.contains("\"former ") { Ok(all) } else { Err(all.transcript()) }
     });
@@ -133,7 +133,7 @@ pub fn no_process_stays(lab: &Lab) {
     let mut follow = lab.start(&["logs", "--follow", "--on", "kuboard-2", "-o", "json"]);
     log_in_container(lab, "kuboard-2", "before the restart");
     wait_for(&mut follow, &["before the restart"]);
-    until(BOOT, "the readers run", || {
+    until("the readers run", || {
         let readers = lab.exec("kuboard-2", READERS);
         if readers.matches("--follow").count() == 2 { Ok(()) } else { Err(readers) }
     });
@@ -159,7 +159,7 @@ pub fn no_process_stays(lab: &Lab) {
 }
 
 fn assert_no_readers(lab: &Lab) {
-    until(BOOT, "no reader of a log runs", || {
+    until("no reader of a log runs", || {
         let mut readers = lab.exec_all(lab.hosts.keys(), READERS);
         readers.retain(|_, processes| !processes.is_empty());
         if readers.is_empty() { Ok(()) } else { Err(format!("{readers:?}")) }

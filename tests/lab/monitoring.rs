@@ -3,13 +3,12 @@
 
 use std::fs::{self, File};
 use std::process::Command;
-use std::time::Duration;
 
-use crate::checks::{BOOT, converged};
+use crate::checks::converged;
 use crate::course::Course;
 use crate::lab::Lab;
 use crate::net;
-use crate::poll::until;
+use crate::poll::{LIMIT, until};
 use crate::prometheus::Prometheus;
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
@@ -18,9 +17,6 @@ const THIS_MACHINE: &str = "monitoring: { from: [10.99.28.1] }\n";
 const OTHER_MACHINE: &str = "monitoring: { from: [10.99.28.9] }\n";
 /// Three members, QuestDB and two balancers.
 const TARGETS: usize = 6;
-const ANSWER: Duration = Duration::from_secs(30);
-/// An alert fires after 1 min and two intervals.
-const ALERT: Duration = Duration::from_mins(4);
 
 pub fn scenarios(course: &mut Course<'_>) {
     course.must("monitoring.from is turned on by a killed run and the next one", turned_on);
@@ -35,17 +31,17 @@ pub fn scenarios(course: &mut Course<'_>) {
 fn turned_on(lab: &Lab) {
     lab.inventory.write(&(lab.inventory.text() + THIS_MACHINE));
     let mut run = lab.start(&["up", "-o", "plain"]);
-    until(BOOT, "the run has begun", || lab.try_exec("node-3", "test -e /etc/kuboard-ha-metrics.cfg"));
+    until("the run has begun", || lab.try_exec("node-3", "test -e /etc/kuboard-ha-metrics.cfg"));
     run.kill();
     run.finish();
-    lab.until_status(BOOT, "no host is locked", |status| status["running"].is_null());
+    lab.until_status("no host is locked", |status| status["running"].is_null());
     lab.up();
     converged(lab);
 }
 
 /// The status code and the body of an answer of the metrics proxy.
 fn get(lab: &Lab, host: &str, path: &str) -> Result<(u16, String), String> {
-    net::get(lab.address(host), PORT, path, ANSWER).map(|answer| (answer.status, answer.body))
+    net::get(lab.address(host), PORT, path, LIMIT).map(|answer| (answer.status, answer.body))
 }
 
 fn only_metrics(lab: &Lab) {
@@ -54,7 +50,7 @@ fn only_metrics(lab: &Lab) {
         ("/metrics/questdb", "questdb_commits_total"),
         ("/metrics/haproxy", "haproxy_backend_active_servers"),
     ] {
-        until(BOOT, path, || match get(lab, "node-1", path)? {
+        until(path, || match get(lab, "node-1", path)? {
             (200, body) if body.contains(metric) => Ok(()),
             other => Err(format!("{other:?}")),
         });
@@ -62,7 +58,7 @@ fn only_metrics(lab: &Lab) {
     let address = lab.address("node-1");
     for path in ["/v3/kv/range", "/metrics/etcd", "/metrics/etcd/../../v3/kv/range"] {
         let all_keys = r#"{"key":"AA==","range_end":"AA=="}"#;
-        assert_eq!(net::post(address, PORT, path, all_keys, ANSWER).unwrap().status, 403, "{path}");
+        assert_eq!(net::post(address, PORT, path, all_keys, LIMIT).unwrap().status, 403, "{path}");
     }
     for path in ["/v2/keys", "/exec?query=tables()", "/stats", "/metrics/haproxy/../../stats"] {
         assert_eq!(get(lab, "node-1", path).unwrap().0, 403, "{path}");
@@ -81,25 +77,22 @@ fn alerts(lab: &Lab) {
     lab.run(&["plan", "--monitoring", folder.to_str().unwrap()]).exits(0);
     let cluster = lab.status()["cluster"].as_str().unwrap().to_owned();
     let prometheus = Prometheus::start(lab, &folder, &cluster);
-    until(BOOT, "all targets are up", || prometheus.has(TARGETS, "up == 1"));
+    until("all targets are up", || prometheus.has(TARGETS, "up == 1"));
     has_the_metrics_of_the_rules(&prometheus);
 
     lab.inventory.edit("etcd:\n", "etcd:\n  settings: { ETCD_SNAPSHOT_COUNT: \"20000\" }\n");
     lab.up().says("restart etcd");
     let restarted = r#"changes(process_start_time_seconds{job=~"etcd-.+"}[1h]) > 0"#;
-    until(BOOT, "Prometheus has seen each member restart", || prometheus.has(NODES.len(), restarted));
+    until("Prometheus has seen each member restart", || prometheus.has(NODES.len(), restarted));
     let pending = r#"ALERTS{alertname=~"KuboardEtcd(MemberDown|NoQuorum)"}"#;
-    until(BOOT, "no alert is pending", || prometheus.has(0, pending));
+    until("no alert is pending", || prometheus.has(0, pending));
     let fired = r#"last_over_time(ALERTS{alertstate="firing"}[1h])"#;
-    assert_eq!(
-        until(BOOT, "Prometheus answers", || prometheus.series(fired)),
-        Vec::<serde_json::Value>::new()
-    );
+    assert_eq!(until("Prometheus answers", || prometheus.series(fired)), Vec::<serde_json::Value>::new());
 
     lab.hosts_do("kill", &["node-3"]);
     status_has_valid_metrics(lab, &cluster);
     let dead = r#"ALERTS{alertname="KuboardEtcdMemberDown",alertstate="firing",host="node-3"}"#;
-    until(ALERT, "the dead member raises an alert", || prometheus.has(1, dead));
+    until("the dead member raises an alert", || prometheus.has(1, dead));
 }
 
 /// A rule on a metric that does not exist would be silent for ever.
@@ -111,7 +104,7 @@ fn has_the_metrics_of_the_rules(prometheus: &Prometheus) {
         (3, "etcd_server_leader_changes_seen_total"),
         (2, r#"haproxy_backend_active_servers{proxy="logins"} == 2"#),
     ] {
-        until(BOOT, query, || prometheus.has(count, query));
+        until(query, || prometheus.has(count, query));
     }
 }
 
@@ -122,7 +115,7 @@ fn status_has_valid_metrics(lab: &Lab, cluster: &str) {
         format!(r#"kuboard_ha_etcd_has_quorum{{cluster="{cluster}"}} 1"#),
         format!(r#"kuboard_ha_etcd_quorum_margin{{cluster="{cluster}"}} 0"#),
     ];
-    let text = until(BOOT, "the metrics show the dead host", || {
+    let text = until("the metrics show the dead host", || {
         let text = lab.run(&["status", "-o", "prometheus"]).exits(0).stdout;
         if expected.iter().all(|line| text.contains(line)) { Ok(text) } else { Err(text) }
     });
@@ -140,8 +133,8 @@ fn closed(lab: &Lab) {
         assert!(get(lab, host, "/metrics/etcd").is_err(), "{host} still answers the removed address");
     }
     lab.revive();
-    until(BOOT, "the proxy starts at boot", || get(lab, "node-3", "/live"));
-    lab.until_status(BOOT, "all members are healthy", |status| status["etcd"]["quorum"]["healthy"] == 3);
+    until("the proxy starts at boot", || get(lab, "node-3", "/live"));
+    lab.until_status("all members are healthy", |status| status["etcd"]["quorum"]["healthy"] == 3);
     lab.inventory.edit(OTHER_MACHINE, "");
     lab.up();
     converged(lab);

@@ -5,6 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use crate::client_certificate;
+use crate::poll::LIMIT;
 
 /// Time limit for a connection. All hosts are on this machine.
 const CONNECT: Duration = Duration::from_secs(1);
@@ -25,7 +26,7 @@ impl Terminal {
     pub fn open(address: &str, port: u16, replica: Option<&str>) -> Result<Self, String> {
         let mut stream = connect(address, port)?;
         let failed = |error: std::io::Error| format!("{address}:{port}: terminal: {error}");
-        stream.set_read_timeout(Some(Duration::from_secs(5))).map_err(failed)?;
+        stream.set_read_timeout(Some(LIMIT)).map_err(failed)?;
         let cookie = replica.map_or_else(String::new, |name| format!("Cookie: KUBOARD_REPLICA={name}\r\n"));
         let request = format!(
             "GET /terminal HTTP/1.1\r\nHost: {address}\r\n{cookie}Connection: Upgrade\r\nUpgrade: websocket\r\n\
@@ -77,8 +78,7 @@ pub fn post(address: &str, port: u16, path: &str, body: &str, limit: Duration) -
 
 /// Downloads a file.
 pub fn download(address: &str, port: u16, path: &str) -> Vec<u8> {
-    let (status, body) =
-        exchange(address, port, &format!("GET {path}"), "", Duration::from_secs(30)).unwrap();
+    let (status, body) = exchange(address, port, &format!("GET {path}"), "", LIMIT).unwrap();
     assert_eq!(status, 200, "{path}");
     body
 }

@@ -4,8 +4,9 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, built, converged, is_healthy};
+use crate::checks::{built, converged, is_healthy};
 use crate::lab::Lab;
+use crate::poll::LIMIT;
 use crate::sequences::kill_at;
 use crate::tool::Running;
 
@@ -52,7 +53,7 @@ fn wait_for(watch: &mut Running, is_expected: impl Fn(&Value) -> bool) {
         if is_expected(&status) {
             break;
         }
-        assert!(started.elapsed() < BOOT, "status --watch still prints {status}");
+        assert!(started.elapsed() < LIMIT, "status --watch still prints {status}");
     }
 }
 
@@ -63,7 +64,7 @@ pub fn change_without_a_dead_host(lab: &Lab) {
     while run.next_event().expect("the run ended before its first step")["kind"] != "step-finished" {}
     run.kill();
     lab.record(&run.finish());
-    lab.until_status(BOOT, "no host is locked", |status| status["running"].is_null());
+    lab.until_status("no host is locked", |status| status["running"].is_null());
     lab.run(&["up", "--without", "etcd3"]).exits(0);
     for replica in ["kuboard-1", "kuboard-2"] {
         lab.exec(replica, "docker inspect kuboard | grep LAB_CHANGE=during-outage");
@@ -97,7 +98,7 @@ pub fn reviewed_plan(lab: &Lab) {
 
 /// Waits until all services work, and only the settings of etcd differ from the inventory.
 fn settled(lab: &Lab) {
-    lab.until_status(BOOT, "only etcd has drift", |status| {
+    lab.until_status("only etcd has drift", |status| {
         let is_of_etcd = |drift: &Value| drift["host"].as_str().unwrap().starts_with("etcd");
         status["running"].is_null()
             && status["reasons"].as_array().unwrap().len() == 1

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, converged, healthy};
+use crate::checks::{converged, healthy};
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -22,7 +22,7 @@ pub const MANAGED: Store = Store { host: "node-1", etcdctl: "etcdctl" };
 impl Store {
     /// Repeats the request while etcd elects a leader.
     fn ask(&self, lab: &Lab, request: &str) -> String {
-        until(BOOT, "etcd answers", || lab.try_exec(self.host, &format!("{} {request}", self.etcdctl)))
+        until("etcd answers", || lab.try_exec(self.host, &format!("{} {request}", self.etcdctl)))
     }
 
     pub fn add(&self, lab: &Lab, user: &str) {
@@ -70,10 +70,9 @@ fn has_finding(status: &Value, code: &str) -> bool {
 /// Everything is deleted, and a replica that restarts creates a new administrator.
 pub fn lose_data(lab: &Lab, store: &Store) {
     store.delete_everything(lab);
-    lab.until_status(BOOT, "the deletion is noticed", |status| has_finding(status, "etcd.emptied"));
+    lab.until_status("the deletion is noticed", |status| has_finding(status, "etcd.emptied"));
     lab.exec("node-2", "docker restart kuboard");
-    let status =
-        lab.until_status(BOOT, "the loss stays visible", |status| has_finding(status, "etcd.data-lost"));
+    let status = lab.until_status("the loss stays visible", |status| has_finding(status, "etcd.data-lost"));
     assert_ne!(status["verdict"], "healthy");
     lab.run(&["status"]).says("kuboard-ha up --restore newest");
 }
@@ -177,7 +176,7 @@ pub fn damaged_databases(lab: &Lab) {
         dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 seek=2 count=64 conv=notrunc
         systemctl start --no-block etcd",
     );
-    lab.until_status(BOOT, "the damage is named", |status| {
+    lab.until_status("the damage is named", |status| {
         status["etcd"]["members"]
             .as_array()
             .unwrap()
@@ -215,7 +214,7 @@ pub fn nearly_full_disk(lab: &Lab, store: &Store) {
         "node-1",
         &format!("cat /dev/zero >>{folder}/other-files; systemctl start --no-block kuboard-ha-backup"),
     );
-    lab.until_status(BOOT, "the failed backup is shown", |status| {
+    lab.until_status("the failed backup is shown", |status| {
         status["verdict"] == "degraded" && status["backups"]["failure"].is_string()
     });
     assert!(list().is_superset(&before), "backups were deleted");

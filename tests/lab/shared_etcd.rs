@@ -1,10 +1,8 @@
 //! Replicas that store their data in an etcd like that of Kubernetes: it demands client certificates, and kuboard-ha does not manage it.
 
-use std::time::Duration;
-
 use serde_json::Value;
 
-use crate::checks::{BOOT, built, converged, is_healthy, login_works};
+use crate::checks::{built, converged, is_healthy, login_works};
 use crate::cold;
 use crate::course::Course;
 use crate::down;
@@ -23,7 +21,7 @@ const PROXY: &str = "169.254.79.1";
 #[test]
 #[ignore = "needs root and Docker"]
 fn replicas_share_an_etcd_with_kubernetes() {
-    let lab = Lab::boot("test-shared-etcd", NETWORK, Image::Full, "three", |text| with_external_etcd(&text));
+    let lab = Lab::boot("shared_etcd", NETWORK, Image::Full, "three", |text| with_external_etcd(&text));
     let mut course = Course::new(&lab);
     let mut before = Value::Null;
     course.must("an etcd with keys of Kubernetes runs", |lab| {
@@ -202,18 +200,16 @@ fn reboot(lab: &Lab) {
     lab.hosts_do("stop", &["node-1"]);
     lab.hosts_do("start", &["node-1"]);
     cold::wait_for_login(lab.address("node-1"), 80);
-    lab.until_status(BOOT, "healthy after a reboot", is_healthy);
+    lab.until_status("healthy after a reboot", is_healthy);
     closed(lab);
 }
 
 fn outage(lab: &Lab) {
     lab.exec(STORE, "systemctl kill -s STOP shared-etcd");
-    let status = lab.until_status(Duration::from_secs(30), "the outage is seen", |status| {
-        status["external_etcd"]["healthy"] == false
-    });
+    let status = lab.until_status("the outage is seen", |status| status["external_etcd"]["healthy"] == false);
     assert_eq!(status["verdict"], "down");
     lab.exec(STORE, "systemctl kill -s CONT shared-etcd");
-    lab.until_status(BOOT, "healthy after the outage", is_healthy);
+    lab.until_status("healthy after the outage", is_healthy);
 }
 
 fn delete(lab: &Lab) {

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use crate::checks::BOOT;
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -40,7 +39,7 @@ pub fn status_warns_from_metrics(lab: &Lab, host: &str) {
     let path = lab.file("fsync.json");
     let path = path.to_str().unwrap();
     let pointer = format!("/hosts/{host}/reached/fsync/metrics");
-    let mut facts = until(BOOT, "a healthy member with syncs in its metrics", || {
+    let mut facts = until("a healthy member with syncs in its metrics", || {
         let status = lab.run(&["status", "-o", "json", "--save-facts", path]).exits(0).document();
         let facts: Value = serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
         let syncs = facts.pointer(&pointer).and_then(|metrics| metrics["count"].as_u64());

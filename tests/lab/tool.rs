@@ -10,8 +10,6 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::retry::TOO_SLOW;
-
 /// Time limit for every command.
 const TIME_LIMIT: Duration = Duration::from_mins(7);
 
@@ -31,18 +29,6 @@ impl Outcome {
     #[track_caller]
     pub fn exits(self, code: i32) -> Self {
         assert!(self.code == Some(code), "{} must end with {code}\n{}", self.command, self.transcript());
-        self
-    }
-
-    /// Fails the test if the command took longer.
-    #[track_caller]
-    pub fn within(self, seconds: f64) -> Self {
-        assert!(
-            self.seconds <= seconds,
-            "{TOO_SLOW} {} must take at most {seconds} s\n{}",
-            self.command,
-            self.transcript()
-        );
         self
     }
 

@@ -2,11 +2,10 @@
 //! bastion, because Ctrl-C at the terminal must not end the connection to it.
 
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, is_healthy};
+use crate::checks::is_healthy;
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
@@ -24,7 +23,7 @@ const BLOCKED_HOST: &str = "node-2";
 #[test]
 #[ignore = "needs root and Docker"]
 fn two_runs_from_two_machines() {
-    let lab = Lab::boot("mo", "10.99.36", Image::Full, "three", |text| {
+    let lab = Lab::boot("two_runs", "10.99.36", Image::Full, "three", |text| {
         text.replace("ssh: { user: root,", "ssh: { user: root, proxy_jump: root@10.99.36.11,").replace(
             "  version: 3.5.6\n",
             "  version: 3.5.6\n  settings: { ETCD_SNAPSHOT_COUNT: \"20000\" }\n",
@@ -82,7 +81,7 @@ fn history(lab: &Lab) {
     assert_eq!(runs[1]["changes"], change("20000", "20500"));
     assert!(runs.iter().all(|run| run["result"]["exit"] == 0), "{history:#}");
     assert_eq!(history["unreachable"], serde_json::json!(["node-2", "node-3"]));
-    lab.until_status(BOOT, "healthy", is_healthy);
+    lab.until_status("healthy", is_healthy);
     lab.up().says("nothing changed");
 }
 
@@ -123,7 +122,7 @@ fn orphan(lab: &Lab) {
     assert_eq!(next.exits(0).last_event()["result"], "converged");
     lab.up().says("nothing changed");
     // The connections of the killed run end within seconds. The next run removes their folders.
-    until(Duration::from_secs(20), "nothing of the killed run is left in the temporary folder", || {
+    until("nothing of the killed run is left in the temporary folder", || {
         lab.run(&["status", "-o", "json"]).exits(0);
         let left = in_tmp(&folders);
         if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
@@ -194,7 +193,7 @@ fn signals(lab: &Lab) {
             steps
         };
         assert_eq!(steps("step-started"), steps("step-finished"), "a step did not finish");
-        until(Duration::from_secs(10), "the lease is released", || {
+        until("the lease is released", || {
             lab.try_exec(
                 BLOCKED_HOST,
                 "for lease in /var/lib/kuboard-ha/*/lease; do flock -n \"$lease\" true || exit 1; done",
@@ -231,9 +230,7 @@ fn block_restart(lab: &Lab, from: &str, to: &str) {
 }
 
 fn wait_for_restart(lab: &Lab) {
-    until(Duration::from_secs(40), "the restart is blocked", || {
-        lab.try_exec(BLOCKED_HOST, "test -e /run/held")
-    });
+    until("the restart is blocked", || lab.try_exec(BLOCKED_HOST, "test -e /run/held"));
 }
 
 fn unblock_restart(lab: &Lab) {
@@ -252,6 +249,7 @@ impl<'a> Screen<'a> {
         let screen = Self { lab, socket };
         let up = format!("{} up --yes {}", env!("CARGO_BIN_EXE_kuboard-ha"), lab.inventory.path().display());
         let state = lab.file("stty");
+        let _ = std::fs::remove_file(lab.file("stty.after"));
         let script = format!(
             "stty -g >{0}.before; {up}; echo \"ended with $?\"; stty -g >{0}.after; exec sleep 600",
             state.display()
@@ -279,7 +277,7 @@ impl<'a> Screen<'a> {
     }
 
     fn shows(&self, words: &str) {
-        until(Duration::from_secs(30), words, || {
+        until(words, || {
             let screen = self.ask(&["capture-pane", "-p"]);
             let flat = screen.split_whitespace().collect::<Vec<_>>().join(" ");
             if flat.contains(words) { Ok(()) } else { Err(screen) }
@@ -295,8 +293,9 @@ impl<'a> Screen<'a> {
             "the cursor is hidden"
         );
         let state = |name: &str| std::fs::read_to_string(self.lab.file(name)).unwrap();
-        until(Duration::from_secs(5), "stty has printed its state", || {
-            if state("stty.after").is_empty() { Err(String::new()) } else { Ok(()) }
+        until("stty has printed its state", || {
+            let is_written = self.lab.file("stty.after").metadata().is_ok_and(|file| file.len() > 0);
+            if is_written { Ok(()) } else { Err(String::new()) }
         });
         assert_eq!(state("stty.before"), state("stty.after"));
         let stdout = self.ask(&["capture-pane", "-p"]);

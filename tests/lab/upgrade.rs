@@ -1,15 +1,16 @@
-//! The released version builds a cluster, and today's version continues with it. `make upgrade-test` runs this.
+//! A released version builds a cluster, and today's version continues with it. `make upgrade-test` runs this.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use crate::backups::{self, KEY_FILE};
-use crate::checks::{BOOT, converged};
-use crate::cold;
+use crate::checks::converged;
 use crate::course::Course;
+use crate::docker_archive::ARCH;
 use crate::lab::{Image, Lab};
+use crate::poll::LIMIT;
 use crate::writer::{Watch, Writer};
+use crate::{client_certificate, cold};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
@@ -17,23 +18,52 @@ const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn cluster_of_the_released_version_keeps_working() {
-    let released = build_released();
-    let lab = Lab::boot("test-upgrade", "10.99.62", Image::Full, "three", |text| {
+fn cluster_of_format_2_keeps_working() {
+    let released = build_released("e01a0c4d");
+    let lab = boot();
+    lab.run_binary(&released, &["up"]).exits(0);
+
+    continue_cluster(&lab, &released, &["up"]);
+}
+
+/// Format 3 adds etcd's CA, records of operations, and bundles.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_3_keeps_working() {
+    let released = build_released("f350ef61");
+    let lab = boot();
+    lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  docker: present\n");
+    lab.run_binary(&released, &["up"]).exits(0);
+    lab.run_binary(&released, &["up", "--rotate-secrets"]).exits(0);
+    client_certificate::issue(&lab, &NODES);
+
+    let file = lab.file("bundle.tar");
+    let bundle = file.to_str().unwrap();
+    lab.run_binary(&released, &["bundle", "--to", bundle, "--arch", ARCH]).exits(0);
+    continue_cluster(&lab, &released, &["up", "--bundle", bundle]);
+}
+
+fn boot() -> Lab {
+    let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
         text + &backups::encryption() + COPY_TO
     });
     std::fs::write(lab.file("rclone.conf"), "[disk]\ntype = local\n").unwrap();
-    lab.run_binary(&released, &["up"]).exits(0);
-    lab.etcd(&NODES).put(USER, 0, Duration::from_secs(5)).unwrap();
-    lab.run_binary(&released, &["backup"]).exits(0);
-    let copy = lab.run_binary(&released, &["backup", "--to", lab.file("").to_str().unwrap(), "-o", "json"]);
-    let copy = copy.exits(0).document();
-    let before = Content::of(&lab);
+    lab
+}
 
-    let mut course = Course::new(&lab);
+/// `first_up` is the first command of today's version that may change the hosts.
+fn continue_cluster(lab: &Lab, released: &str, first_up: &[&str]) {
+    lab.etcd(&NODES).put(USER, 0, LIMIT).unwrap();
+    lab.run_binary(released, &["backup"]).exits(0);
+    let copy = lab.run_binary(released, &["backup", "--to", lab.file("").to_str().unwrap(), "-o", "json"]);
+    let copy = copy.exits(0).document();
+    let before = Content::of(lab);
+
+    let mut course = Course::new(lab);
     course.must("status reads the cluster and its history", status);
     course.must("up keeps the quorum, all keys and all secrets", |lab| {
-        up(lab);
+        up(lab, first_up);
         before.assert_kept(lab);
     });
     course.must("the newest backup is restored", |lab| restore(lab, &["newest"], &before));
@@ -47,8 +77,8 @@ fn cluster_of_the_released_version_keeps_working() {
 }
 
 /// Returns the path of the binary.
-fn build_released() -> String {
-    let built = Command::new("tests/released/build").stderr(Stdio::inherit()).output().unwrap();
+fn build_released(commit: &str) -> String {
+    let built = Command::new("tests/released/build").arg(commit).stderr(Stdio::inherit()).output().unwrap();
     assert!(built.status.success(), "cannot build the released version");
     String::from_utf8(built.stdout).unwrap().trim().to_owned()
 }
@@ -84,7 +114,7 @@ impl Content {
 
 fn status(lab: &Lab) {
     // Today's version may report drift until its first `up`.
-    lab.until_status(BOOT, "Kuboard works with three members", |status| {
+    lab.until_status("Kuboard works with three members", |status| {
         status["etcd"]["quorum"]["healthy"] == 3
             && matches!(status["verdict"].as_str(), Some("healthy" | "degraded"))
     });
@@ -93,12 +123,12 @@ fn status(lab: &Lab) {
     assert!(first["command"] == "up" && first["result"]["exit"] == 0, "{history}");
 }
 
-fn up(lab: &Lab) {
+fn up(lab: &Lab, command: &[&str]) {
     let etcd = lab.etcd(&NODES);
     let cluster = etcd.cluster_id();
     let writer = Writer::start(&etcd, "upgrade");
     let watch = Watch::start(&etcd);
-    lab.up();
+    lab.run(command).exits(0);
     watch.finish();
     writer.finish();
     assert_eq!(etcd.cluster_id(), cluster);

@@ -1,17 +1,14 @@
 //! Hosts that were in use before their first `up`: links, late disks, closed directories, and settings of Docker. And services that must
 //! recover without a person. The lab of five members runs these scenarios.
 
-use std::time::Duration;
-
 use serde_json::Value;
 
-use crate::checks::{BOOT, holders, is_healthy};
+use crate::checks::{holders, is_healthy};
 use crate::lab::Lab;
 use crate::poll::until;
 use crate::processes::processes;
 
 const BALANCERS: [&str; 2] = ["etcd4", "etcd5"];
-const SOON: Duration = Duration::from_secs(30);
 
 /// What each host went through. All have their data in `/data`, which only root can enter.
 const PASTS: [(&str, &str); 5] = [
@@ -131,7 +128,7 @@ pub fn replicas_and_backups_work(lab: &Lab) {
 /// Call it after etcd1 and etcd2 have booted: the mount of one has failed, and the other is mounted by hand.
 pub fn disks_come_late(lab: &Lab) {
     let state = |host, query: &str, expected: &str| {
-        until(BOOT, "etcd does not start without its disk", || {
+        until("etcd does not start without its disk", || {
             let found = lab.try_exec(host, &format!("systemctl show --value {query}"))?;
             if found.trim() == expected { Ok(()) } else { Err(found) }
         });
@@ -146,7 +143,7 @@ pub fn disks_come_late(lab: &Lab) {
 }
 
 fn one_holder(lab: &Lab) -> &'static str {
-    until(SOON, "one host holds the floating address", || match holders(lab, &BALANCERS)[..] {
+    until("one host holds the floating address", || match holders(lab, &BALANCERS)[..] {
         [holder] => Ok(holder),
         ref found => Err(format!("{found:?}")),
     })
@@ -156,7 +153,7 @@ fn one_holder(lab: &Lab) -> &'static str {
 fn crash(lab: &Lab, host: &str, unit: &str) {
     let invocation = format!("systemctl show -p InvocationID --value {unit}");
     let before = lab.exec(host, &format!("{invocation}; systemctl kill -s KILL {unit} || true"));
-    until(SOON, &format!("{unit} runs again"), || {
+    until(&format!("{unit} runs again"), || {
         let now = lab.try_exec(host, &format!("systemctl is-active -q {unit} && {invocation}"))?;
         if now == before { Err("it is the same process".to_owned()) } else { Ok(()) }
     });
@@ -171,7 +168,7 @@ pub fn balancer_crashes(lab: &Lab) {
         crash(lab, holder, "haproxy");
     }
     let holder = one_holder(lab);
-    lab.until_status(BOOT, "healthy without `up`", is_healthy);
+    lab.until_status("healthy without `up`", is_healthy);
 
     let before = processes(lab);
     lab.exec(holder, "rm /etc/keepalived/keepalived.conf");
@@ -191,11 +188,11 @@ pub fn address_comes_late(lab: &Lab) {
             for unit in etcd questdb docker haproxy keepalived kuboard-etcd-watch; do systemctl kill -s KILL $unit; done; true"
         ),
     );
-    until(Duration::from_mins(1), "the container cannot start", || {
+    until("the container cannot start", || {
         lab.try_exec(host, "docker --context default inspect -f '{{.State.Error}}' kuboard | grep 'assign requested address'")
     });
     lab.exec(host, &format!("sysctl -qw net.ipv4.ip_nonlocal_bind=1; ip address add {address}/24 dev eth0; ip route replace {}", route.trim()));
-    lab.until_status(BOOT, "healthy without `up`", is_healthy);
+    lab.until_status("healthy without `up`", is_healthy);
     one_holder(lab);
 
     let docker = "docker --context default";
@@ -211,7 +208,7 @@ pub fn address_comes_late(lab: &Lab) {
         &format!("{docker} inspect -f '{{{{.State.Status}}}}' kuboard; {docker} start kuboard >/dev/null"),
     );
     assert_eq!(state.trim(), "exited", "a replica that was stopped on purpose must stay stopped");
-    lab.until_status(BOOT, "healthy again", is_healthy);
+    lab.until_status("healthy again", is_healthy);
 }
 
 /// The links and mounts of the user stay, and so does a file next to the backups.

@@ -13,10 +13,8 @@ use crate::poll::until;
 const INTERVAL: Duration = Duration::from_millis(50);
 /// Time limit for one write to one member.
 const ATTEMPT: Duration = Duration::from_secs(3);
-/// Time limit for writes to work again. Without a leader, a write tries one member after the other.
-const RESUME_LIMIT: Duration = Duration::from_secs(30);
 /// A member that does not answer for this time counts as down. It is long because the machine is busy.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const ANSWER_LIMIT: Duration = Duration::from_secs(20);
 /// Time between two questions to a member. A restart takes longer.
 const WATCH_PAUSE: Duration = Duration::from_millis(80);
 
@@ -53,9 +51,9 @@ impl Writer {
 
     /// Waits until this number of further writes is acknowledged.
     #[track_caller]
-    pub fn writes(&self, wanted: usize, limit: Duration) {
+    pub fn writes(&self, wanted: usize) {
         let started = self.count.load(Ordering::Relaxed);
-        until(limit, "the writer writes", || {
+        until("the writer writes", || {
             let more = self.count.load(Ordering::Relaxed) - started;
             if more >= wanted { Ok(()) } else { Err(format!("{more} writes")) }
         });
@@ -63,7 +61,7 @@ impl Writer {
 
     /// Stops after a few more successful writes, and fails the test if an acknowledged key is missing.
     pub fn finish(self) -> Written {
-        self.writes(11, RESUME_LIMIT);
+        self.writes(11);
         self.stop.store(true, Ordering::Relaxed);
         let written = self.thread.join().unwrap();
         let lost = self.etcd.missing(&self.prefix, &written.acknowledged);

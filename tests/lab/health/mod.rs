@@ -9,46 +9,29 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::checks::{BOOT, brief, built, converged, holders, is_healthy, leader_and_follower, login};
+use crate::checks::{brief, built, holders, is_healthy, leader_and_follower, login};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
+use crate::pgwire;
 use crate::poll::{until, until_slowly};
-use crate::seed::Seed;
-use crate::{failover, pgwire};
 use faults::{FAULTS, FUNCTIONS, Fault, Harm, Repair};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
-/// Kuboard tests etcd every 15 s, and waits 5 s for it.
-const NOTICE: Duration = Duration::from_secs(25);
 const PATIENCE: Duration = Duration::from_secs(2);
 
 #[test]
 #[ignore = "needs root and Docker"]
 fn status_names_every_fault() {
-    let lab = Lab::boot_on("test-health", "10.99.44", Image::Full, Some("2G"), "three", |text| text);
+    let lab = Lab::boot_on("health", "10.99.44", Image::Full, Some("2G"), "three", |text| text);
     let mut course = Course::new(&lab);
     course.must("up builds the cluster", |lab| {
         built(lab);
-        until(NOTICE, "the client succeeds", || client(lab));
+        until("the client succeeds", || client(lab));
     });
-    for fault in chosen_faults() {
+    for fault in &FAULTS {
         course.step(fault.name, |lab| try_fault(lab, fault));
     }
-    course.step("logins work although the host with the leader and the floating address is silent", |lab| {
-        let host = failover::lead_on_holder(lab, &NODES);
-        let others: Vec<&str> = NODES.into_iter().filter(|node| *node != host).collect();
-        failover::silent_member(lab, host, &others, Duration::from_secs(30));
-        converged(lab);
-    });
     course.end();
-}
-
-/// Every third fault, from a random start. `KUBOARD_HA_FAULTS=all` takes all of them.
-fn chosen_faults() -> impl Iterator<Item = &'static Fault> {
-    let step = if std::env::var("KUBOARD_HA_FAULTS").is_ok_and(|which| which == "all") { 1 } else { 3 };
-    let first = Seed::new("faults").below(step);
-    eprintln!("one of {step} faults, from number {first}");
-    FAULTS.iter().skip(first).step_by(step)
 }
 
 /// Logs in through each replica and the floating address, once for each etcd member, and looks for the rows in the audit log.
@@ -82,18 +65,18 @@ fn try_fault(lab: &Lab, fault: &Fault) {
     lab.exec(host, &format!("{FUNCTIONS}\n{}", fault.apply));
     let result = catch_unwind(AssertUnwindSafe(|| {
         if fault.harm == Harm::Users {
-            let failure = until(NOTICE, "the client fails", || client(lab).err().ok_or_else(String::new));
+            let failure = until("the client fails", || client(lab).err().ok_or_else(String::new));
             eprintln!("  the client: {failure}");
         }
-        until_slowly(NOTICE, "status names the fault", || named(lab, host, fault.words));
+        until_slowly("status names the fault", || named(lab, host, fault.words));
         repair(lab, host, &fault.repair);
     }));
     if result.is_err() || matches!(fault.repair, Repair::Names(_) | Repair::Undo) {
         lab.exec(host, fault.undo);
     }
     result.unwrap_or_else(|panic| resume_unwind(panic));
-    until(BOOT, "the client succeeds", || client(lab));
-    lab.until_status(BOOT, "healthy", is_healthy);
+    until("the client succeeds", || client(lab));
+    lab.until_status("healthy", is_healthy);
 }
 
 /// `status --check` fails, and one reason or difference has the host and all the words.
@@ -130,8 +113,13 @@ fn hint(lab: &Lab, code: &str) -> String {
     let event = outcome.last_event();
     let list = |name: &str| event[name].as_array().into_iter().flatten();
     for failure in list("failures") {
-        let seconds = failure["error"].as_str().unwrap().split(' ').find_map(|word| word.parse::<u32>().ok());
-        assert!(seconds.is_some_and(|seconds| seconds <= 60), "a wait must end within 60 s: {failure:#}");
+        // The message of a timeout has the limit of the step, not a measured time.
+        let error = failure["error"].as_str().unwrap();
+        let limit = error
+            .strip_prefix("timed out after ")
+            .and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
+        let is_short = limit.is_some_and(|seconds| seconds <= 60);
+        assert!(is_short || error.starts_with("gave up after "), "a long wait must end early: {failure:#}");
     }
     let blockers = list("findings").filter(|finding| finding["severity"] == "blocked");
     let found =

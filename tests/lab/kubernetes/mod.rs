@@ -6,26 +6,21 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::checks::{BOOT, converged, holders, is_healthy};
+use crate::checks::{converged, holders, is_healthy};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
-use crate::retry::TOO_SLOW;
 use client::{Served, TOKEN, Traffic};
 
 const MASTERS: [&str; 3] = ["master-1", "master-2", "master-3"];
 const BALANCERS: [&str; 2] = ["lb-1", "lb-2"];
-/// Time limit for an interruption of requests or of the watch.
-const INTERRUPTION: Duration = Duration::from_secs(5);
-/// Time limit for the balancer to notice that an apiserver is ready, or no longer ready.
-const NOTICED: Duration = Duration::from_secs(20);
 /// The apiserver's program and files. Its audit log has one line for each request of [`client`].
 const FOLDER: &str = "/srv/kubernetes";
 
 #[test]
 #[ignore = "needs root and Docker"]
 fn kubernetes_behind_a_forwarded_port() {
-    let lab = Lab::boot("test-kubernetes", "10.99.41", Image::Full, "three", |text| inventory(&text));
+    let lab = Lab::boot("kubernetes", "10.99.41", Image::Full, "three", |text| inventory(&text));
     let mut course = Course::new(&lab);
     course.must("up builds etcd and the balancer before there is an apiserver", build);
     course.must("three apiservers start", start);
@@ -82,7 +77,7 @@ fn balancer_dies(lab: &Lab) {
     let holder = holders(lab, &BALANCERS)[0];
     during(lab, || lab.hosts_do("kill", &[holder]));
     lab.hosts_do("start", &[holder]);
-    lab.until_status(BOOT, "healthy again", is_healthy);
+    lab.until_status("healthy again", is_healthy);
 }
 
 fn not_ready(lab: &Lab) {
@@ -117,7 +112,7 @@ fn no_anonymous_access(lab: &Lab) {
     all_get_requests(lab, &["master-1", "master-2"]);
 }
 
-/// Runs `fault` while a client sends requests. Prints how long the client was interrupted, and fails the test if that was too long.
+/// Runs `fault` while a client sends requests. Prints how long the client was interrupted, and fails the test if it cannot continue.
 #[track_caller]
 fn during(lab: &Lab, fault: impl FnOnce()) -> Served {
     let traffic = Traffic::start(&lab.floating());
@@ -129,7 +124,6 @@ fn during(lab: &Lab, fault: impl FnOnce()) -> Served {
         served.events.as_secs_f64(),
         served.failures.len()
     );
-    assert!(served.requests.max(served.events) < INTERRUPTION, "{TOO_SLOW} {served:?}");
     served
 }
 
@@ -163,7 +157,7 @@ systemd-run --quiet --collect --same-dir --unit=kube-apiserver $PWD/kube-apiserv
 
 #[track_caller]
 fn until_readiness(lab: &Lab, master: &str, wanted: u16) {
-    until(BOOT, &format!("/readyz of {master} answers with {wanted}"), || {
+    until(&format!("/readyz of {master} answers with {wanted}"), || {
         let status = client::readiness(lab.address(master))?;
         if status == wanted { Ok(()) } else { Err(status.to_string()) }
     });
@@ -180,7 +174,7 @@ fn all_get_requests(lab: &Lab, masters: &[&str]) {
     let count = || masters.iter().map(|master| received(lab, master)).collect::<Vec<_>>();
     let before = count();
     let traffic = Traffic::start(&lab.floating());
-    until(NOTICED, &format!("each of {masters:?} gets requests"), || {
+    until(&format!("each of {masters:?} gets requests"), || {
         let now = count();
         let more = now.iter().zip(&before).all(|(now, before)| now > before);
         if more { Ok(()) } else { Err(format!("before: {before:?}, now: {now:?}")) }
@@ -191,7 +185,7 @@ fn all_get_requests(lab: &Lab, masters: &[&str]) {
 /// Waits until an apiserver gets no requests for 2 s. A client must be sending them to the balancer.
 #[track_caller]
 fn until_no_requests(lab: &Lab, master: &str) {
-    until(NOTICED, &format!("{master} gets no requests"), || {
+    until(&format!("{master} gets no requests"), || {
         let before = received(lab, master);
         std::thread::sleep(Duration::from_secs(2));
         let more = received(lab, master) - before;

@@ -1,10 +1,9 @@
 //! The changes that the torture test makes: it builds a cluster and then changes it.
 
-use std::time::Duration;
-
 use super::history::History;
 use super::machine::{Machine, PASSWORD};
 use crate::lab::Lab;
+use crate::poll::LIMIT;
 
 /// The change that the runs of a chain must make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,7 +79,7 @@ impl Change {
             Self::Restored => {
                 let write = |name: &str| {
                     let key = format!("{KEYS}{name}");
-                    lab.etcd(&[member]).put(&key, 0, Duration::from_secs(5)).unwrap();
+                    lab.etcd(&[member]).put(&key, 0, LIMIT).unwrap();
                     key
                 };
                 history.keys.push(write("before-the-backup"));

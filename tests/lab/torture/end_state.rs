@@ -1,7 +1,7 @@
 //! What must be true after `up` has succeeded, read from the hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use kuboard_ha::facts::Facts;
 use kuboard_ha::inventory::Inventory;
@@ -17,10 +17,8 @@ use crate::checks::holders;
 use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::net;
-use crate::poll::until;
+use crate::poll::{LIMIT, until};
 
-/// Time limit for the floating address to reach its host, and for SSH sessions to end.
-const SETTLE_TIME: Duration = Duration::from_secs(30);
 const SECRETS: &str = "/var/lib/kuboard-ha/kuboard/secrets/";
 
 /// The expected content, mode and owner of a file.
@@ -59,7 +57,7 @@ pub fn violations(lab: &Lab, history: &mut History, inventory: &Inventory, bare:
     let paths: BTreeSet<&str> = expected_files.keys().map(|(_, path)| path.as_str()).collect();
     let paths = Vec::from_iter(paths).join(" ");
     // Shells and sessions of the last run may need some time to end. Everything else must be correct at once.
-    let observations = until(SETTLE_TIME, "no shell of a run is left", || {
+    let observations = until("no shell of a run is left", || {
         let observations = observe(lab, &paths, true);
         let left: Vec<&str> = observations
             .values()
@@ -229,13 +227,13 @@ fn one_holder(lab: &Lab, inventory: &Inventory, violations: &mut Vec<String>) {
     let floating = lab.floating();
     let balancers: Vec<&str> = balancer.hosts.iter().map(HostName::as_str).collect();
     let (mut found, started) = (holders(lab, &balancers), Instant::now());
-    while found.len() != 1 && started.elapsed() < SETTLE_TIME {
+    while found.len() != 1 && started.elapsed() < LIMIT {
         found = holders(lab, &balancers);
     }
     if found.len() != 1 {
         violations.push(format!("{floating} is held by {found:?}"));
     }
-    match net::get(&floating, balancer.port, "/sso/auth", Duration::from_secs(5)) {
+    match net::get(&floating, balancer.port, "/sso/auth", LIMIT) {
         Ok(answer) if answer.status == 302 => {}
         other => violations.push(format!("{floating}:{}: {other:?}", balancer.port)),
     }

@@ -3,7 +3,6 @@
 use std::thread::Scope;
 use std::time::Duration;
 
-use crate::checks::BOOT;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
@@ -198,9 +197,7 @@ impl Fault {
         for (host, address) in &lab.hosts {
             let is_hit = self.kind == Kind::Blackout || self.kind == Kind::Power && self.host == *host;
             if is_hit {
-                until(BOOT, &format!("{host} accepts SSH connections"), || {
-                    net::connect(address, 22).map(drop)
-                });
+                until(&format!("{host} accepts SSH connections"), || net::connect(address, 22).map(drop));
             }
         }
     }

@@ -32,9 +32,9 @@ use self::history::{History, Restore};
 use self::machine::Machine;
 use self::prediction::Prediction;
 use self::report::Report;
-use crate::eight::predicted;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
+use crate::predicted;
 use crate::seed::Seed;
 use crate::tool::{Outcome, Running};
 use crate::writer::Writer;
@@ -58,7 +58,7 @@ const MAX_FAILURES: usize = 3;
 #[ignore = "needs root and Docker"]
 fn torture() {
     let target_kills = std::env::var("KUBOARD_HA_KILLS").ok().map_or(20, |text| text.parse().unwrap());
-    let lab = Lab::boot_on("test-torture", "10.99.34", Image::Full, Some("2G"), "three", |text| {
+    let lab = Lab::boot_on("torture", "10.99.34", Image::Full, Some("2G"), "three", |text| {
         changes::initial_inventory(&text)
     });
     let seed = Seed::new("torture");
@@ -306,7 +306,7 @@ impl Torture<'_> {
 
     /// Waits until no step of a killed run is running.
     fn wait_for_steps(&self) {
-        until(Duration::from_mins(2), "no step of a killed run is running", || {
+        until("no step of a killed run is running", || {
             let observations = observation::observe(self.lab, "", false);
             let busy: Vec<&str> =
                 observations.values().flat_map(|observation| observation.all("lease")).collect();
@@ -393,7 +393,7 @@ fn stopped_by_unknowns(outcome: &Outcome) -> bool {
 
 /// Runs leave connections open for the next run, but only for a short time.
 fn leftovers(lab: &Lab) {
-    until(Duration::from_secs(90), "no ssh of a killed run is left", || {
+    until("no ssh of a killed run is left", || {
         let left: Vec<String> = ssh_processes(lab).into_iter().map(|(_, line)| line).collect();
         if left.is_empty() { Ok(()) } else { Err(left.join("\n")) }
     });

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::BOOT;
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -40,8 +39,7 @@ pub fn observe(lab: &Lab, paths: &str, full: bool) -> BTreeMap<String, Observati
             .keys()
             .map(|host| {
                 let script = &script;
-                let ask =
-                    move || until(BOOT, &format!("{host} can be observed"), || lab.try_exec(host, script));
+                let ask = move || until(&format!("{host} can be observed"), || lab.try_exec(host, script));
                 (host.clone(), scope.spawn(ask))
             })
             .collect();

@@ -10,7 +10,7 @@ use kuboard_ha::planner::plan;
 use kuboard_ha::services::effects;
 use serde_json::Value;
 
-use crate::eight::predicted::summary;
+use crate::predicted::summary;
 
 /// Maximum number of combinations of steps that are compared.
 const MAX_COMBINATIONS: usize = 512;

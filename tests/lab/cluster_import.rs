@@ -1,0 +1,253 @@
+//! A real Kubernetes is imported into Kuboard, which the stand-in replaces.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use crate::argv;
+use crate::checks::{converged, login_works};
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::net;
+use crate::poison::{Poison, Watch, private_words};
+use crate::poll::{LIMIT, until};
+
+const NETWORK: &str = "10.99.55";
+const REPLICAS: [&str; 2] = ["node-1", "node-2"];
+/// The host of Kubernetes, which is not in the inventory.
+const MASTER: &str = "node-3";
+const FILE: &str = "/init-etcd-scripts/import-cluster-once.yaml";
+/// Lists the clusters and tokens in Kuboard.
+const KEYS: &str = "ETCDCTL_API=3 etcdctl get --prefix /kind/KubernetesCluster --keys-only | sort | xargs";
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn kubernetes_clusters_are_imported() {
+    let lab = Lab::boot("cluster_import", NETWORK, Image::Full, "three", |text| inventory(&text));
+    let mut course = Course::new(&lab);
+    course.must("a Kubernetes runs", kubernetes);
+    let key = lab.exec(MASTER, "cat /srv/kubernetes/admin.key");
+    let words = private_words(&key);
+    let watch = Watch::start(&words);
+    argv::watch(&lab, &REPLICAS);
+    course.must("up builds Kuboard and imports the cluster", import);
+    course.step("every replica opens it with the rights of each account", |lab| opens(lab, "prod"));
+    course.step("agents are counted for each replica", agents);
+    course.step("status names a cluster with decoded tokens, and the way out", decoded_tokens);
+    let mut before_import = String::new();
+    course.step("a killed import of this and a second cluster is finished by the next up", |lab| {
+        before_import = crate::sequences::back_up(lab, "node-1");
+        killed(lab);
+    });
+    course.step("after the restore of an earlier backup, up imports it again", |lab| {
+        lab.run(&["up", "--restore", &before_import, "--yes"]).exits(0);
+        assert!(lab.exec("node-1", KEYS).contains("/cluster/test/test"));
+        converged(lab);
+    });
+    course.step("the credentials are only in etcd", |lab| {
+        let [stored, token] = admin_token(lab);
+        // The end of a token is its signature. Its start is the same in all tokens.
+        let [stored, token] = [&stored, &token].map(|text| &text[text.len() - 40..]);
+        Poison::new(&[words[0], words[1], stored, token]).assert_not_leaked(lab, &REPLICAS, &watch);
+    });
+    course.step("a replica that does not start with the import file gets a new container", crash);
+    course.step("an apiserver dies", apiserver_dies);
+    course.step("a cluster leaves the inventory", removed);
+    course.end();
+}
+
+/// One etcd member and two replicas, without audit log.
+fn inventory(text: &str) -> String {
+    let (before, rest) = text.split_once("questdb:\n").unwrap();
+    let (_, kuboard) = rest.split_once("kuboard:\n").unwrap();
+    let kuboard = kuboard.replace("[node-1, node-2, node-3]", "[node-1, node-2]");
+    let etcd = before.replace("hosts: [node-1, node-2, node-3]", "hosts: [node-1]");
+    format!("{etcd}kuboard:\n  audit: disabled\n{kuboard}")
+}
+
+fn kubernetes(lab: &Lab) {
+    let script = include_str!("clusters.sh");
+    lab.exec(MASTER, &format!("set -- {} {NETWORK}.2\n{script}", lab.address(MASTER)));
+    let kubeconfig = lab.exec(MASTER, "cat /srv/kubernetes/admin.conf");
+    std::fs::write(lab.file("prod.kubeconfig"), &kubeconfig).unwrap();
+    std::fs::write(lab.file("test.kubeconfig"), format!("{kubeconfig}\n    token: beside-the-certificate\n"))
+        .unwrap();
+    lab.inventory.edit(&format!("  {MASTER}: {}\n", lab.address(MASTER)), "");
+    lab.inventory.edit(
+        "kuboard:\n  audit",
+        "clusters:\n  prod:\n    kubeconfig: { file: prod.kubeconfig }\nkuboard:\n  audit",
+    );
+}
+
+/// An object of Kubernetes.
+fn object(lab: &Lab, path: &str) -> String {
+    let curl = "curl -sS --cacert ca.crt --cert admin.crt --key admin.key -H 'Accept: application/yaml'";
+    lab.exec(MASTER, &format!("cd /srv/kubernetes && {curl} https://{}:6443{path}", lab.address(MASTER)))
+}
+
+fn import(lab: &Lab) {
+    lab.run(&["plan", "-o", "plain"]).exits(0).says("kuboard-viewer");
+    lab.up();
+    converged(lab);
+    let keys = "/kind/KubernetesCluster/cluster/prod/prod /kind/KubernetesClusterToken/cluster/prod/kuboard-admin \
+                /kind/KubernetesClusterToken/cluster/prod/kuboard-viewer";
+    assert_eq!(lab.exec("node-1", KEYS).trim(), keys);
+    let secrets = object(lab, "/api/v1/namespaces/kuboard/secrets");
+    assert!(
+        secrets.contains("name: kuboard-admin-token") && secrets.contains("name: kuboard-viewer-token"),
+        "{secrets}"
+    );
+}
+
+/// The token of `kuboard-admin` as Kuboard's data has it, and decoded.
+fn admin_token(lab: &Lab) -> [String; 2] {
+    let get = "etcdctl get --print-value-only /kind/KubernetesClusterToken/cluster/prod/kuboard-admin";
+    let object = until("etcd answers", || lab.try_exec("node-1", get));
+    let object: Value = serde_json::from_str(&object).expect("etcd has the token");
+    let stored = object["spec"]["token"].as_str().unwrap();
+    [stored.to_owned(), String::from_utf8(STANDARD.decode(stored).unwrap()).unwrap()]
+}
+
+/// Asks Kubernetes through every replica, with both accounts.
+fn opens(lab: &Lab, cluster: &str) {
+    let mut failures = Vec::new();
+    for replica in REPLICAS {
+        for (account, resource, expected) in
+            [("admin", "secrets", 200), ("viewer", "secrets", 403), ("viewer", "pods", 200)]
+        {
+            let path =
+                format!("/k8s-api/{cluster}/api/v1/namespaces/kuboard/{resource}?account=kuboard-{account}");
+            let answer = net::get(lab.address(replica), 80, &path, LIMIT).unwrap();
+            if answer.status != expected {
+                failures.push(format!("{replica} {path}: {} {}", answer.status, answer.body));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// Stores a token as the released version did, and runs the commands of the hint. The next `up` imports the cluster again.
+fn decoded_tokens(lab: &Lab) {
+    let key = "/kind/KubernetesClusterToken/cluster/prod/kuboard-viewer";
+    let value = r#"{"spec":{"token":"eyJhbGciOiJub25lIn0.poison."}}"#;
+    lab.exec("node-1", &format!("etcdctl put {key} '{value}'"));
+    let path = lab.file("decoded.json");
+    let status = lab.run(&["status", "-o", "json", "--save-facts", path.to_str().unwrap()]).document();
+    assert!(status["reasons"].to_string().contains("prod has decoded tokens"), "{status}");
+    let facts = std::fs::read_to_string(path).unwrap();
+    assert!(!facts.contains("eyJ"), "{facts}");
+    let findings = status["findings"].as_array().unwrap();
+    let finding = findings.iter().find(|finding| finding["code"] == "kubernetes.decoded-tokens").unwrap();
+    for command in finding["hint"].as_str().unwrap().lines().filter(|line| line.starts_with("  ")) {
+        lab.exec("node-1", command);
+    }
+}
+
+/// A cluster with an agent first reaches one replica, then both.
+fn agents(lab: &Lab) {
+    let key = "/kind/KubernetesCluster/cluster";
+    let copy = format!(
+        "export ETCDCTL_API=3; etcdctl get --print-value-only {key}/prod/prod | sed 's/\"kubeconfig\"/\"agent\"/' | \
+         etcdctl put {key}/edge/edge"
+    );
+    lab.exec("node-1", &copy);
+    connect_agent(lab, "node-1");
+    let status = lab.status();
+    let replicas = &status["kuboard"]["replicas"];
+    assert_eq!((&replicas[0]["agents"], &replicas[1]["agents"]), (&json!([lab.address(MASTER)]), &json!([])));
+    let clusters = status["clusters"].as_array().unwrap();
+    let agents: Vec<_> = clusters.iter().map(|cluster| (&cluster["name"], &cluster["agent"])).collect();
+    assert_eq!(json!(agents), json!([["edge", true], ["prod", false]]));
+
+    let path = lab.file("agents.json");
+    let path = path.to_str().unwrap();
+    lab.run(&["status", "--save-facts", path])
+        .says("1 host connected to node-1, none connected to node-2 yet");
+    let mut facts: Value = serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
+    for replica in REPLICAS {
+        let seconds = &mut facts["hosts"][replica]["reached"]["kuboard"]["agents"]["seconds"];
+        assert!(seconds.is_u64(), "{facts}");
+        *seconds = 3600.into();
+    }
+    std::fs::write(path, facts.to_string()).unwrap();
+    let test = format!("curl http://{}:10081", lab.address("node-2"));
+    let plan = lab.run(&["plan", "--facts", path]);
+    plan.says("No agent of an imported cluster is connected to node-2.");
+    plan.says(&test);
+    assert!(lab.exec(MASTER, &format!("{test} 2>&1; true")).contains("Empty reply from server"));
+
+    connect_agent(lab, "node-2");
+    lab.run(&["status"]).says("1 host connected to every replica");
+}
+
+/// Plays an agent on the host of Kubernetes. It stays connected to this replica.
+fn connect_agent(lab: &Lab, replica: &str) {
+    let script =
+        format!("exec 3<>/dev/tcp/{}/10081 && echo agent >&3 && read -r _ <&3", lab.address(replica));
+    lab.exec(MASTER, &format!("systemd-run -q --unit agent-{replica} bash -c '{script}'"));
+}
+
+/// Kills `up` while the import file is in a container.
+fn killed(lab: &Lab) {
+    let address = lab.address(MASTER);
+    lab.inventory.edit(
+        "kuboard:\n  audit",
+        &format!(
+            "  test:\n    kubeconfig: {{ file: test.kubeconfig }}\n    apiservers: [https://{address}:6443, https://{address}:6444]\nkuboard:\n  \
+             audit"
+        ),
+    );
+    let pending = "grep -q 'imported test pending' /var/lib/kuboard-ha/kuboard/manifest && echo yes; true";
+    let mut running = lab.start(&["up", "--yes", "-o", "plain"]);
+    until("the import of the second cluster begins", || {
+        if REPLICAS.iter().any(|host| lab.exec(host, pending).contains("yes")) {
+            Ok(())
+        } else {
+            Err(String::new())
+        }
+    });
+    running.kill();
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
+    converged(lab);
+    opens(lab, "prod");
+    opens(lab, "test");
+    for host in REPLICAS {
+        let path = lab.exec(host, "docker inspect -f '{{.GraphDriver.Data.MergedDir}}' kuboard");
+        assert_eq!(
+            lab.exec(host, &format!("ls {}/{}", path.trim(), FILE.rsplit_once('/').unwrap().0)),
+            "",
+            "{host}"
+        );
+    }
+}
+
+fn crash(lab: &Lab) {
+    let text = lab.inventory.text();
+    lab.inventory.edit("clusters:\n", "clusters:\n  crash: { kubeconfig: { file: prod.kubeconfig } }\n");
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(6).says("does not start with the import file");
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(0).says("Kuboard does not have the cluster crash");
+    for host in REPLICAS {
+        login_works(lab.address(host), 80);
+    }
+    lab.inventory.write(&text);
+    converged(lab);
+}
+
+fn apiserver_dies(lab: &Lab) {
+    lab.exec(MASTER, "systemctl kill -s KILL kube-apiserver-6444");
+    until("status reports the dead apiserver", || {
+        let status = lab.status();
+        let found = status["findings"].to_string();
+        if found.contains("kubernetes.unreachable") && found.contains(":6444") { Ok(()) } else { Err(found) }
+    });
+    lab.up().says("nothing changed");
+}
+
+fn removed(lab: &Lab) {
+    let text = std::fs::read_to_string(lab.inventory.path()).unwrap();
+    let (before, rest) = text.split_once("  test:\n").unwrap();
+    let (_, after) = rest.split_once("kuboard:\n").unwrap();
+    lab.inventory.write(&format!("{before}kuboard:\n{after}"));
+    lab.up().says("Kuboard still has clusters that the inventory no longer lists: test");
+    assert!(lab.exec("node-1", KEYS).contains("/cluster/test/test"));
+}

@@ -1,0 +1,76 @@
+//! One cluster on three Debian releases, from bare hosts. Debian 11's Docker is too old. On Debian 13, QuestDB runs with Java 21.
+
+use crate::bundle_and_restores::without_java;
+use crate::checks::{built, converged, login_works};
+use crate::course::Course;
+use crate::docker_archive;
+use crate::lab::{Image, Lab};
+
+const DEBIAN_11: &str = "node-1";
+const DEBIAN_12: &str = "node-2";
+const DEBIAN_13: &str = "node-3";
+const MEMBERS: [&str; 3] = [DEBIAN_11, DEBIAN_12, DEBIAN_13];
+
+const REPLICAS: &str = "kuboard:\n  hosts: [node-2, node-3]\n";
+const REPLICAS_EVERYWHERE: &str = "kuboard:\n  hosts: [node-1, node-2, node-3]\n";
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn debian_11_12_and_13_form_one_cluster() {
+    let image = Image::Releases(&[(DEBIAN_11, "bullseye"), (DEBIAN_13, "trixie")]);
+    let lab = Lab::boot("debian_releases", "10.99.26", image, "three", |text| {
+        without_java(&text)
+            .replace("questdb:\n  host: node-1\n", "questdb:\n  host: node-3\n")
+            .replace(REPLICAS_EVERYWHERE, REPLICAS)
+    });
+    let mut course = Course::new(&lab);
+    course.early("a replica on Debian 11 would get Docker's archive", needs_archive);
+    course.must("up builds the cluster, the next up changes nothing", build);
+    course.step("an archive with another etcd version is rejected, and no member restarts", wrong_archive);
+    course.end();
+}
+
+/// The lab's archive needs the libraries of Debian 12, so it is not installed.
+fn needs_archive(lab: &Lab) {
+    let before = lab.inventory.text();
+    lab.inventory.edit(REPLICAS, REPLICAS_EVERYWHERE);
+    docker_archive::add(lab);
+    let check = lab.run(&["check", "-v", "-v"]).exits(0);
+    lab.inventory.write(&before);
+    check.says("Docker 20.10.5 is too old");
+    lab.exec(DEBIAN_11, "test ! -e /var/lib/kuboard-ha && ! command -v dockerd");
+}
+
+fn build(lab: &Lab) {
+    lab.run(&["check"]).exits(0);
+    built(lab);
+    let status = lab.status();
+    for (host, os) in [(DEBIAN_11, "debian 11"), (DEBIAN_12, "debian 12"), (DEBIAN_13, "debian 13")] {
+        assert_eq!(status["hosts"][host]["os"], os);
+    }
+    lab.exec(DEBIAN_11, "! command -v dockerd");
+    let java = lab.exec(
+        DEBIAN_13,
+        "$(readlink -f /proc/$(systemctl show -p MainPID --value questdb)/exe) -version 2>&1",
+    );
+    assert!(java.contains("\"21."), "{java}");
+    for host in [DEBIAN_12, DEBIAN_13] {
+        login_works(lab.address(host), 80);
+    }
+    login_works(&lab.floating(), 80);
+}
+
+fn processes(lab: &Lab) -> [String; 3] {
+    MEMBERS.map(|host| lab.exec(host, "systemctl show -p MainPID etcd"))
+}
+
+fn wrong_archive(lab: &Lab) {
+    let before = (lab.inventory.text(), processes(lab));
+    let (newest, _) = lab.inventory.newest_etcd();
+    lab.inventory.edit("  version: 3.5.6\n", &format!("  version: {newest}\n"));
+    let up = lab.run(&["up", "-o", "plain"]).exits(6);
+    lab.inventory.write(&before.0);
+    up.says(&format!("the archive holds version 3.5.6, not {newest}"));
+    assert_eq!(processes(lab), before.1);
+    converged(lab);
+}

@@ -1,0 +1,86 @@
+//! The life of a cluster like that of the README, from the first `up` to `down`. This is the lab of every landing.
+
+use crate::checks::{built, converged, login_works};
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::load::{self, NODES};
+use crate::sequences::{self, MANAGED, replica_start};
+use crate::{down, exec, failover, members, separate_hosts};
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn cluster_is_built_changed_repaired_and_removed() {
+    let lab = Lab::boot("lifecycle", "10.99.21", Image::Full, "three", |text| text);
+    let mut course = Course::new(&lab);
+    course.must("up builds the cluster", built);
+    course.step("a second up changes nothing", separate_hosts::again::up);
+    course.step("up replaces the replicas while users log in", load::roll_replicas);
+    course.step("up finishes a rolling update of etcd that was killed", killed_run);
+    course.step(
+        "logins work although the host with the leader and the floating address is silent",
+        silent_host,
+    );
+    course.step("a wiped member is replaced", |lab| members::replace(lab, NODES[1]));
+    course.step("lost data is restored", restore);
+    course.step("exec --rolling restarts each replica", restart_replicas);
+    course.step("down stops the cluster, and up starts it with its data", stop_and_start);
+    course.must("down --delete-data removes the cluster", delete);
+    course.end();
+}
+
+fn killed_run(lab: &Lab) {
+    lab.inventory.edit("\netcd:\n", "\netcd:\n  settings: { ETCD_SNAPSHOT_COUNT: \"50000\" }\n");
+    load::change(lab, "setting", "etcd.roll", 2);
+
+    let has_setting =
+        "grep -qxz ETCD_SNAPSHOT_COUNT=50000 /proc/$(systemctl show -p MainPID --value etcd)/environ";
+    lab.exec_all(lab.hosts.keys(), has_setting);
+}
+
+fn silent_host(lab: &Lab) {
+    let host = failover::lead_on_holder(lab, &NODES);
+    let others: Vec<&str> = NODES.into_iter().filter(|node| *node != host).collect();
+
+    failover::silent_member(lab, host, &others);
+    converged(lab);
+}
+
+fn restore(lab: &Lab) {
+    MANAGED.add(lab, "restored");
+    sequences::back_up(lab, NODES[0]);
+    let saved = MANAGED.users(lab);
+    sequences::lose_data(lab, &MANAGED);
+
+    lab.run(&["up", "--restore", "newest", "--yes"]).exits(0);
+    assert_eq!(MANAGED.users(lab), saved);
+    converged(lab);
+}
+
+fn restart_replicas(lab: &Lab) {
+    let before = NODES.map(|host| replica_start(lab, host));
+    exec::rolling(lab, &["exec", "--rolling", "--yes", "--", "docker", "restart", "kuboard"]).exits(0);
+
+    for (host, started) in NODES.into_iter().zip(before) {
+        assert_ne!(replica_start(lab, host), started, "{host}");
+    }
+    converged(lab);
+}
+
+fn stop_and_start(lab: &Lab) {
+    let users = MANAGED.users(lab);
+    lab.run(&["down", "--yes"]).exits(0);
+    assert_eq!(down::running(lab), [] as [&str; 0]);
+
+    built(lab);
+    assert_eq!(MANAGED.users(lab), users);
+    login_works(&lab.floating(), 80);
+}
+
+fn delete(lab: &Lab) {
+    lab.run(&["down", "--delete-data", "kuboard"]).exits(0).says("deleted on 3 hosts");
+
+    assert_eq!(down::running(lab), [] as [&str; 0]);
+    for host in NODES {
+        assert_eq!(down::traces(lab, host), "", "{host}");
+    }
+}

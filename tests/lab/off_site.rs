@@ -1,0 +1,202 @@
+//! All machines are lost. The cluster comes back on new ones from an encrypted copy in another place.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::checks::{built, converged, login_works, private_files};
+use crate::cold;
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::pgwire;
+use crate::poll::until;
+use crate::s3::{PASSWORD, S3};
+use crate::tool::Running;
+
+pub const RECIPIENT: &str = "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe";
+const IDENTITY: &str = "AGE-SECRET-KEY-16AGAUZL75VWL5R68QTXXS6YAED0QXL6TUTELMYZG7DDLR7629P9QAFW3TL";
+const NETWORK: &str = "10.99.42";
+const FOLDER: &str = "s3:backups/kuboard";
+/// `rclone obscure lab-ssh-pass`
+const OBSCURED: &str = "GUbdwTDHI_cFs_Hta-mPs9FITX2i1dHdXwBgLw";
+const WRONG_PASSWORD: &str = "lab-wrong-password";
+const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/somebody";
+
+const AUTHORITY: &str = "cat /etc/etcd-tls/ca.crt";
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn all_machines_are_lost() {
+    let mut lab = Lab::boot("off_site", NETWORK, Image::Full, "one", |text| {
+        let text = text.replace("  node-1: 10.99.42.11\n", "  store: 10.99.42.11\n  front: 10.99.42.21\n");
+        text.replacen("node-1", "store", 2)
+            .replace("node-1", "front")
+            .replace("\netcd:\n", "\netcd:\n  tls: all\n")
+    });
+    let s3 = S3::start(&lab, NETWORK);
+    let mut course = Course::new(&lab);
+    course.must("up builds a cluster with TLS", built);
+    course.step("a backup is copied to this machine, encrypted", copy);
+    course.step("the audit log comes back from a backup", audit_log);
+    course.step("backups are copied to another host over SFTP", copy_to_sftp);
+    course.must("backups are copied to S3, after the password was corrected", |lab| copy_to_s3(lab, &s3));
+    course.end();
+    let (before, authority) = (identity(&lab), lab.exec("store", AUTHORITY));
+
+    lab.replace_hosts(&moved);
+    let mut course = Course::new(&lab);
+    course.must("an empty machine restores it on new hosts with other addresses", |lab| {
+        let printed = restoring(lab, "backup", "--inventory").finish().exits(0).stdout;
+        assert!(
+            printed.contains(RECIPIENT),
+            "the inventory is older than the last `up`, which changed no host"
+        );
+        lab.inventory.write(&moved(&printed));
+        let restored = restoring(lab, "up", "--restore").finish().exits(0);
+        eprintln!("  restored in {:.0} s", restored.seconds);
+        restored.says("Imported clusters: prod.");
+        assert_eq!(identity(lab), before);
+        assert_eq!(lab.exec("store", AUTHORITY), authority, "other clients need the same CA");
+        login_works(lab.address("front"), 80);
+        converged(lab);
+    });
+    course.step("a new, empty cluster becomes the old one, although the restore is killed", |lab| {
+        lab.renew();
+        // Without the packages for copies, `up` needs half the time.
+        let text = lab.inventory.text();
+        let lines = text.lines().filter(|line| !line.contains("copy_to: "));
+        lab.inventory.write(&lines.map(|line| format!("{line}\n")).collect::<String>());
+        lab.up();
+        assert_ne!(identity(lab), before);
+        let mut run = restoring(lab, "up", "--restore");
+        while let Some(event) = run.next_event() {
+            if event["kind"] == "step-started" && event["job"] == "etcd.restore@store" && event["step"] == 4 {
+                run.kill();
+            }
+        }
+        assert_eq!(run.finish().code, None, "the restore must be killed");
+        lab.run(&["up", "--yes"]).exits(0);
+        assert_eq!(identity(lab), before);
+        cold::wait_for_login(lab.address("front"), 80);
+        converged(lab);
+    });
+    course.end();
+}
+
+/// The text with the new addresses of the hosts.
+fn moved(text: &str) -> String {
+    text.replace("10.99.42.11", "10.99.42.31").replace("10.99.42.21", "10.99.42.41")
+}
+
+fn copy(lab: &Lab) {
+    for key in [USER, "/kind/KubernetesCluster/cluster/prod/prod"] {
+        lab.exec("store", &format!("etcdctl put {key} x"));
+    }
+    let folder = lab.file("copied");
+    let _ = std::fs::remove_dir_all(&folder);
+    std::fs::create_dir_all(&folder).unwrap();
+    let to = folder.to_str().unwrap();
+    lab.run(&["backup", "--to", to]).exits(5).says("--plain");
+    let text = lab.inventory.text();
+    lab.inventory.write(&format!("{text}backup:\n  encrypt_to: {RECIPIENT}\n"));
+    lab.run(&["backup"]).exits(0);
+    lab.run(&["backup", "--to", to]).exits(0).says("to ");
+    assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
+}
+
+/// The login `pw` of the other host stores the copies.
+fn copy_to_sftp(lab: &Lab) {
+    let storage =
+        format!("[nas]\ntype = sftp\nhost = {}\nuser = pw\npass = {OBSCURED}\n", lab.address("front"));
+    std::fs::write(lab.file("rclone.conf"), storage).unwrap();
+    let text = lab.inventory.text();
+    lab.inventory
+        .write(&format!("{text}  copy_to: {{ rclone: \"nas:copies\", config: {{ file: rclone.conf }} }}\n"));
+    lab.up();
+    assert_eq!(lab.exec("front", "ls /home/pw/copies").lines().count(), 1);
+    lab.inventory.write(&text);
+    built(lab);
+    lab.exec(
+        "store",
+        "! ls /opt/kuboard-ha/etcd/copy-backup /var/lib/kuboard-ha/kuboard/secrets/rclone-config",
+    );
+}
+
+fn copy_to_s3(lab: &Lab, s3: &S3) {
+    let configure = |password| std::fs::write(lab.file("rclone.conf"), s3.configuration(password)).unwrap();
+    configure(WRONG_PASSWORD);
+    let text = lab.inventory.text();
+    let copy_to = format!("copy_to: {{ rclone: \"{FOLDER}\", config: {{ file: rclone.conf }} }}");
+    lab.inventory.write(&format!("{text}  {copy_to}\n"));
+    lab.run(&["up"]).exits(6).says("SignatureDoesNotMatch");
+    lab.run(&["backup", "--list"])
+        .exits(0)
+        .says("copies in s3:backups/kuboard: none yet, failing for 0 min: store: cannot list");
+    lab.run(&["status", "--check"]).exits(10).says("backups need attention: copies in s3:backups/kuboard");
+    configure(PASSWORD);
+    built(lab);
+    let copies = |end: &str| {
+        let files = std::fs::read_dir(s3.bucket.join("kuboard")).unwrap();
+        files.filter(|file| file.as_ref().unwrap().file_name().to_string_lossy().ends_with(end)).count()
+    };
+    assert_eq!((copies(".snapshot.tar.age"), copies("")), (1, 1));
+    lab.run(&["backup"]).exits(0).says("copies in s3:backups/kuboard: the newest is 0 min old");
+    assert_eq!((copies(".snapshot.tar.age"), copies(".audit-log.tar.age"), copies("")), (2, 1, 3));
+    for (password, files) in [(PASSWORD, 1), (WRONG_PASSWORD, 0)] {
+        assert!(!lab.printed().contains(password));
+        assert_eq!(private_files(lab, lab.hosts.keys(), password), files);
+    }
+    // What the user has after the loss of all machines.
+    std::fs::write(lab.file("key.txt"), IDENTITY).unwrap();
+    let download = "rm -rf backups && newest=$(rclone --config rclone.conf lsf \"$0\" | grep -v audit-log | tail -n 1) &&
+        rclone --config rclone.conf copy \"$0/$newest\" backups";
+    let folder = lab.file("");
+    let downloaded = Command::new("sh")
+        .args(["-c", download, FOLDER])
+        .current_dir(folder)
+        .env_remove("AWS_CA_BUNDLE")
+        .status();
+    assert!(downloaded.unwrap().success());
+}
+
+/// Runs the commands of the documentation.
+fn audit_log(lab: &Lab) {
+    let text = lab.inventory.text();
+    lab.inventory.write(&format!("{text}  audit_log: true\n"));
+    lab.run(&["up", "--yes"]).exits(0);
+    let list = lab.run(&["backup", "-o", "json"]).exits(0).document();
+    let backup = &list["audit_log"][0];
+    assert!(backup["rows"].as_u64() > Some(0), "{list}");
+    let password = lab.exec("store", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
+    let query = |text| pgwire::query(lab.address("store"), &password, text);
+    query("drop table audit_events").unwrap();
+    let page = include_str!("../../docs/backup.md");
+    let (_, commands) = page.split_once("```sh\nsystemctl stop questdb\n").unwrap();
+    let (commands, _) = commands.split_once("```").unwrap();
+    let commands = commands.replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());
+    lab.exec("store", &format!("set -e\nsystemctl stop questdb\n{commands}"));
+    until("the records are back", || query("select * from audit_events"));
+    converged(lab);
+}
+
+/// Starts a command that reads the backup, as if from a new machine.
+fn restoring(lab: &Lab, command: &str, option: &str) -> Running {
+    let mut files = std::fs::read_dir(lab.file("backups")).unwrap();
+    let backup: PathBuf = files.next().unwrap().unwrap().path();
+    let key = lab.file("key.txt");
+    let mut arguments = vec![command, option, backup.to_str().unwrap(), "--identity", key.to_str().unwrap()];
+    if command == "up" {
+        arguments.extend(["--yes", "-o", "json"]);
+    }
+    lab.start_from("new-machine", &arguments)
+}
+
+/// What users and agents know of a cluster: its secrets, the users with the digests of their passwords, and the first password of admin.
+fn identity(lab: &Lab) -> [String; 3] {
+    let secrets = "cd /var/lib/kuboard-ha/kuboard/secrets && sha256sum agent-key sso-secret";
+    let users = "etcdctl get --prefix /kind/KuboardAuthUser/";
+    let password = "md5sum </var/lib/kuboard-ha/kuboard/secrets/admin-password";
+    let (users, password) = (lab.exec("store", users), lab.exec("front", password));
+    let digest = password.split(' ').next().unwrap().to_owned();
+    assert!(users.contains(&digest), "admin cannot log in with the first password: {users}");
+    [lab.exec("front", secrets), users, digest]
+}
