@@ -1,5 +1,5 @@
-//! `monitoring.from`, `plan --monitoring` and `status -o prometheus`, on the hosts of `access.rs`. This machine has the monitoring
-//! address, and is no client of etcd or QuestDB.
+//! `monitoring.from`, `plan --monitoring` and `status -o prometheus`, on the hosts of `access_and_metrics.rs`. This machine has the
+//! monitoring address, and is no client of etcd or QuestDB.
 
 use std::fs::{self, File};
 use std::process::Command;

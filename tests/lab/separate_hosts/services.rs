@@ -9,8 +9,6 @@ use crate::{net, pgwire};
 
 /// Prints the environment of the running member.
 const ENVIRON: &str = "tr '\\0' '\\n' </proc/$(systemctl show -p MainPID --value etcd)/environ";
-/// Time limit for an answer.
-
 pub fn etcd(lab: &Lab) {
     let mut leaders = Vec::new();
     for member in MEMBERS {
