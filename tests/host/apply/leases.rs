@@ -238,3 +238,14 @@ async fn cancelling_ends_the_wait_for_a_lease() {
     let refused = refused.unwrap_err();
     assert!(matches!(refused.as_slice(), [LeaseError::Cancelled { .. }]), "{refused:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn other_hosts_are_asked_again_after_the_wait_for_the_first() {
+    let states = ["busy r1 etcd.roll@a/2 1 60 4711", "leased"];
+    let mut sessions = BTreeMap::from([answers("a", &states).await, answers("b", &states).await]);
+    let events = Events::default();
+    assert!(lease(&mut sessions, &events, &Cancel::new()).await.unwrap());
+
+    let waits = events.0.lock().unwrap();
+    assert!(matches!(&waits[..], [Event::LeaseAwaited { host, .. }] if host.as_str() == "a"), "{waits:?}");
+}
