@@ -1,45 +1,46 @@
-//! The services of a cluster, one folder each: what to observe, jobs, findings and causes of failures. A service
-//! uses another one only through what its `mod.rs` exports.
+//! The services of a cluster, one folder each: what to observe, jobs, findings and causes of failures. They stand on floors, and
+//! import only from those below (`tests/cli/layers.rs`). This file only dispatches and re-exports, so no service calls into it.
 
 use std::collections::BTreeSet;
 
 use crate::diagnosis::{self, Evidence, Reach};
 use crate::event::Cause;
-use crate::facts::lineage::DataHistory;
 use crate::facts::model::Facts;
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
 pub use crate::inventory::Service;
 use crate::plan::builder::PlanBuilder;
-use crate::plan::model::{Job, Step};
-use crate::profile::{Folder, Profile};
+use crate::plan::model::Step;
+use crate::profile::Profile;
 use crate::resource::HostName;
 
 pub mod access;
-pub mod adoption;
 pub mod backup;
 pub mod clusters;
-pub(crate) mod down;
+pub(crate) mod common;
 pub mod etcd;
 pub mod etcd_proxy;
-pub(crate) mod exec;
+mod goals;
 pub(crate) mod health;
 pub mod kuboard;
 pub mod load_balancer;
 pub(crate) mod monitoring;
-pub mod moving;
 pub mod questdb;
 pub(crate) mod recovery;
 pub(crate) mod system;
-pub(crate) mod tls_change;
 
-const MIB: u64 = 1 << 20;
-const GIB: u64 = 1 << 30;
+pub(crate) use common::usage::data_history;
+pub use common::usage::{hosts_that_served, stores_users, users_are_expected, users_prefix};
+pub use goals::{adoption, moving};
+pub(crate) use goals::{down, exec, tls_change};
 
 /// Everything that the services observe on a host.
 pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
-    let profiles = Service::on(inventory, host).into_iter().map(|service| service.profile(inventory, host));
-    let paths = profiles.flat_map(|profile| profile.folders).map(|folder| folder.path).collect();
+    let services = Service::on(inventory, host).into_iter();
+    let profiles: Vec<_> = services.map(|service| (service, service.profile(inventory, host))).collect();
+    let folders = profiles.iter().flat_map(|(_, profile)| &profile.folders);
+    let paths = folders.map(|folder| folder.path.clone()).collect();
+
     let mut requests = FactRequests { paths, ..FactRequests::default() };
     system::requests(inventory, host, &mut requests);
     etcd::requests(inventory, host, &mut requests);
@@ -52,7 +53,7 @@ pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     backup::requests(inventory, host, &mut requests);
     clusters::requests(inventory, host, &mut requests);
     health::requests(inventory, host, &mut requests);
-    recovery::requests(inventory, host, &mut requests);
+    recovery::requests(inventory, host, &profiles, &mut requests);
     requests
 }
 
@@ -72,34 +73,6 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     health::effects(step, host, inventory, facts);
     recovery::effects(step, host, facts);
     down::effects(step, host, facts);
-}
-
-/// Observed hosts with a replica that has worked, so its data is in etcd.
-pub fn hosts_that_served<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
-    let served = |host: &&HostName| {
-        facts.host(host).is_some_and(|observed| observed.manifest.contains_key(kuboard::SERVED))
-    };
-    inventory.hosts.keys().filter(served).collect()
-}
-
-/// Whether Kuboard stores its users in etcd. With other login types, there may be none.
-pub fn stores_users(inventory: &Inventory) -> bool {
-    kuboard::login_type(inventory) == "default"
-}
-
-/// The keys that a backup counts as users: all objects, if Kuboard does not store its users.
-pub fn users_prefix(inventory: &Inventory) -> &'static str {
-    if stores_users(inventory) { "/kind/KuboardAuthUser/" } else { "/kind/" }
-}
-
-/// What happened to the data of the cluster.
-pub(crate) fn data_history<'f>(inventory: &'f Inventory, facts: &'f Facts) -> DataHistory<'f> {
-    DataHistory::of(inventory, facts, users_prefix(inventory))
-}
-
-/// Whether etcd must contain users: Kuboard has worked, and its login type does not change.
-pub fn users_are_expected(inventory: &Inventory, facts: &Facts) -> bool {
-    !hosts_that_served(inventory, facts).is_empty() && !kuboard::changes_login_type(inventory, facts)
 }
 
 /// Why a service does not start, if known: first lasting causes of this service, then causes common to all services, then
@@ -129,11 +102,6 @@ pub(crate) fn is_hindered(
         || cause.is_some_and(|cause| cause.code == kuboard::NO_ETCD)
 }
 
-/// The directory with the records and secrets of the cluster, and with archives until they are installed.
-fn state_folder(needs: u64) -> Folder {
-    Folder { path: "/var/lib/kuboard-ha".to_owned(), needs, grows_to: needs, ..Folder::default() }
-}
-
 impl Service {
     /// What the service runs on a host and what it needs there.
     pub fn profile(self, inventory: &Inventory, host: &HostName) -> Profile {
@@ -144,11 +112,6 @@ impl Service {
             Self::Kuboard => kuboard::profile(inventory, host),
             Self::LoadBalancer => load_balancer::profile(inventory, host),
         }
-    }
-
-    /// The manifest entry of a service that a user installed by hand, from its adoption until `up` has replaced its files.
-    pub fn adopted(self) -> String {
-        format!("adopted {}", self.section())
     }
 
     /// Adds the jobs and findings of the service.
@@ -174,20 +137,6 @@ impl Service {
             Self::Kuboard => kuboard::retire(builder),
             Self::Etcd => etcd::retire(builder),
             Self::LoadBalancer => load_balancer::retire(builder),
-        }
-    }
-
-    /// The service of a job, `None` for shared secrets.
-    pub fn of(job: &Job) -> Option<Self> {
-        Self::ALL.into_iter().find(|service| service.stage() == job.stage.0)
-    }
-
-    /// The stage of the service's jobs in a plan.
-    pub fn stage(self) -> &'static str {
-        match self {
-            Self::EtcdProxy => "etcd-proxy",
-            Self::LoadBalancer => "balancer",
-            other => other.section(),
         }
     }
 

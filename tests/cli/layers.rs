@@ -2,10 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};
 
 /// The layers from top to bottom. A folder imports only from lower layers, and from itself.
@@ -23,6 +24,27 @@ const LAYERS: [&[&str]; 12] = [
     &["secret"],
     &["digest"],
 ];
+
+/// The modules of `services` from top to bottom. Each imports only from those after it.
+const FLOORS: [&str; 14] = [
+    "goals",
+    "health",
+    "backup",
+    "clusters",
+    "monitoring",
+    "system",
+    "kuboard",
+    "questdb",
+    "etcd_proxy",
+    "etcd",
+    "load_balancer",
+    "access",
+    "recovery",
+    "common",
+];
+
+/// The methods of `Service` that `services/mod.rs` dispatches to every service, with their number of arguments.
+const DISPATCHED: [(&str, usize); 4] = [("profile", 2), ("plan", 1), ("retire", 1), ("cause", 2)];
 
 /// Folders without side effects.
 const PURE: [&str; 16] = [
@@ -78,6 +100,7 @@ const MAX_TEST_LINES: usize = 600;
 #[derive(Default)]
 struct Names {
     found: BTreeSet<String>,
+    dispatches: bool,
 }
 
 impl Names {
@@ -122,7 +145,16 @@ impl<'ast> Visit<'ast> for Names {
         if let Some(name) = call.path.segments.last() {
             self.found.insert(format!("{}!", name.ident));
         }
+        let arguments = call.parse_body_with(Punctuated::<syn::Expr, syn::Token![,]>::parse_terminated);
+        for argument in arguments.iter().flatten() {
+            self.visit_expr(argument);
+        }
         visit::visit_macro(self, call);
+    }
+
+    fn visit_expr_method_call(&mut self, call: &'ast syn::ExprMethodCall) {
+        self.dispatches |= DISPATCHED.contains(&(&call.method.to_string(), call.args.len()));
+        visit::visit_expr_method_call(self, call);
     }
 }
 
@@ -191,42 +223,64 @@ fn folders_import_only_from_lower_layers() {
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
-/// What each module of `services` imports from the others. Remove entries; the planner orders new work.
-#[test]
-fn services_import_only_the_listed_ones() {
-    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
-        let Ok(inner) = path.strip_prefix("src/services") else { continue };
-        let own = inner.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
-        let mut names = Names::default();
-        names.visit_file(&syn::parse_file(&fs::read_to_string(&path).unwrap()).unwrap());
-        let used = names.found.iter().filter_map(|name| name.split_once("services::")?.1.split("::").next());
-        let others = used.filter(|other| *other != own && Path::new("src/services").join(other).is_dir());
-        for other in others {
-            imports.entry(own.to_owned()).or_default().insert(other.to_owned());
+/// The first name below `services` in a path that `module` uses: `etcd` for `super::super::etcd::UNIT` in `kuboard::plan`.
+fn below_services<'a>(module: &[&'a str], path: &'a str) -> Option<&'a str> {
+    let mut absolute = [&["services"], module].concat();
+    for segment in path.split("::") {
+        match segment {
+            "crate" => absolute.clear(),
+            "super" => drop(absolute.pop()),
+            name => absolute.push(name),
         }
     }
-    let lines: String = imports
-        .into_iter()
-        .map(|(own, others)| format!("{own}: {}\n", Vec::from_iter(others).join(" ")))
-        .collect();
-    expect_test::expect![[r#"
-        access: etcd_proxy kuboard
-        adoption: backup etcd kuboard questdb
-        backup: clusters etcd etcd_proxy kuboard questdb
-        clusters: etcd kuboard load_balancer
-        down: access backup etcd etcd_proxy kuboard load_balancer monitoring questdb recovery system
-        etcd: access recovery
-        etcd_proxy: etcd
-        exec: etcd etcd_proxy health kuboard load_balancer questdb
-        health: etcd kuboard load_balancer questdb
-        kuboard: clusters etcd etcd_proxy load_balancer
-        load_balancer: kuboard
-        moving: backup clusters etcd
-        questdb: access etcd load_balancer recovery
-        system: access
-    "#]]
-    .assert_eq(&lines);
+
+    absolute.strip_prefix(&["services"])?.first().copied()
+}
+
+/// The names that a file of `services` takes from a higher floor, or from `services/mod.rs`.
+fn upward_imports(file: &str, source: &str) -> Vec<String> {
+    let module: Vec<&str> = file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
+    let Some(own) = FLOORS.iter().position(|floor| *floor == module[0]) else {
+        return vec![format!("anything before {} is in FLOORS", module[0])];
+    };
+    let mut names = Names::default();
+    names.visit_file(&syn::parse_file(source).unwrap());
+
+    // `Service` is a type of the inventory.
+    let allowed = [&FLOORS[own..], &["Service"]].concat();
+    names.found.retain(|name| below_services(&module, name).is_some_and(|other| !allowed.contains(&other)));
+    if names.dispatches && module[0] != "goals" {
+        names.found.insert("a method of services/mod.rs".to_owned());
+    }
+    Vec::from_iter(names.found)
+}
+
+#[test]
+fn services_import_only_from_lower_floors() {
+    let mut violations = Vec::new();
+    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
+        let file = path.to_str().unwrap().strip_prefix("src/services/");
+        let Some(file) = file.filter(|file| *file != "mod.rs") else { continue };
+        for name in upward_imports(file, &fs::read_to_string(&path).unwrap()) {
+            violations.push(format!("{} may not use {name}", path.display()));
+        }
+    }
+
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+#[test]
+fn every_way_to_a_higher_floor_is_seen() {
+    for (file, source) in [
+        ("etcd/jobs.rs", "use crate::services::{access, kuboard};"),
+        ("etcd/jobs.rs", "use super::super::kuboard::CONTAINER;"),
+        ("etcd/mod.rs", "use super::kuboard;"),
+        ("access.rs", "fn f() { super::effects() }"),
+        ("access.rs", "fn f() { format!(\"{}\", crate::services::etcd::UNIT) }"),
+        ("access.rs", "fn f() { service.profile(inventory, host) }"),
+    ] {
+        assert_eq!(upward_imports(file, source).len(), 1, "{file}: {source}");
+    }
 }
 
 #[test]

@@ -173,7 +173,7 @@ fn all_comments_of_init_are_translated_and_the_settings_stay() {
             && !text.starts_with("kuboard-ha ")
             && !text.contains("  #")
     };
-    missing.extend(untranslated("src/services/moving", is_comment, &COMMENTS));
+    missing.extend(untranslated("src/services/goals/moving", is_comment, &COMMENTS));
 
     Language::Chinese.select();
     let cases = files("tests/import_cases")

@@ -11,7 +11,8 @@ use crate::facts::model::{Address, Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
-use crate::services::{Service, etcd_proxy};
+use crate::services::Service;
+use crate::services::common::names::{PROXY_BRIDGE, proxy_network};
 use crate::template;
 
 /// Names of entries that are not hosts. Host names contain no spaces.
@@ -20,7 +21,7 @@ const CONTAINERS: &str = "containers on this host";
 
 /// Interfaces of container engines, Kubernetes and hypervisors. Other hosts never see their addresses.
 const VIRTUAL: [&str; 9] =
-    ["docker", "veth", "podman", "cni", "virbr", "flannel", "cali", "kube", etcd_proxy::BRIDGE];
+    ["docker", "veth", "podman", "cni", "virbr", "flannel", "cali", "kube", PROXY_BRIDGE];
 
 /// The networks that may connect, by the name of their owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -166,14 +167,14 @@ const BRIDGE: &str = "docker0";
 
 /// The network interface of the replica's containers.
 pub fn container_bridge(inventory: &Inventory) -> &'static str {
-    if inventory.uses_etcd_proxy() { etcd_proxy::BRIDGE } else { BRIDGE }
+    if inventory.uses_etcd_proxy() { PROXY_BRIDGE } else { BRIDGE }
 }
 
 /// The networks of the replica's container, which is on Docker's default bridge if it needs no proxy to etcd. Without a bridge: the network that Docker will choose, which is the first
 /// from 172.17.0.0/16 to 172.31.0.0/16 in which the host has no address.
 pub fn container_networks(inventory: &Inventory, observed: &HostFacts) -> BTreeSet<Network> {
     if inventory.uses_etcd_proxy() {
-        return BTreeSet::from([etcd_proxy::network()]);
+        return BTreeSet::from([proxy_network()]);
     }
     if has_bridge(inventory, observed) {
         return observed

@@ -10,7 +10,7 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::services::Service;
-use crate::services::kuboard;
+use crate::services::common::names::CONTAINER;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -154,7 +154,7 @@ fn check(builder: &mut PlanBuilder<'_>, service: Service, client: &HostName, res
     let observed = service.hosts(inventory).iter().filter(|host| builder.observed.host(host).is_some());
     let targets: Vec<String> =
         observed.map(|host| format!("{host}={}={port}", inventory.address(host))).collect();
-    let container = if inventory.kuboard.hosts.contains(client) { kuboard::CONTAINER } else { "" };
+    let container = if inventory.kuboard.hosts.contains(client) { CONTAINER } else { "" };
     let args = [
         ("service", service.title().to_owned()),
         ("targets", targets.join(" ")),

@@ -10,7 +10,8 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::services::backup::{MOMENT, SCRIPT, STAGE, audit_log, members};
-use crate::services::{data_history, etcd, users_prefix};
+use crate::services::common::usage::{data_history, users_prefix};
+use crate::services::etcd;
 use crate::shell::{Procedure, TITLE};
 
 const NAME_INSTALLATION: &str = "backup.installation";

@@ -6,8 +6,9 @@ use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::services::backup::{STAGE, age};
+use crate::services::common::usage::{data_history, hosts_that_served, users_are_expected};
 use crate::services::etcd::{self, ClusterState};
-use crate::services::{clusters, data_history, hosts_that_served, kuboard, users_are_expected};
+use crate::services::{clusters, kuboard};
 
 /// The code of the finding about lost data.
 pub(crate) const DATA_LOST: &str = "etcd.data-lost";

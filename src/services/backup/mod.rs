@@ -35,7 +35,7 @@ use crate::template;
 
 pub use crate::facts::backup::age;
 pub use crate::facts::lineage::NEWEST;
-pub use crate::services::users_prefix;
+pub use crate::services::common::usage::users_prefix;
 pub(crate) use last::{before_stop, was_taken_before_stop};
 pub use list::{all, find, folder};
 pub(crate) use loss::{DATA_LOST, check_data};

@@ -9,7 +9,8 @@ use crate::facts::model::HostFacts;
 use crate::facts::probe::http::{answer, number};
 use crate::facts::requests::{FactRequests, HttpRequest, Probe};
 use crate::inventory::Inventory;
-use crate::services::{etcd_proxy, stores_users};
+use crate::services::common::usage::stores_users;
+use crate::services::etcd_proxy;
 use crate::shell::Procedure;
 
 const NAME: &str = "backup.present";

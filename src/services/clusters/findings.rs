@@ -170,15 +170,6 @@ fn left_inventory(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>) {
     builder.find(Finding::cluster(Severity::Note, "kubernetes.left-inventory", message).hint(hint));
 }
 
-/// Reports an old container that publishes its agent port for UDP. Kuboard offered this protocol for imports before v3.1.2.0.
-pub(crate) fn udp_agents(host: &HostName) -> Finding {
-    let message = "The present Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters that were imported \
-                   before Kuboard v3.1.2.0 may use UDP and lose their connection.";
-    let hint =
-        "if you have such a cluster, import it again on Kuboard's web page. Later imports need nothing";
-    Finding::on(host, Severity::Warning, "kubernetes.udp-agents", message).hint(hint)
-}
-
 /// Reports client certificates that have expired or expire soon. `now` is the time since 1970.
 pub fn expired_certificates(inventory: &Inventory, now: Duration) -> Vec<Finding> {
     let finding = |(name, pem): (&String, &String)| {

@@ -15,7 +15,8 @@ use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::{Service, etcd, hosts_that_served, kuboard};
+use crate::services::common::usage::hosts_that_served;
+use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, SUPPLIED, TITLE};
 
 pub(super) const STAGE: &str = "clusters";

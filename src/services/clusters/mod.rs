@@ -10,16 +10,16 @@ mod restart;
 
 pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
-pub(crate) use findings::udp_agents;
 pub use import::{effects, plan};
 pub use probe::requests;
 
 use crate::facts::manifest::IMPORTED;
-use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::Reason;
 use crate::secret::SecretId;
+use crate::services::common::names::PENDING;
+pub use crate::services::common::names::is_importing;
 
 /// The credentials of these clusters, as [`crate::shell::SUPPLIED`] lists them.
 fn credentials<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
@@ -29,14 +29,6 @@ fn credentials<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
 /// The manifest entry on the host of the replica that imported a cluster: [`PENDING`], or the fingerprint of its kubeconfig.
 fn entry(name: &str) -> String {
     format!("{IMPORTED}{name}")
-}
-
-/// The value of [`entry`] while the import file is in the container.
-const PENDING: &str = "pending";
-
-/// Whether the container on this host may have the import file.
-pub fn is_importing(observed: &HostFacts) -> bool {
-    observed.manifest.iter().any(|(entry, value)| entry.starts_with(IMPORTED) && value == PENDING)
 }
 
 /// Removes the records of finished imports. They describe data that was replaced, so `up` must import missing clusters again.

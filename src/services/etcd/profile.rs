@@ -6,7 +6,7 @@ use crate::inventory::ports::ports_of;
 use crate::inventory::{Inventory, Service};
 use crate::profile::{Endpoint, Folder, Profile};
 use crate::resource::HostName;
-use crate::services::{MIB, state_folder};
+use crate::services::common::{MIB, state_folder};
 
 /// The profile of the member on `host`.
 pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {

@@ -92,7 +92,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         next: None,
     };
     let others = Procedure::new("etcd.others", OTHERS, [("own", peer_url(inventory, host))]);
-    let users = if crate::services::stores_users(inventory) { ANY_USER } else { ANY_OBJECT };
+    let users = if crate::services::common::usage::stores_users(inventory) { ANY_USER } else { ANY_OBJECT };
     // One member is enough, and reading the clusters takes time.
     let agents = (etcd.hosts.first() == Some(host))
         .then(|| (cluster_agents::procedure(inventory), read_connections as Parser));

@@ -14,8 +14,8 @@ mod schemes;
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, ports_of};
 use crate::inventory::{Inventory, Service};
 use crate::profile::Profile;
-use crate::resource::{HostName, Network};
-use crate::services::{MIB, state_folder};
+use crate::resource::HostName;
+use crate::services::common::{MIB, state_folder};
 
 pub use causes::cause;
 pub(crate) use causes::managed_cause;
@@ -27,18 +27,10 @@ pub(crate) use requests::ready;
 pub use requests::requests;
 pub(crate) use schemes::{await_member, is_for_managed_etcd, reconfigure};
 
+pub use crate::services::common::names::{PROXY_BRIDGE as BRIDGE, proxy_network as network};
+
 /// The Docker network of the replica.
 pub const NETWORK: &str = "kuboard-etcd";
-/// The network interface of [`NETWORK`]. Kubernetes' network plugins ignore interfaces with this prefix.
-pub const BRIDGE: &str = "br-kuboard";
-/// Room for the host and five containers; Docker needs at least two addresses.
-const PREFIX: u8 = 29;
-
-/// The addresses of [`NETWORK`].
-pub fn network() -> Network {
-    Network::of(ETCD_PROXY_ADDRESS, PREFIX)
-}
-
 /// The address of the proxy for `KUBOARD_ETCD_ENDPOINTS`.
 pub fn endpoint() -> String {
     format!("{ETCD_PROXY_ADDRESS}:{ETCD_PROXY_PORT}")

@@ -6,7 +6,7 @@ use crate::event::Cause;
 use crate::facts::health::TableFault;
 use crate::facts::{Facts, Observed};
 use crate::inventory::{Inventory, Service};
-use crate::services::hosts_that_served;
+use crate::services::common::usage::hosts_that_served;
 use crate::services::questdb::{USER, probe};
 use crate::shell::{Procedure, TITLE};
 

@@ -5,7 +5,8 @@ use crate::inventory::Inventory;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Severity};
 use crate::secret::Secret;
-use crate::services::{etcd, hosts_that_served, stores_users};
+use crate::services::common::usage::{hosts_that_served, stores_users};
+use crate::services::etcd;
 
 /// Reports such a password. It blocks only if a new Kuboard would certainly store another one.
 pub(crate) fn check_admin_password(

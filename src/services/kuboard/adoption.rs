@@ -13,10 +13,10 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::{Fingerprint, Secret, SecretId};
+use crate::services::Service;
 use crate::services::kuboard::content::{agent_endpoints, etcd_endpoints};
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
 use crate::services::kuboard::plan::STAGE;
-use crate::services::{Service, clusters};
 use crate::shell::{Procedure, TITLE};
 
 /// The name of the step that takes a container over.
@@ -47,7 +47,7 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
         found.push(host.clone());
         let replica = facts.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref());
         if replica.is_some_and(|replica| replica.publishes_udp) {
-            builder.find(clusters::udp_agents(host));
+            builder.find(udp_agents(host));
         }
         let why = match replica {
             Some(replica) => refusal(builder.inventory, replica),
@@ -60,6 +60,15 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
         }
     }
     found
+}
+
+/// Reports an old container that publishes its agent port for UDP. Kuboard offered this protocol for imports before v3.1.2.0.
+pub(crate) fn udp_agents(host: &HostName) -> Finding {
+    let message = "The present Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters that were imported \
+                   before Kuboard v3.1.2.0 may use UDP and lose their connection.";
+    let hint =
+        "if you have such a cluster, import it again on Kuboard's web page. Later imports need nothing";
+    Finding::on(host, Severity::Warning, "kubernetes.udp-agents", message).hint(hint)
 }
 
 /// Why the inventory does not describe this replica.

@@ -7,7 +7,7 @@ use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
-use crate::services::clusters::is_importing;
+use crate::services::common::names::is_importing;
 
 /// The code for a server that waits for etcd at its start.
 pub(crate) const NO_ETCD: &str = "kuboard.no-etcd";

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::facts::model::HostFacts;
-use crate::inventory::Inventory;
 use crate::inventory::model::Kuboard;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::plan::builder::PlanBuilder;
@@ -221,15 +220,6 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
         };
         had_role.then(|| observed.secrets.keys().filter(is_ours).cloned().collect())
     });
-}
-
-/// Commands that remove a replica and all secrets of the cluster from a machine; the data directory stays.
-pub fn removal_command(inventory: &Inventory) -> String {
-    format!(
-        "  docker rm -f {CONTAINER}; systemctl disable {BOOT_UNIT}\n  rm -rf {ENV_FILE} {} {}/secrets",
-        folder_key(inventory),
-        manual::state(inventory)
-    )
 }
 
 /// What a rotation of the secrets means for people and clusters.

@@ -12,9 +12,9 @@ use crate::inventory::{Inventory, callback_url, callback_variable};
 use crate::render::{RenderError, Template, render};
 use crate::resource::{Content, HostName};
 use crate::secret::SecretId;
+use crate::services::common::usage::login_type;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, socket};
-use crate::services::kuboard::requests::login_type;
 use crate::template;
 
 const ENV: Template = template!("kuboard/kuboard.env");

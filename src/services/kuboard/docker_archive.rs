@@ -21,7 +21,7 @@ use crate::plan::model::{Reason, Risk, Severity, UnitChange};
 use crate::profile::Folder;
 use crate::render::{RenderError, render};
 use crate::resource::{Arch, Artifact};
-use crate::services::MIB;
+use crate::services::common::MIB;
 use crate::template;
 
 pub(super) const HOME: &str = "/opt/kuboard-ha/docker";

@@ -24,12 +24,13 @@ mod shutdown;
 mod store;
 
 pub(crate) use admin_password::check_admin_password;
+pub(crate) use adoption::udp_agents;
 pub use adoption::{adopt, by_hand};
 pub use agents::{agent_addresses, agent_command, has_agent, lost_agents};
 pub use causes::cause;
 pub(crate) use causes::{NO_ETCD, missing_rules};
 pub(crate) use causes_pull::{pull_cause, registry_unreachable};
-pub use check::{removal_command, retire};
+pub use check::retire;
 pub(crate) use docker_archive::{CONTAINERD_UNIT, folder as docker_folder};
 pub use effects::effects;
 pub(crate) use etcd_watch::UNIT as WATCH_UNIT;
@@ -41,8 +42,11 @@ pub use profile::profile;
 pub use replica::{renew, serves_on_other_ports, stop};
 pub(crate) use replica::{runs, serves};
 pub(crate) use requests::{PROCESSES, reconnected};
-pub use requests::{changes_login_type, login_type, ready, requests};
+pub use requests::{ready, requests};
 pub(crate) use shutdown::{
     docker_requests, is_part_of_docker, keeps_docker, shut_down, uninstall, uninstall_docker,
 };
 pub(crate) use store::{has_moved, needs_former_proxy, other_store};
+
+pub use crate::services::common::names::removal_command;
+pub use crate::services::common::usage::{changes_login_type, login_type};

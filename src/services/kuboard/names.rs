@@ -8,28 +8,19 @@ use crate::plan::manual;
 use crate::plan::model::ContainerSpec;
 use crate::resource::HostName;
 use crate::secret::SecretId;
+pub use crate::services::common::names::{BOOT_UNIT, CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
 use crate::services::etcd_proxy;
 
-/// The container's name.
-pub const CONTAINER: &str = "kuboard";
-/// The container's environment.
-pub const ENV_FILE: &str = "/etc/kuboard.env";
 /// Tells `kuboard-admin` in the container where etcd is.
 pub const ADMIN_FILE: &str = "/etc/kuboard-admin.yaml";
 /// Docker's unit.
 pub const DOCKER_UNIT: &str = "docker.service";
 /// Docker's package, by its Debian name.
 pub const DOCKER_PACKAGE: &str = "docker.io";
-/// The unit that starts the container at boot if Docker could not.
-pub const BOOT_UNIT: &str = "kuboard-boot.service";
 /// The file of [`BOOT_UNIT`].
 pub const BOOT_FILE: &str = "/etc/systemd/system/kuboard-boot.service";
 /// The owner of a replica's data directory.
 pub const FOLDER_OWNER: &str = "root:root";
-/// Manifest entry of a host on which a replica has worked: `yes`, or [`REPLACED`].
-pub const SERVED: &str = "kuboard served";
-/// Value of [`SERVED`] after a working container was replaced, until the new one passes its check.
-pub const REPLACED: &str = "before";
 /// The port of the web server inside the image.
 pub const IMAGE_PORT: u16 = 80;
 /// The agent port inside the image. `KUBOARD_AGENT_SERVER_TCP_PORT` names only the port on the host.
@@ -49,11 +40,6 @@ const KILLED_FIRST: &str = "--oom-score-adj=500";
 const STOP_LIMIT: &str = "--stop-timeout=1";
 /// Ends a connection 13 s after its peer has stopped acknowledging data. The kernel's default is 15 min.
 const TCP_RETRIES: &str = "--sysctl=net.ipv4.tcp_retries2=5";
-
-/// The agent key in the data directory, where containers that kuboard-ha did not create keep it.
-pub fn folder_key(inventory: &Inventory) -> String {
-    format!("{}/kuboard_agent_key", inventory.kuboard.data_dir)
-}
 
 /// `10.0.0.1:80`, `[fd00::1]:80`.
 pub fn socket(ip: IpAddr, port: u16) -> String {

@@ -6,7 +6,7 @@ use crate::inventory::ports::{QUESTDB_PORT, ports_of};
 use crate::inventory::{Inventory, Service};
 use crate::profile::{Endpoint, Folder, Profile};
 use crate::resource::HostName;
-use crate::services::{GIB, MIB};
+use crate::services::common::{GIB, MIB};
 
 /// The profile of the replica on `host`.
 pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {

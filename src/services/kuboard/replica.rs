@@ -11,7 +11,7 @@ use crate::plan::effects::recorded_key;
 use crate::plan::model::{Action, ContainerChange, JobId, Reason, Risk};
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
-use crate::services::clusters::is_importing;
+use crate::services::common::names::is_importing;
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, REPLACED, SERVED, container,
 };

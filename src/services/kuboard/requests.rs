@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use crate::facts::model::Facts;
 use crate::facts::probe::docker_settings;
 use crate::facts::requests::{DockerRequest, FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
@@ -10,6 +9,7 @@ use crate::inventory::model::EnvValue;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::resource::HostName;
 use crate::secret::SecretId;
+use crate::services::common::usage::login_type;
 use crate::services::kuboard::causes::not_serving;
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, IMAGE_AGENT_PORT, folder_key,
@@ -121,24 +121,6 @@ fn arguments(
         ("questdb_port", QUESTDB_PORT.to_string()),
         ("login", login_type(inventory).to_owned()),
     ])
-}
-
-/// Who checks passwords: `default` for Kuboard itself, or a service such as `ldap`.
-pub fn login_type(inventory: &Inventory) -> &str {
-    match inventory.kuboard.env.get("KUBOARD_LOGIN_TYPE") {
-        Some(EnvValue::Text(kind)) => kind,
-        _ => "default",
-    }
-}
-
-/// Whether a replica still runs with another login type than the inventory.
-pub fn changes_login_type(inventory: &Inventory, facts: &Facts) -> bool {
-    let texts = inventory.kuboard.hosts.iter().filter_map(|host| facts.host(host)?.own_text(ENV_FILE));
-    let found = |text: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix("KUBOARD_LOGIN_TYPE="));
-        line.unwrap_or("default") != login_type(inventory)
-    };
-    texts.into_iter().any(found)
 }
 
 /// The secrets that the user supplies in `kuboard.env`.

@@ -13,7 +13,7 @@ use crate::plan::model::{Finding, JobId, Severity};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::kuboard;
+use crate::services::common::names::removal_command;
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
@@ -110,7 +110,7 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
             );
             let hint = format!(
                 "to remove the replica and the secrets, run on {name}:\n{}",
-                kuboard::removal_command(builder.inventory)
+                removal_command(builder.inventory)
             );
             Finding::cluster(Severity::Warning, "kuboard.gone", message).hint(hint)
         })

@@ -5,7 +5,7 @@ use crate::inventory::ports::ports_of;
 use crate::inventory::{Inventory, Service};
 use crate::profile::{Folder, Profile};
 use crate::resource::HostName;
-use crate::services::{GIB, MIB, state_folder};
+use crate::services::common::{GIB, MIB, state_folder};
 
 /// The profile of QuestDB on `host`.
 pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {

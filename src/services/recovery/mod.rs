@@ -73,10 +73,12 @@ pub(crate) fn doors(service: Service, profile: &Profile) -> BTreeSet<(&'static s
 }
 
 /// Adds what to observe. Call it after Kuboard's requests, which find Docker's data directory.
-pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
-    let services = Service::on(inventory, host).into_iter();
-    let profiles: Vec<(Service, Profile)> =
-        services.map(|service| (service, service.profile(inventory, host))).collect();
+pub(crate) fn requests(
+    inventory: &Inventory,
+    host: &HostName,
+    profiles: &[(Service, Profile)],
+    requests: &mut FactRequests,
+) {
     if profiles.is_empty() {
         return;
     }

@@ -7,7 +7,7 @@ use kuboard_ha::resource::Content;
 
 use super::in_every_shell;
 
-const ORIGINALS: &str = include_str!("../../../src/services/down/originals.sh");
+const ORIGINALS: &str = include_str!("../../../src/services/goals/down/originals.sh");
 
 #[test]
 fn file_of_a_package_is_restored_but_not_that_of_another_cluster() {

@@ -10,8 +10,9 @@ use crate::plan::goal::{BackupArchive, Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::services::backup::{hosts, members, objects};
+use crate::services::common::usage::users_are_expected;
 use crate::services::etcd::{self, ClusterState};
-use crate::services::{kuboard, users_are_expected};
+use crate::services::kuboard;
 
 pub(super) enum RestoreDecision<'d> {
     /// No restore is requested or unfinished.

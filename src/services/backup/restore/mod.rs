@@ -16,7 +16,8 @@ use crate::inventory::Inventory;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Finding;
-use crate::services::{data_history, etcd};
+use crate::services::common::usage::data_history;
+use crate::services::etcd;
 
 use decision::{RestoreDecision, decide};
 
@@ -63,7 +64,8 @@ pub fn restore(builder: &mut PlanBuilder<'_>) {
 /// name. A repetition becomes a plain `up`, with the finding that says so.
 pub(crate) fn resolve(inventory: &Inventory, facts: &Facts, goal: Goal) -> (Goal, Option<Finding>) {
     let Some(mut request) = goal.restore() else { return (goal, None) };
-    let builder = PlanBuilder::new(inventory, facts, crate::services::effects, &goal);
+    // The decision adds no step, so it needs no effects.
+    let builder = PlanBuilder::new(inventory, facts, |_, _, _, _| {}, &goal);
     let history = data_history(inventory, facts);
     let newest = match decide(&builder, &history, Some(&request)) {
         RestoreDecision::Repeated(subject) => {

@@ -7,7 +7,8 @@ use crate::facts::operations::{OperationKind, OperationRecord};
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
-use crate::services::{data_history, etcd};
+use crate::services::common::usage::data_history;
+use crate::services::etcd;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum MigrationDecision {

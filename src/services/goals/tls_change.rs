@@ -3,11 +3,11 @@
 //! Members change the scheme of their client port one after another. Meanwhile the replicas use the proxies on their hosts, which try both
 //! schemes. So the replicas move to the proxies before TLS is turned on, and leave them after it is turned off.
 
-use super::etcd::tls::{self, switch};
-use super::{etcd_proxy, kuboard};
 use crate::inventory::EtcdTls;
 use crate::plan::builder::{Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, Job, JobId, Plan, Severity, Step, UnitChange};
+use crate::services::etcd::tls::{self, switch};
+use crate::services::{etcd_proxy, kuboard};
 
 /// Adds the jobs of a change after which the replicas connect to the members directly.
 pub(crate) fn before_replicas(builder: &mut PlanBuilder<'_>) {

@@ -20,7 +20,7 @@ use crate::inventory::release::{NoDigest, etcd_artifact, intermediate_etcd};
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::resource::{Arch, Artifact, HostName, ResourceId};
-use crate::services::{backup, clusters, etcd};
+use crate::services::{backup, etcd, kuboard};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use decision::{MigrationDecision, decide};
@@ -143,7 +143,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
     if container.is_some() || !observed.manifest.contains_key(MIGRATED_CONTAINER) {
         builder.find(findings::announcement(host, found));
         if found.publishes_udp {
-            builder.find(clusters::udp_agents(host));
+            builder.find(kuboard::udp_agents(host));
         }
     }
     let Some((programs, installed)) = install_etcd(builder, host) else { return };

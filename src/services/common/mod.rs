@@ -1,0 +1,14 @@
+//! The lowest floor: what several services must agree on. It imports no service.
+
+pub(crate) mod names;
+pub(crate) mod usage;
+
+use crate::profile::Folder;
+
+pub(crate) const MIB: u64 = 1 << 20;
+pub(crate) const GIB: u64 = 1 << 30;
+
+/// The directory with the records and secrets of the cluster, and with archives until they are installed.
+pub(crate) fn state_folder(needs: u64) -> Folder {
+    Folder { path: "/var/lib/kuboard-ha".to_owned(), needs, grows_to: needs, ..Folder::default() }
+}

@@ -1,0 +1,72 @@
+//! Names that a service shares with those on lower floors.
+
+use crate::facts::HostFacts;
+use crate::facts::manifest::IMPORTED;
+use crate::inventory::ports::ETCD_PROXY_ADDRESS;
+use crate::inventory::{Inventory, Service};
+use crate::plan::manual;
+use crate::plan::model::Job;
+use crate::resource::Network;
+
+/// The name of a replica's container.
+pub const CONTAINER: &str = "kuboard";
+/// The environment of a replica.
+pub const ENV_FILE: &str = "/etc/kuboard.env";
+/// The unit that starts the container at boot if Docker could not.
+pub const BOOT_UNIT: &str = "kuboard-boot.service";
+/// Manifest entry of a host on which a replica has worked: `yes`, or [`REPLACED`].
+pub const SERVED: &str = "kuboard served";
+/// Value of [`SERVED`] after a working container was replaced, until the new one passes its check.
+pub const REPLACED: &str = "before";
+/// The network interface between a replica and its proxy to etcd. Kubernetes' network plugins ignore interfaces with this prefix.
+pub const PROXY_BRIDGE: &str = "br-kuboard";
+/// Room for the host and five containers; Docker needs at least two addresses.
+pub(crate) const PROXY_PREFIX: u8 = 29;
+
+/// The value of a cluster's entry in the manifest while the import file is in the container.
+pub(crate) const PENDING: &str = "pending";
+
+/// The addresses of [`PROXY_BRIDGE`].
+pub fn proxy_network() -> Network {
+    Network::of(ETCD_PROXY_ADDRESS, PROXY_PREFIX)
+}
+
+/// The agent key in the data directory, where containers that kuboard-ha did not create keep it.
+pub fn folder_key(inventory: &Inventory) -> String {
+    format!("{}/kuboard_agent_key", inventory.kuboard.data_dir)
+}
+
+/// Whether the container on this host may have the import file.
+pub fn is_importing(observed: &HostFacts) -> bool {
+    observed.manifest.iter().any(|(entry, value)| entry.starts_with(IMPORTED) && value == PENDING)
+}
+
+/// Commands that remove a replica and all secrets of the cluster from a machine; the data directory stays.
+pub fn removal_command(inventory: &Inventory) -> String {
+    format!(
+        "  docker rm -f {CONTAINER}; systemctl disable {BOOT_UNIT}\n  rm -rf {ENV_FILE} {} {}/secrets",
+        folder_key(inventory),
+        manual::state(inventory)
+    )
+}
+
+impl Service {
+    /// The manifest entry of a service that a user installed by hand, from its adoption until `up` has replaced its files.
+    pub fn adopted(self) -> String {
+        format!("adopted {}", self.section())
+    }
+
+    /// The service of a job, `None` for shared secrets.
+    pub fn of(job: &Job) -> Option<Self> {
+        Self::ALL.into_iter().find(|service| service.stage() == job.stage.0)
+    }
+
+    /// The stage of the service's jobs in a plan.
+    pub fn stage(self) -> &'static str {
+        match self {
+            Self::EtcdProxy => "etcd-proxy",
+            Self::LoadBalancer => "balancer",
+            other => other.section(),
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Goals that concern several services at once. No service imports them.
+
+pub mod adoption;
+pub(crate) mod down;
+pub(crate) mod exec;
+pub mod moving;
+pub(crate) mod tls_change;
