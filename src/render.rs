@@ -11,7 +11,7 @@ use crate::secret::SecretId;
 const FRAME: char = '\u{1}';
 
 /// A built-in template.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Template {
     /// The path below `templates/`, as in `etcd/etcd.env`.
     pub name: &'static str,
@@ -22,7 +22,7 @@ pub struct Template {
 /// Names a file below `templates/`, which is read at compile time.
 #[macro_export]
 macro_rules! template {
-    ($name:literal) => {
+    ($name:expr) => {
         $crate::render::Template {
             name: $name,
             text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/templates/", $name, ".j2")),

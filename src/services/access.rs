@@ -14,6 +14,7 @@ use crate::inventory::Inventory;
 use crate::inventory::ports::{Callers, ports_of};
 use crate::resource::{HostName, Network};
 use crate::services::Service;
+use crate::services::common::units;
 
 pub use list::{AccessList, container_bridge, container_networks};
 pub use plan::{admit, restrict};
@@ -21,7 +22,7 @@ pub use plan::{admit, restrict};
 /// nftables rules that users create, with [`PORTS_UNIT`], if systemd cannot filter although the host has cgroup v2.
 pub const PORTS_RULES: &str = "/etc/kuboard-ha-ports.nft";
 /// The unit that loads the packet filter at boot.
-pub const PORTS_UNIT: &str = "kuboard-ha-ports.service";
+pub const PORTS_UNIT: &str = units::PORTS.name;
 
 impl Service {
     /// The services that accept only listed clients: anyone who can connect to etcd can read and change every kubeconfig, and

@@ -11,6 +11,7 @@ use crate::inventory::Inventory;
 use crate::resource::HostName;
 use crate::services::backup::findings::future;
 use crate::services::backup::{age, members, newest_copy};
+use crate::services::common::units;
 
 const DAY: u64 = 24 * 3600;
 /// Seconds for which the first backup may fail for a temporary reason. Both services retry within this time.
@@ -142,7 +143,7 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
     let patience = if newest.is_some() { 2 * interval(inventory) } else { FIRST_RETRY };
     let members = members(inventory).iter().filter_map(|name| Some((name, facts.host(name)?)));
     let failure = worst(members.clone().filter_map(|(name, host)| {
-        service_failure(name, host, "kuboard-ha-backup.service", host.backups.failure.as_ref(), patience)
+        service_failure(name, host, units::BACKUP.name, host.backups.failure.as_ref(), patience)
     }));
     let first_due = members
         .clone()
@@ -242,7 +243,7 @@ fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
     let failure = inventory.questdb.as_ref().and_then(|questdb| {
         let host = facts.host(&questdb.host)?;
         let recorded = host.backups.audit_log_failure.as_ref();
-        service_failure(&questdb.host, host, "kuboard-ha-audit-log.service", recorded, patience)
+        service_failure(&questdb.host, host, units::AUDIT_BACKUP.name, recorded, patience)
     });
     let host =
         inventory.questdb.as_ref().and_then(|questdb| facts.host(&questdb.host)).filter(|_| newest.is_none());

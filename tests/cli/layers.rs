@@ -306,6 +306,37 @@ fn generic_code_names_no_service() {
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
+#[test]
+fn only_the_table_of_units_spells_their_names() {
+    const TABLE: &str = "src/services/common/units.rs";
+    let table = fs::read_to_string(TABLE).unwrap();
+    let names: Vec<&str> = table.split('"').filter(|text| is_unit(text)).collect();
+
+    for folder in fs::read_dir("templates").unwrap() {
+        for file in fs::read_dir(folder.unwrap().path()).unwrap() {
+            let path = file.unwrap().path();
+            let name = path.file_stem().unwrap().to_str().unwrap();
+            assert!(!is_unit(name) || names.contains(&name), "add {name} to {TABLE}");
+        }
+    }
+
+    let mut code = String::new();
+    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
+        let source = fs::read_to_string(path).unwrap();
+        let lines = source
+            .lines()
+            .take_while(|line| !["mod tests {", "mod samples {"].iter().any(|start| line.ends_with(start)));
+        code.extend(lines.filter(|line| !line.trim_start().starts_with("//")));
+    }
+    for name in names {
+        assert_eq!(code.matches(name).count(), 1, "take {name} from {TABLE}");
+    }
+}
+
+fn is_unit(name: &str) -> bool {
+    name.rsplit_once('.').is_some_and(|(_, kind)| ["service", "timer"].contains(&kind))
+}
+
 /// The number of lines that are neither blank nor a comment.
 fn lines_of_code(path: &Path) -> usize {
     let source = fs::read_to_string(path).unwrap();

@@ -16,11 +16,12 @@ use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
 use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
 use crate::template;
 
 const SCRIPT: &str = "/opt/kuboard-ha/filter-ports";
-const UNIT_FILE: &str = "/etc/systemd/system/kuboard-ha-ports.service";
+const UNIT_FILE: &str = units::PORTS.file;
 const PACKAGE: &str = "nftables";
 const LOAD: &str = "access.load-filter";
 const MOMENT: Duration = Duration::from_secs(30);
@@ -81,7 +82,7 @@ fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
     let lists: Vec<_> =
         services.map(|service| (service.access_file(), service.restricted_ports(inventory))).collect();
     let script = render(template!("access/filter-ports"), &context! { lists => Serde(lists) })?;
-    let unit = render(template!("access/kuboard-ha-ports.service"), &context! { script => SCRIPT })?;
+    let unit = render(units::PORTS.template, &context! { script => SCRIPT })?;
     Ok([FileWanted::new(SCRIPT, 0o755, script), FileWanted::new(UNIT_FILE, 0o644, unit)])
 }
 

@@ -18,13 +18,14 @@ use crate::secret::SecretId;
 use crate::services::backup::{
     FUNCTIONS, MOMENT, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
 };
+use crate::services::common::units;
 use crate::services::questdb;
 use crate::shell::{PGWIRE, quote};
 use crate::template;
 
 pub(super) const SCRIPT: &str = "/opt/kuboard-ha/questdb/backup";
-const SERVICE: &str = "kuboard-ha-audit-log.service";
-const TIMER: &str = "kuboard-ha-audit-log.timer";
+const SERVICE: &str = units::AUDIT_BACKUP.name;
+const TIMER: &str = units::AUDIT_BACKUP_TIMER.name;
 
 /// QuestDB, if the inventory asks for backups of it.
 pub fn wanted(inventory: &Inventory) -> Option<&Questdb> {
@@ -121,8 +122,8 @@ fn files(inventory: &Inventory, questdb: &Questdb, directory: &str) -> Result<[F
         is_copied => inventory.backup.copy_to.is_some(),
         copy_script => off_site::SCRIPT,
     };
-    let service = render(template!("backup/kuboard-ha-audit-log.service"), &values)?;
-    let timer = render(template!("backup/kuboard-ha-audit-log.timer"), &values)?;
+    let service = render(units::AUDIT_BACKUP.template, &values)?;
+    let timer = render(units::AUDIT_BACKUP_TIMER.template, &values)?;
     Ok([
         script_file(SCRIPT, render(template!("backup/audit-log"), &values)?),
         FileWanted::new(&unit_file(SERVICE), 0o644, service),

@@ -29,6 +29,7 @@ use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
@@ -46,8 +47,8 @@ pub(crate) use restore::{resolve, returned_members, undo};
 
 pub(crate) const STAGE: &str = "backup";
 const SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";
-const SERVICE: &str = "kuboard-ha-backup.service";
-const TIMER: &str = "kuboard-ha-backup.timer";
+const SERVICE: &str = units::BACKUP.name;
+const TIMER: &str = units::BACKUP_TIMER.name;
 
 /// Functions that all scripts on the hosts share.
 const FUNCTIONS: &str = concat!(
@@ -316,8 +317,8 @@ fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 3], Rend
         None => render(template!("backup/backup"), &values)?,
     };
     let script = script_file(SCRIPT, script);
-    let service = render(template!("backup/kuboard-ha-backup.service"), &values)?;
-    let timer = render(template!("backup/kuboard-ha-backup.timer"), &values)?;
+    let service = render(units::BACKUP.template, &values)?;
+    let timer = render(units::BACKUP_TIMER.template, &values)?;
     Ok([
         script,
         FileWanted::new(&unit_file(SERVICE), 0o644, service),

@@ -1,6 +1,7 @@
 //! The lowest floor: what several services must agree on. It imports no service.
 
 pub(crate) mod names;
+pub(crate) mod units;
 pub(crate) mod usage;
 
 use crate::profile::Folder;

@@ -7,13 +7,14 @@ use crate::inventory::{Inventory, Service};
 use crate::plan::manual;
 use crate::plan::model::Job;
 use crate::resource::Network;
+use crate::services::common::units;
 
 /// The name of a replica's container.
 pub const CONTAINER: &str = "kuboard";
 /// The environment of a replica.
 pub const ENV_FILE: &str = "/etc/kuboard.env";
 /// The unit that starts the container at boot if Docker could not.
-pub const BOOT_UNIT: &str = "kuboard-boot.service";
+pub const BOOT_UNIT: &str = units::BOOT.name;
 /// Manifest entry of a host on which a replica has worked: `yes`, or [`REPLACED`].
 pub const SERVED: &str = "kuboard served";
 /// Value of [`SERVED`] after a working container was replaced, until the new one passes its check.

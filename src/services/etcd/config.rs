@@ -12,6 +12,7 @@ use crate::inventory::{Inventory, Service};
 use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName};
+use crate::services::common::units;
 use crate::template;
 
 /// Defaults that the inventory may change, sorted by name. All but the quota are from the Kuboard manual.
@@ -92,7 +93,7 @@ pub(super) fn member_unit(inventory: &Inventory) -> Result<Content, RenderError>
 
 fn unit_with(inventory: &Inventory, assertion: Value) -> Result<Content, RenderError> {
     let data_dir = inventory.etcd.data_dir.replace('%', "%%");
-    render(template!("etcd/etcd.service"), &context! { cluster => &inventory.cluster, data_dir, ..assertion })
+    render(units::ETCD.template, &context! { cluster => &inventory.cluster, data_dir, ..assertion })
 }
 
 /// The file that allows a member to start without data.

@@ -60,6 +60,7 @@ use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
+use crate::services::common::units;
 
 use member_view::MemberView;
 
@@ -83,11 +84,11 @@ pub(crate) use upgrade::remember_version;
 pub(crate) use wal::ids as data_ids;
 
 /// The systemd unit.
-pub const UNIT: &str = "etcd.service";
+pub const UNIT: &str = units::ETCD.name;
 /// The environment file.
 pub const ENV_FILE: &str = "/etc/etcd.env";
 /// The unit file.
-pub const UNIT_FILE: &str = "/etc/systemd/system/etcd.service";
+pub const UNIT_FILE: &str = units::ETCD.file;
 /// The folder with all installed versions.
 pub const HOME: &str = "/opt/kuboard-ha/etcd";
 /// The link to the version in use.

@@ -15,6 +15,7 @@ use crate::plan::model::Check;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, Part, SecretForm};
 use crate::secret::SecretId;
+use crate::services::common::units;
 use crate::services::etcd::tls::certificates;
 use crate::template;
 
@@ -22,9 +23,9 @@ use crate::template;
 pub const USER: &str = "kuboard-etcd-proxy";
 const OWNER: &str = "kuboard-etcd-proxy:kuboard-etcd-proxy";
 /// The unit's name.
-pub const UNIT: &str = "kuboard-etcd-proxy.service";
+pub const UNIT: &str = units::ETCD_PROXY.name;
 /// The unit's file.
-pub const UNIT_FILE: &str = "/etc/systemd/system/kuboard-etcd-proxy.service";
+pub const UNIT_FILE: &str = units::ETCD_PROXY.file;
 /// The folder of the other files.
 pub const FOLDER: &str = "/etc/kuboard-etcd-proxy";
 /// HAProxy's configuration.
@@ -71,7 +72,7 @@ pub fn files(
 ) -> Result<Vec<FileWanted>, RenderError> {
     let is_managed = inventory.external_etcd.is_none();
     let unit = context! { user => USER, configuration => CONFIGURATION, has_selinux, is_managed };
-    let unit = render(template!("etcd-proxy/kuboard-etcd-proxy.service"), &unit)?;
+    let unit = render(units::ETCD_PROXY.template, &unit)?;
     let contents = match &inventory.external_etcd {
         Some(etcd) => etcd.tls.as_ref().map(supplied_certificates),
         None => Some(certificates::contents()),

@@ -8,6 +8,7 @@ use crate::event::Cause;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::services::common::names::is_importing;
+use crate::services::common::units;
 
 /// The code for a server that waits for etcd at its start.
 pub(crate) const NO_ETCD: &str = "kuboard.no-etcd";
@@ -40,7 +41,10 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "docker.not-running",
             "Docker is not running.",
-            "start it on the host and read why it stopped:\n  systemctl start docker; journalctl -u docker.service -n 50 --no-pager",
+            format!(
+                "start it on the host and read why it stopped:\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
+                units::DOCKER.name
+            ),
         ));
     }
     // Docker's journal has the same text for rules that it cleans up at its start.

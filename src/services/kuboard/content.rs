@@ -12,13 +12,14 @@ use crate::inventory::{Inventory, callback_url, callback_variable};
 use crate::render::{RenderError, Template, render};
 use crate::resource::{Content, HostName};
 use crate::secret::SecretId;
+use crate::services::common::units;
 use crate::services::common::usage::login_type;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, socket};
 use crate::template;
 
 const ENV: Template = template!("kuboard/kuboard.env");
-const BOOT: Template = template!("kuboard/kuboard-boot.service");
+const BOOT: Template = units::BOOT.template;
 
 /// An entry of `kuboard.env`: either a value or the name of a secret, the other is empty.
 #[derive(Serialize)]

@@ -69,20 +69,21 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
     let unit = observed.units.get(DOCKER_UNIT).and_then(Option::as_ref);
     match unit.map(|unit| unit.active) {
         Some(Active::Active) => {
-            let message = "docker.service is active, but Docker does not answer.".to_owned();
-            let hint = "read its log on the host:\n  journalctl -u docker.service -n 50 --no-pager";
+            let message = format!("{DOCKER_UNIT} is active, but Docker does not answer.");
+            let hint = format!("read its log on the host:\n  journalctl -u {DOCKER_UNIT} -n 50 --no-pager");
             Some(Finding::on(host, Severity::Unknown, "docker.silent", message).hint(hint))
         }
         _ if is_ours => None,
         None => {
-            let message =
-                "The host has a docker command but no docker.service, so containers would not start at boot.";
+            let message = format!(
+                "The host has a docker command but no {DOCKER_UNIT}, so containers would not start at boot."
+            );
             let hint = format!(
                 "if nothing else needs it, remove the package with that command, such as podman-docker. `kuboard-ha up` then \
                  installs Docker:\n  {}",
                 observed.system.remove_command("docker")
             );
-            Some(Finding::on(host, Severity::Blocked, "docker.no-service", message.to_owned()).hint(hint))
+            Some(Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint))
         }
         Some(_) => outdated(host, &observed.system, observed.capabilities.programs.get("dockerd")?),
     }

@@ -22,13 +22,14 @@ use crate::profile::Folder;
 use crate::render::{RenderError, render};
 use crate::resource::{Arch, Artifact};
 use crate::services::common::MIB;
+use crate::services::common::units;
 use crate::template;
 
 pub(super) const HOME: &str = "/opt/kuboard-ha/docker";
 pub(super) const CLIENT: &str = "/usr/local/bin/docker";
-pub(super) const UNIT_FILE: &str = "/etc/systemd/system/docker.service";
-pub(crate) const CONTAINERD_UNIT: &str = "kuboard-ha-containerd.service";
-const CONTAINERD_FILE: &str = "/etc/systemd/system/kuboard-ha-containerd.service";
+pub(super) const UNIT_FILE: &str = units::DOCKER.file;
+pub(crate) const CONTAINERD_UNIT: &str = units::CONTAINERD.name;
+const CONTAINERD_FILE: &str = units::CONTAINERD.file;
 const CONFIGURATION: &str = "/opt/kuboard-ha/docker/containerd.toml";
 /// The files that a start of Docker reads.
 pub(super) const STAMP: [&str; 3] = [UNIT_FILE, CONTAINERD_FILE, CONFIGURATION];
@@ -136,8 +137,8 @@ fn files(directory: &str) -> Result<[FileWanted; 3], RenderError> {
     };
     Ok([
         FileWanted::new(CONFIGURATION, 0o644, render(template!("docker/containerd.toml"), &values)?),
-        FileWanted::new(CONTAINERD_FILE, 0o644, render(template!("docker/containerd.service"), &values)?),
-        FileWanted::new(UNIT_FILE, 0o644, render(template!("docker/docker.service"), &values)?),
+        FileWanted::new(CONTAINERD_FILE, 0o644, render(units::CONTAINERD.template, &values)?),
+        FileWanted::new(UNIT_FILE, 0o644, render(units::DOCKER.template, &values)?),
     ])
 }
 

@@ -14,12 +14,13 @@ use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
+use crate::services::common::units;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
 use crate::services::kuboard::plan::STAGE;
 use crate::template;
 
-pub(crate) const UNIT: &str = "kuboard-etcd-watch.service";
-pub(super) const UNIT_FILE: &str = "/etc/systemd/system/kuboard-etcd-watch.service";
+pub(crate) const UNIT: &str = units::ETCD_WATCH.name;
+pub(super) const UNIT_FILE: &str = units::ETCD_WATCH.file;
 pub(super) const SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
 const STAMP: [&str; 2] = [SCRIPT, UNIT_FILE];
 const LIMIT: Duration = Duration::from_secs(30);
@@ -62,7 +63,7 @@ fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
     };
     Ok([
         FileWanted::new(SCRIPT, 0o644, render(template!("kuboard/etcd-watch"), &values)?),
-        FileWanted::new(UNIT_FILE, 0o644, render(template!("kuboard/kuboard-etcd-watch.service"), &values)?),
+        FileWanted::new(UNIT_FILE, 0o644, render(units::ETCD_WATCH.template, &values)?),
     ])
 }
 

@@ -9,16 +9,17 @@ use crate::plan::model::ContainerSpec;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 pub use crate::services::common::names::{BOOT_UNIT, CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
+use crate::services::common::units;
 use crate::services::etcd_proxy;
 
 /// Tells `kuboard-admin` in the container where etcd is.
 pub const ADMIN_FILE: &str = "/etc/kuboard-admin.yaml";
 /// Docker's unit.
-pub const DOCKER_UNIT: &str = "docker.service";
+pub const DOCKER_UNIT: &str = units::DOCKER.name;
 /// Docker's package, by its Debian name.
 pub const DOCKER_PACKAGE: &str = "docker.io";
 /// The file of [`BOOT_UNIT`].
-pub const BOOT_FILE: &str = "/etc/systemd/system/kuboard-boot.service";
+pub const BOOT_FILE: &str = units::BOOT.file;
 /// The owner of a replica's data directory.
 pub const FOLDER_OWNER: &str = "root:root";
 /// The port of the web server inside the image.

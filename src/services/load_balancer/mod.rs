@@ -24,6 +24,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Severity, Step, UnitChange};
 use crate::plan::retire::NAME as RETIRE;
 use crate::resource::HostName;
+use crate::services::common::units;
 
 pub use address::has_unapplied_address;
 pub use causes::cause;
@@ -44,8 +45,8 @@ pub use strict_audit::users_of_health_page;
 
 pub use crate::inventory::ports::{HEALTH_PORT, TLS_PORT};
 
-pub(crate) const HAPROXY: &str = "haproxy.service";
-pub(crate) const KEEPALIVED: &str = "keepalived.service";
+pub(crate) const HAPROXY: &str = units::HAPROXY.name;
+pub(crate) const KEEPALIVED: &str = units::KEEPALIVED.name;
 const LIVE: &str = "balancer.live";
 const ANSWERS: &str = "balancer.answers";
 const ALONE: &str = "balancer.alone";

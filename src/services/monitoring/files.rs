@@ -13,13 +13,14 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
+use crate::services::common::units;
 use crate::template;
 
 pub(crate) const USER: &str = "kuboard-ha-metrics";
 /// The user has no files.
 pub(crate) const HOME: &str = "/nonexistent";
-pub(crate) const UNIT: &str = "kuboard-ha-metrics.service";
-const UNIT_FILE: &str = "/etc/systemd/system/kuboard-ha-metrics.service";
+pub(crate) const UNIT: &str = units::METRICS.name;
+const UNIT_FILE: &str = units::METRICS.file;
 pub(crate) const CONFIGURATION: &str = "/etc/kuboard-ha-metrics.cfg";
 /// Every file that the process reads at its start, in the order of the stamp.
 pub(super) const STAMP: [&str; 2] = [CONFIGURATION, UNIT_FILE];
@@ -56,7 +57,7 @@ pub(super) fn files(
     };
     let configuration = render(template!("monitoring/haproxy.cfg"), &values)?;
     let values = context! { user => USER, configuration => CONFIGURATION, has_selinux };
-    let unit = render(template!("monitoring/kuboard-ha-metrics.service"), &values)?;
+    let unit = render(units::METRICS.template, &values)?;
     Ok([
         FileWanted { check: Some(CHECK), ..FileWanted::new(CONFIGURATION, 0o644, configuration) },
         FileWanted::new(UNIT_FILE, 0o644, unit),

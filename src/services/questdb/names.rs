@@ -3,15 +3,16 @@
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::inventory::release::{NoDigest, questdb_artifact};
 use crate::resource::{Arch, Artifact};
+use crate::services::common::units;
 
 /// The system user.
 pub const USER: &str = "questdb";
 /// `user:group` of all its data.
 pub const OWNER: &str = "questdb:questdb";
 /// The unit's name.
-pub const UNIT: &str = "questdb.service";
+pub const UNIT: &str = units::QUESTDB.name;
 /// The unit's file.
-pub const UNIT_FILE: &str = "/etc/systemd/system/questdb.service";
+pub const UNIT_FILE: &str = units::QUESTDB.file;
 /// QuestDB's settings, with the password.
 pub const ENV_FILE: &str = "/etc/questdb.env";
 /// QuestDB's kernel settings.

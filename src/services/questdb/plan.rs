@@ -16,6 +16,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, Template, render};
 use crate::resource::{Artifact, Content, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::units;
 use crate::services::etcd;
 use crate::services::questdb::names::{
     CLAIMED, ENV_FILE, JAVA_NEEDED, JAVA_PACKAGE, OWNER, PG_USER, RAISED_LIMITS, SERVED, STAMP, SYSCTL_FILE,
@@ -38,7 +39,7 @@ const RECOVERY: Duration = Duration::from_secs(50);
 /// The folder in the data directory where QuestDB saves its data for a backup.
 pub const BACKUP_FOLDER: &str = "backup";
 
-const UNIT_TEMPLATE: Template = template!("questdb/questdb.service");
+const UNIT_TEMPLATE: Template = units::QUESTDB.template;
 const ENV_TEMPLATE: Template = template!("questdb/questdb.env");
 
 /// Adds jobs and findings.

@@ -1,7 +1,7 @@
 //! Lets every service start again without a person: after a crash, and if an address or a disk is late at boot. The settings are
 //! drop-ins, which systemd applies without a restart.
 
-mod units;
+mod drop_in;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,16 +19,16 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::profile::Profile;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId, Sha256Digest};
+use crate::services::common::units::{self, Unit};
 use crate::shell::{Procedure, TITLE};
-use crate::template;
 
-pub(crate) use units::is_in_home;
-use units::{COMMANDS, PROGRAMS, SCRIPTS, StartedUnit, UNIT_FOLDER};
+pub(crate) use drop_in::is_in_home;
+use drop_in::{COMMANDS, PROGRAMS, SCRIPTS, UNIT_FOLDER, restarted};
 
 const STAGE: &str = "recovery";
 const JOB: &str = "recovery.units";
-pub(crate) const UNIT: &str = "kuboard-ha-disks.service";
-const UNIT_FILE: &str = "/etc/systemd/system/kuboard-ha-disks.service";
+pub(crate) const UNIT: &str = units::DISKS.name;
+const UNIT_FILE: &str = units::DISKS.file;
 /// In `/etc`, because any other directory may be on the disk that is late.
 const SCRIPT: &str = "/etc/kuboard-ha-disks.sh";
 /// All clusters on a host write the same ones.
@@ -42,18 +42,8 @@ pub(crate) fn drop_in(unit: &str) -> String {
 }
 
 /// The units that the roles of a host may need.
-fn possible_units(inventory: &Inventory, host: &HostName) -> Vec<StartedUnit> {
-    let of = |service| match service {
-        Service::Etcd => vec![StartedUnit::Etcd, StartedUnit::Backup, StartedUnit::PacketFilter],
-        Service::Questdb => {
-            vec![StartedUnit::Questdb, StartedUnit::AuditLogBackup, StartedUnit::PacketFilter]
-        }
-        Service::EtcdProxy => inventory.external_etcd.iter().map(|_| StartedUnit::Backup).collect(),
-        Service::Kuboard => vec![StartedUnit::Docker],
-        Service::LoadBalancer => vec![StartedUnit::Haproxy, StartedUnit::Keepalived],
-    };
-    let units: Vec<StartedUnit> = Service::on(inventory, host).into_iter().flat_map(of).collect();
-    StartedUnit::ALL.into_iter().filter(|unit| units.contains(unit)).collect()
+fn possible_units(inventory: &Inventory, host: &HostName) -> Vec<Unit> {
+    restarted().filter(|unit| unit.owner.is_on(inventory, host)).collect()
 }
 
 /// The directories that the services of a host use.
@@ -66,7 +56,7 @@ pub(crate) fn paths(inventory: &Inventory, host: &HostName) -> BTreeSet<String> 
 /// The directories that a user of the service must enter, each after that user.
 pub(crate) fn doors(service: Service, profile: &Profile) -> BTreeSet<(&'static str, &str)> {
     let mut doors = diagnosis::path::doors(profile);
-    let runs_scripts = profile.units.iter().any(|unit| unit == StartedUnit::Keepalived.name());
+    let runs_scripts = profile.units.iter().any(|unit| unit == units::KEEPALIVED.name);
     doors.extend((service == Service::Etcd).then_some((profile.user, COMMANDS)));
     doors.extend(runs_scripts.then_some(("nobody", SCRIPTS)));
     doors
@@ -82,7 +72,7 @@ pub(crate) fn requests(
     if profiles.is_empty() {
         return;
     }
-    let drop_ins = possible_units(inventory, host).into_iter().map(|unit| drop_in(unit.name()));
+    let drop_ins = possible_units(inventory, host).into_iter().map(|unit| drop_in(unit.name));
     requests.files.extend(drop_ins.map(|path| (path, FileRequest::default())));
     requests.files.extend([SCRIPT, UNIT_FILE].map(|path| (path.to_owned(), FileRequest::Hidden)));
     requests.units.insert(UNIT.to_owned(), Vec::new());
@@ -117,19 +107,19 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
     used.retain(|unit| unit.is_used(observed));
     let mut wanted = Vec::new();
     for unit in &used {
-        wanted.push((drop_in(unit.name()), unit.drop_in(inventory, observed)?));
+        wanted.push((drop_in(unit.name), unit.drop_in(inventory, observed)?));
     }
     if !used.is_empty() {
         wanted.push((SCRIPT.to_owned(), Content::text(include_str!("await_disks.sh"))));
-        let unit = render(template!("recovery/kuboard-ha-disks.service"), &context! { script => SCRIPT })?;
+        let unit = render(units::DISKS.template, &context! { script => SCRIPT })?;
         wanted.push((UNIT_FILE.to_owned(), unit));
     }
     wanted.retain(|(path, content)| !is_there(observed, path, content));
-    let unused = StartedUnit::ALL.into_iter().filter(|unit| !used.contains(unit));
+    let unused = restarted().filter(|unit| !used.contains(unit));
     let left: Vec<String> =
-        unused.map(|unit| drop_in(unit.name())).filter(|path| observed.has_written(path)).collect();
+        unused.map(|unit| drop_in(unit.name)).filter(|path| observed.has_written(path)).collect();
     let state = |unit: &str| observed.units.get(unit).and_then(Option::as_ref);
-    let is_unread = used.iter().filter_map(|unit| state(unit.name())).any(|state| state.needs_reload);
+    let is_unread = used.iter().filter_map(|unit| state(unit.name)).any(|state| state.needs_reload);
     let is_disabled = !used.is_empty() && !state(UNIT).is_some_and(|state| state.enabled);
     let is_first = left.is_empty() && !observed.has_written(UNIT_FILE);
     for (path, content) in wanted {
@@ -140,7 +130,7 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
         job.step(ResourceId::new("file", &path), Action::Remove { path }, reason, Risk::None, MOMENT);
     }
     if !job.is_empty() || is_unread || is_disabled {
-        let first_for: Vec<&str> = used.iter().filter(|_| is_first).map(|unit| unit.name()).collect();
+        let first_for: Vec<&str> = used.iter().filter(|_| is_first).map(|unit| unit.name).collect();
         apply(job, if used.is_empty() { "" } else { UNIT }, &first_for);
     }
     Ok(())

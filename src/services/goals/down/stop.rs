@@ -1,5 +1,6 @@
 //! Stops the services so that they stay stopped after a boot: first those that write, last the balancers.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{DownPlanner, is_done};
@@ -11,27 +12,13 @@ use crate::plan::goal::DownExtent;
 use crate::plan::model::{Reason, Risk, UnitChange};
 use crate::plan::retire::Role;
 use crate::resource::{HostName, ResourceId};
-use crate::services::{
-    Service, access, backup, etcd, etcd_proxy, kuboard, load_balancer, monitoring, questdb, recovery,
-};
+use crate::services::common::units::{self, Down, Unit};
+use crate::services::{Service, backup, etcd, etcd_proxy, kuboard, load_balancer};
 
 const STAGE: &str = "stop";
 const UNIT_FOLDER: &str = "/etc/systemd/system/";
 /// QuestDB gets 60 s to write its data, and systemd gives other units 90 s.
 const LIMIT: Duration = Duration::from_mins(3);
-
-/// These have their own place in the order.
-const SERVICES: [&str; 6] = [
-    questdb::UNIT,
-    etcd::UNIT,
-    etcd_proxy::UNIT,
-    monitoring::UNIT,
-    load_balancer::KEEPALIVED,
-    load_balancer::HAPROXY,
-];
-/// These serve nobody by themselves, and other containers may need Docker.
-const STAYING: [&str; 4] =
-    [kuboard::DOCKER_UNIT, kuboard::CONTAINERD_UNIT, access::PORTS_UNIT, recovery::UNIT];
 
 impl DownPlanner<'_, '_> {
     pub(super) fn stop(&mut self) {
@@ -39,7 +26,7 @@ impl DownPlanner<'_, '_> {
         self.record(STAGE, OperationKind::Stop, OperationState::Started);
         self.on_all("down.helpers", STAGE, |job, shutdown| {
             let mut units = job.host().map(own_units).unwrap_or_default();
-            units.retain(|unit| !SERVICES.contains(&unit.as_str()) && !STAYING.contains(&unit.as_str()));
+            units.retain(|unit| stops_first(unit));
             for unit in units {
                 stop_unit(job, &unit, has_stopped(job, shutdown), "it would start a service or a backup");
             }
@@ -49,35 +36,31 @@ impl DownPlanner<'_, '_> {
             kuboard::shut_down(job, has_stopped);
         });
         self.back_up();
-        self.stop_service(
-            "down.questdb",
-            &self.hosts.clone(),
-            questdb::UNIT,
-            "no replica writes to it any more",
-        );
+
+        let placed = units::ALL.iter().filter_map(|unit| match unit.down {
+            Down::At(place, why) => Some(((place, unit.name), (unit, why))),
+            Down::First | Down::Stays => None,
+        });
+        for (unit, why) in placed.collect::<BTreeMap<_, _>>().into_values() {
+            let what = format!("down.{}", unit.log.unwrap_or(unit.name));
+            for hosts in self.groups(unit) {
+                self.stop_service(&what, &hosts, unit.name, why);
+            }
+        }
+        self.record(STAGE, OperationKind::Stop, OperationState::Done);
+    }
+
+    /// The groups of hosts that stop a unit, one group after another.
+    fn groups(&self, unit: &Unit) -> Vec<Vec<HostName>> {
+        let mut hosts = self.hosts.clone();
+        if *unit != units::ETCD {
+            return vec![hosts];
+        }
+
         // Stopped together, the members take 15 s, because the leader waits for a successor.
         let leader = etcd::assess(self.builder.inventory, self.builder.observed).leader;
-        let mut members = self.hosts.clone();
-        members.sort_by_key(|host| Some(host) == leader.as_ref());
-        for member in members {
-            self.stop_service(
-                "down.etcd",
-                &[member],
-                etcd::UNIT,
-                "one member after another, the leader last",
-            );
-        }
-        let hosts = self.hosts.clone();
-        self.stop_service("down.etcd-proxy", &hosts, etcd_proxy::UNIT, "no replica uses it any more");
-        self.stop_service("down.metrics", &hosts, monitoring::UNIT, "the services behind it stop");
-        self.stop_service("down.keepalived", &hosts, load_balancer::KEEPALIVED, "it releases the address");
-        self.stop_service(
-            "down.haproxy",
-            &hosts,
-            load_balancer::HAPROXY,
-            "last, so that users get an answer",
-        );
-        self.record(STAGE, OperationKind::Stop, OperationState::Done);
+        hosts.sort_by_key(|host| Some(host) == leader.as_ref());
+        hosts.into_iter().map(|host| vec![host]).collect()
     }
 
     fn stop_service(&mut self, what: &str, hosts: &[HostName], unit: &str, why: &str) {
@@ -109,6 +92,11 @@ impl DownPlanner<'_, '_> {
         let has_data = inventory.etcd.is_present() || !Service::EtcdProxy.hosts(inventory).is_empty();
         !has_data || backup::was_taken_before_stop(&self.builder.facts, &self.shutdown.record.id)
     }
+}
+
+/// Units of other versions, which the table lacks, also stop first.
+fn stops_first(name: &str) -> bool {
+    units::ALL.iter().find(|unit| unit.name == name).is_none_or(|unit| unit.down == Down::First)
 }
 
 fn has_stopped(job: &JobBuilder<'_, '_>, shutdown: &Shutdown) -> bool {

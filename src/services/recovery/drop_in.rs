@@ -9,6 +9,7 @@ use crate::inventory::Inventory;
 use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::Content;
+use crate::services::common::units::{self, Restart, Unit};
 use crate::template;
 
 pub(super) const PROGRAMS: &str = "/opt/kuboard-ha";
@@ -18,80 +19,40 @@ pub(super) const UNIT_FOLDER: &str = "/etc/systemd/system";
 /// `ProtectHome` hides these.
 const HOMES: [&str; 3] = ["/home", "/root", "/run/user"];
 
-/// A unit that kuboard-ha starts. The proxy to etcd and the watch need no drop-in: they have no data, and restart without limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum StartedUnit {
-    Etcd,
-    Questdb,
-    Docker,
-    Haproxy,
-    Keepalived,
-    Backup,
-    AuditLogBackup,
-    PacketFilter,
+/// The units that get a drop-in.
+pub(super) fn restarted() -> impl Iterator<Item = Unit> {
+    units::ALL.iter().copied().filter(|unit| unit.restart != Restart::Itself)
 }
 
-impl StartedUnit {
-    pub const ALL: [Self; 8] = [
-        Self::Etcd,
-        Self::Questdb,
-        Self::Docker,
-        Self::Haproxy,
-        Self::Keepalived,
-        Self::Backup,
-        Self::AuditLogBackup,
-        Self::PacketFilter,
-    ];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Etcd => "etcd.service",
-            Self::Questdb => "questdb.service",
-            Self::Docker => "docker.service",
-            Self::Haproxy => "haproxy.service",
-            Self::Keepalived => "keepalived.service",
-            Self::Backup => "kuboard-ha-backup.service",
-            Self::AuditLogBackup => "kuboard-ha-audit-log.service",
-            Self::PacketFilter => "kuboard-ha-ports.service",
-        }
-    }
-
+impl Unit {
     /// Whether kuboard-ha has set it up on this host.
-    pub fn is_used(self, observed: &HostFacts) -> bool {
-        match self {
-            Self::Etcd => observed.has_written("/etc/etcd.env"),
-            Self::Questdb => observed.has_written("/etc/questdb.env"),
-            Self::Docker => observed.has_written("/etc/kuboard.env"),
-            Self::Haproxy => observed.has_written("/etc/haproxy/haproxy.cfg"),
-            Self::Keepalived => observed.has_written("/etc/keepalived/keepalived.conf"),
-            Self::Backup | Self::AuditLogBackup | Self::PacketFilter => self.has_own_file(observed),
+    pub(super) fn is_used(self, observed: &HostFacts) -> bool {
+        match self.restart {
+            Restart::With(configuration, _) => observed.has_written(configuration),
+            Restart::WithUnit | Restart::Itself => observed.has_written(self.file),
         }
-    }
-
-    fn has_own_file(self, observed: &HostFacts) -> bool {
-        observed.has_written(&format!("{UNIT_FOLDER}/{}", self.name()))
     }
 
     /// The directories that it reads or writes.
-    pub fn paths(self, inventory: &Inventory, observed: &HostFacts) -> Vec<String> {
+    pub(super) fn paths(self, inventory: &Inventory, observed: &HostFacts) -> Vec<String> {
         let questdb = inventory.questdb.iter().map(|questdb| questdb.data_dir.clone());
         let state = manual::state(inventory);
         let mut paths = self.written(inventory);
         match self {
-            Self::Etcd => paths.extend([&inventory.etcd.data_dir, PROGRAMS, COMMANDS].map(str::to_owned)),
-            Self::Questdb | Self::AuditLogBackup => paths.extend(questdb.chain([PROGRAMS.to_owned()])),
-            Self::Docker => {
+            units::ETCD => paths.extend([&inventory.etcd.data_dir, PROGRAMS, COMMANDS].map(str::to_owned)),
+            units::QUESTDB | units::AUDIT_BACKUP => paths.extend(questdb.chain([PROGRAMS.to_owned()])),
+            units::DOCKER => {
                 // Docker would create an empty directory in place of a missing volume or key.
                 paths.extend([observed.docker_root().to_owned(), inventory.kuboard.data_dir.clone(), state]);
-                paths.extend(self.has_own_file(observed).then(|| PROGRAMS.to_owned()));
+                paths.extend(observed.has_written(self.file).then(|| PROGRAMS.to_owned()));
             }
-            Self::Haproxy => paths.push("/etc/haproxy".to_owned()),
-            Self::Keepalived => paths.extend(["/etc/keepalived", SCRIPTS].map(str::to_owned)),
-            Self::Backup => {
+            units::HAPROXY => paths.push("/etc/haproxy".to_owned()),
+            units::KEEPALIVED => paths.extend(["/etc/keepalived", SCRIPTS].map(str::to_owned)),
+            units::BACKUP => {
                 paths.extend(inventory.etcd.is_present().then(|| inventory.etcd.data_dir.clone()));
                 paths.push(PROGRAMS.to_owned());
             }
-            Self::PacketFilter => paths.push(PROGRAMS.to_owned()),
+            _ => paths.push(PROGRAMS.to_owned()),
         }
         paths
     }
@@ -100,8 +61,8 @@ impl StartedUnit {
     fn written(self, inventory: &Inventory) -> Vec<String> {
         let state = manual::state(inventory);
         match self {
-            Self::Backup => vec![format!("{state}/backups"), state],
-            Self::AuditLogBackup => {
+            units::BACKUP => vec![format!("{state}/backups"), state],
+            units::AUDIT_BACKUP => {
                 vec![format!("{state}/backups/audit-log"), format!("{state}/backups"), state]
             }
             _ => Vec::new(),
@@ -110,17 +71,11 @@ impl StartedUnit {
 
     /// The pause before a restart, for the units of a distribution.
     fn pause(self) -> &'static str {
-        match self {
-            Self::Docker => "2s",
-            // Before Keepalived has seen two failed checks.
-            Self::Haproxy => "500ms",
-            Self::Keepalived => "1s",
-            _ => "",
-        }
+        if let Restart::With(_, Some(pause)) = self.restart { pause } else { "" }
     }
 
     /// The text of its drop-in.
-    pub fn drop_in(self, inventory: &Inventory, observed: &HostFacts) -> Result<Content, RenderError> {
+    pub(super) fn drop_in(self, inventory: &Inventory, observed: &HostFacts) -> Result<Content, RenderError> {
         let routes = &observed.capabilities.paths;
         let paths = self.paths(inventory, observed);
         let mut mounts = Vec::new();
@@ -133,13 +88,13 @@ impl StartedUnit {
         let writable: Vec<String> =
             self.written(inventory).iter().filter_map(target).map(|real| word(&format!("-{real}"))).collect();
         let floating = inventory.load_balancer.as_ref().map(|balancer| balancer.address);
-        let address = floating.filter(|_| self == Self::Keepalived).as_ref().map(IpAddr::to_string);
+        let address = floating.filter(|_| self == units::KEEPALIVED).as_ref().map(IpAddr::to_string);
         let values = context! {
             mounts => mounts.join(" "),
-            is_daemon => self == Self::Etcd || !self.pause().is_empty(),
+            is_daemon => self == units::ETCD || !self.pause().is_empty(),
             pause => self.pause(),
             address => address.unwrap_or_default(),
-            uses_home => self == Self::Backup && paths.iter().any(|path| is_in_home(observed, path)),
+            uses_home => self == units::BACKUP && paths.iter().any(|path| is_in_home(observed, path)),
             writable => writable.join(" "),
         };
         render(template!("recovery/recovery.conf"), &values)
@@ -187,12 +142,12 @@ mod tests {
             ProtectHome=read-only
             ReadWritePaths=-/mnt
         "##]]
-            .assert_eq(&StartedUnit::Backup.drop_in(&manual(), &observed).unwrap().masked());
+            .assert_eq(&units::BACKUP.drop_in(&manual(), &observed).unwrap().masked());
     }
 
     #[test]
     fn keepalived_restarts_and_releases_the_address() {
-        let text = StartedUnit::Keepalived.drop_in(&manual(), &HostFacts::default()).unwrap().masked();
+        let text = units::KEEPALIVED.drop_in(&manual(), &HostFacts::default()).unwrap().masked();
         expect_test::expect![[r##"
             # Written by kuboard-ha: change the inventory, not this file.
             [Unit]
