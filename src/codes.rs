@@ -3,6 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+// Codes that one part of the program reports and another one looks for.
+pub(crate) const BACKUP_RESTORE: &str = "backup.restore";
+pub(crate) const DISK_FULL: &str = "disk.full";
+pub(crate) const DISK_INODES: &str = "disk.inodes";
+pub(crate) const DISK_READ_ONLY: &str = "disk.read-only";
+pub(crate) const ETCD_EMPTIED: &str = "etcd.emptied";
+pub(crate) const HOST_UNREACHABLE: &str = "host.unreachable";
+pub(crate) const KUBOARD_NO_DIGEST: &str = "kuboard.no-digest";
+
 /// Each page in English and in Chinese.
 macro_rules! pages {
     ($($name:literal),*) => {

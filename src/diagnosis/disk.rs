@@ -1,6 +1,7 @@
 //! File systems that are full, read-only or noexec, and data with the wrong owner.
 
 use super::Evidence;
+use crate::codes::{DISK_FULL, DISK_INODES, DISK_READ_ONLY};
 use crate::event::Cause;
 use crate::facts::model::Mount;
 
@@ -16,7 +17,7 @@ pub fn place(points: &str, names: &str) -> String {
 /// The cause for a full file system. `needed` ends the sentence.
 pub fn full(point: &str, free: u64, names: &str, needed: &str) -> Cause {
     Cause::new(
-        "disk.full",
+        DISK_FULL,
         format!("{} free on {}; {needed}.", size(free), place(point, names)),
         format!(
             "free space there; find the largest directories:\n  du -xh --max-depth=2 {point} | sort -h | tail"
@@ -27,7 +28,7 @@ pub fn full(point: &str, free: u64, names: &str, needed: &str) -> Cause {
 /// The cause for a file system without free inodes.
 pub fn inodes(point: &str, free: u64, names: &str) -> Cause {
     Cause::new(
-        "disk.inodes",
+        DISK_INODES,
         format!("Only {free} free inodes on {}; soon no new files can be created.", place(point, names)),
         format!("delete files that are no longer needed; check with: df -i {point}"),
     )
@@ -45,7 +46,7 @@ pub fn noexec(path: &str, point: &str, title: &str) -> Cause {
 /// The cause for a read-only file system.
 pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
     Cause::new(
-        "disk.read-only",
+        DISK_READ_ONLY,
         format!("{path} is on {point}, which is mounted read-only, but {title} writes there."),
         format!(
             "remount it for writing:\n  mount -o remount,rw {point}\nif that fails, the disk may be broken: see dmesg"
@@ -75,7 +76,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
                 // Another file system may be full, or space was freed since.
                 _ => full(&mount.point, mount.free, path, &needed).temporary(),
             },
-            None => Cause::new("disk.full", format!("A file system is full; {needed}."), "find it: df -h")
+            None => Cause::new(DISK_FULL, format!("A file system is full; {needed}."), "find it: df -h")
                 .temporary(),
         });
     }

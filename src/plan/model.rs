@@ -99,6 +99,11 @@ impl JobId {
         Self(format!("{what}@{host}"))
     }
 
+    /// The part before the host.
+    pub(crate) fn name(&self) -> &str {
+        self.0.split('@').next().unwrap_or_default()
+    }
+
     /// The id as text.
     pub fn as_str(&self) -> &str {
         &self.0

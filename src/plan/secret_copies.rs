@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
+use crate::plan::secrets::JOB_PREFIX;
 use crate::plan::secrets::MOMENT;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::{Fingerprint, SecretId};
@@ -33,7 +34,7 @@ impl JobBuilder<'_, '_> {
                 Some(_) => Reason::Differs("it has another value".to_owned()),
                 None => Reason::Missing,
             };
-            self.after([&JobId::new(&format!("secret.{id}"), &from)]);
+            self.after([&JobId::new(&format!("{JOB_PREFIX}{id}"), &from)]);
             let is_supplied = self.builder.facts.supplied.get(&id) == Some(&print);
             let change = if is_supplied { SecretChange::Supply } else { SecretChange::Copy { from } };
             self.secret(id.copy(), change, reason, Risk::None);

@@ -12,6 +12,9 @@ use crate::secret::{Fingerprint, SecretId};
 
 pub(super) const MOMENT: Duration = Duration::from_secs(30);
 
+/// The job that places a secret has this name, followed by the id of the secret.
+pub(crate) const JOB_PREFIX: &str = "secret.";
+
 /// A secret that some hosts need, with the same value on all of them.
 pub struct SecretWanted<'w> {
     /// Its id.
@@ -181,7 +184,7 @@ impl<'a> PlanBuilder<'a> {
     }
 
     fn generate(&mut self, wanted: &SecretWanted<'_>, host: &HostName, reason: Reason) -> JobId {
-        let mut job = self.job(&format!("secret.{}", wanted.id), "secrets", host);
+        let mut job = self.job(&format!("{JOB_PREFIX}{}", wanted.id), "secrets", host);
         let change = SecretChange::Generate { length: wanted.length };
         let action = Action::Secret { id: wanted.id.clone(), change };
         job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, MOMENT);
@@ -209,7 +212,7 @@ impl<'a> PlanBuilder<'a> {
         after: Option<&JobId>,
     ) -> JobBuilder<'_, 'a> {
         let observed = self.facts.host(host).and_then(|host| host.secrets.get(&wanted.id)).cloned();
-        let mut job = self.job(&format!("secret.{}", wanted.id), "secrets", host);
+        let mut job = self.job(&format!("{JOB_PREFIX}{}", wanted.id), "secrets", host);
         job.after(after);
         let reason = match observed {
             Some(observed) if observed == *fingerprint => return job,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use crate::codes::HOST_UNREACHABLE;
 use crate::facts::{Facts, HostState};
 use crate::inventory::Inventory;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Job, JobId, Plan, Planning, Severity, Stage, StageId};
-use crate::plan::order::order;
 use crate::resource::HostName;
 use crate::services::exec::{self, ExecPart};
 use crate::services::{down, effects};
@@ -27,7 +27,7 @@ pub(crate) fn part(
     if let ExecPart::Drain { host, .. } | ExecPart::Resume(host) = part {
         findings.extend(unreachable(facts, host, Severity::Unknown));
     }
-    Planning { plan: order(stages, jobs), findings, is_first_part: false }
+    Planning { plan: super::checked_order(stages, jobs), findings, is_first_part: false }
 }
 
 /// All parts, planned from predicted facts, so that a request is refused before its first change and not halfway.
@@ -96,7 +96,6 @@ fn append(plan: &mut Plan, stage: &Stage, number: usize, jobs: Vec<Job>) {
 
 fn unreachable(facts: &Facts, host: &HostName, severity: Severity) -> Option<Finding> {
     let HostState::Unreachable { why, hint, .. } = facts.hosts.get(host)? else { return None };
-    let finding =
-        Finding::on(host, severity, "host.unreachable", format!("This host is unreachable: {why}."));
+    let finding = Finding::on(host, severity, HOST_UNREACHABLE, format!("This host is unreachable: {why}."));
     Some(finding.hint(hint.as_deref().unwrap_or(super::hosts::CHECK)))
 }

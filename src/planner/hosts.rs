@@ -1,5 +1,6 @@
 //! Findings about hosts that are unreachable, left out, or locked by another run.
 
+use crate::codes::HOST_UNREACHABLE;
 use crate::facts::{Facts, HostState};
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
@@ -21,7 +22,7 @@ pub(super) fn find(
         ),
         HostState::Unreachable { why, answered, hint } => {
             let message = format!("This host is unreachable: {why}.");
-            let finding = Finding::on(host, Severity::Unknown, "host.unreachable", message);
+            let finding = Finding::on(host, Severity::Unknown, HOST_UNREACHABLE, message);
             Some(finding.hint(next_step(inventory, facts, *answered, hint.as_deref())))
         }
         HostState::Reached(observed) => observed.lease.as_ref().map(|holder| {

@@ -14,9 +14,10 @@ use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
-use crate::plan::model::{Plan, Planning, Severity};
+use crate::plan::model::{Job, Plan, Planning, Severity, Stage};
 use crate::plan::order::order;
 use crate::resource::HostName;
+use crate::services::common::jobs::misspelt;
 use crate::services::{
     Service, access, adoption, backup, clusters, down, etcd, health, monitoring, moving, recovery, system,
     tls_change,
@@ -66,7 +67,13 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     let mut findings = preflight::drop_explained(findings);
     findings.sort();
     findings.dedup();
-    Planning { plan: order(stages, jobs), findings, is_first_part }
+    Planning { plan: checked_order(stages, jobs), findings, is_first_part }
+}
+
+/// Like [`order`]. In tests, it also fails if a job waits for an id that nobody plans.
+fn checked_order(stages: Vec<Stage>, jobs: Vec<Job>) -> Plan {
+    debug_assert!(misspelt(&jobs).is_empty(), "no job has these ids: {:?}", misspelt(&jobs));
+    order(stages, jobs)
 }
 
 /// The jobs of all parts of a deployment, whatever operation must come first. They show what the hosts must be able to install.
@@ -154,5 +161,20 @@ fn clear_stages(builder: &mut PlanBuilder<'_>) {
             job.unstage(sha256);
         }
         job.done();
+    }
+}
+
+#[cfg(all(test, debug_assertions))]
+mod tests {
+    use super::*;
+    use crate::plan::model::JobId;
+
+    #[test]
+    #[should_panic(expected = "balancer.pakages@lb-1")]
+    fn misspelt_id_fails_the_test_that_plans_it() {
+        let Plan { stages, mut jobs } = crate::plan::samples::fresh().plan;
+        jobs[0].after.insert(JobId::new("balancer.pakages", &HostName::new("lb-1")));
+
+        checked_order(stages, jobs);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::codes::BACKUP_RESTORE;
 use crate::facts::Facts;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
@@ -65,7 +66,7 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
 pub fn is_always_shown(finding: &Finding) -> bool {
     [
         "kuboard.public-agent-key",
-        "backup.restore",
+        BACKUP_RESTORE,
         "backup.restored-before",
         "etcd.data-lost",
         "etcd.certificate-expires",

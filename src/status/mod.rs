@@ -20,6 +20,7 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
+use crate::codes::HOST_UNREACHABLE;
 use crate::facts::Facts;
 use crate::facts::model::HostState;
 use crate::inventory::Inventory;
@@ -78,7 +79,7 @@ impl Status {
     /// Whether a finding forbids changes and is about more than an unreachable host, which is reported
     /// separately.
     pub fn is_separate_blocker(&self, finding: &Finding) -> bool {
-        let known = finding.code == "host.unreachable"
+        let known = finding.code == HOST_UNREACHABLE
             && finding
                 .host
                 .as_ref()

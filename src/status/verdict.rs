@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
 use crate::planner::preflight::EXPOSED;
@@ -88,10 +89,10 @@ fn backups(status: &Status, reasons: &mut Reasons) {
     if has_finding(DATA_LOST) {
         reasons.add(Verdict::Degraded, "Kuboard lost its data: etcd has none of the earlier users");
     }
-    if has_finding("etcd.emptied") && status.external_etcd.is_some() {
+    if has_finding(ETCD_EMPTIED) && status.external_etcd.is_some() {
         reasons.add(Verdict::Down, EMPTIED);
     }
-    if has_finding("backup.restore") {
+    if has_finding(BACKUP_RESTORE) {
         reasons.add(Verdict::Degraded, "a restore is unfinished: `kuboard-ha up` continues it");
     }
     let Some(backups) = &status.backups else { return };
@@ -127,8 +128,8 @@ fn hosts(status: &Status, reasons: &mut Reasons) {
 fn disks(status: &Status, inventory: &Inventory, reasons: &mut Reasons) {
     for finding in &status.findings {
         let state = match finding.code.as_str() {
-            "disk.full" | "disk.inodes" => "full",
-            "disk.read-only" => "read-only",
+            DISK_FULL | DISK_INODES => "full",
+            DISK_READ_ONLY => "read-only",
             _ => continue,
         };
         let Some(host) = &finding.host else { continue };

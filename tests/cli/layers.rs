@@ -323,9 +323,7 @@ fn only_the_table_of_units_spells_their_names() {
     let mut code = String::new();
     for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
         let source = fs::read_to_string(path).unwrap();
-        let lines = source
-            .lines()
-            .take_while(|line| !["mod tests {", "mod samples {"].iter().any(|start| line.ends_with(start)));
+        let lines = source.lines().take_while(|line| !line.ends_with("mod tests {"));
         code.extend(lines.filter(|line| !line.trim_start().starts_with("//")));
     }
     for name in names {

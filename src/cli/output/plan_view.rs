@@ -243,7 +243,7 @@ fn group<'a>(jobs: &[&'a Job], order: &Order<'a>) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     for job in jobs {
         let rows: Vec<StepRow> = job.steps.iter().map(StepRow::of).collect();
-        let what = job.id.as_str().split('@').next().unwrap_or_default();
+        let what = job.id.name();
         let same = groups.iter_mut().find(|group| {
             group.what == what && group.rows == rows && group.jobs.iter().all(|other| other.host != job.host)
         });

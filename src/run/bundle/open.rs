@@ -8,6 +8,7 @@ use std::path::Path;
 use super::{BundleError, BundleErrorKind, archives, pin};
 use crate::artifact::bundle::{BundleEntry, BundleFault, BundleIndex, is_pinned_image};
 use crate::artifact::counted::ByteProgress;
+use crate::codes::KUBOARD_NO_DIGEST;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::inventory::model::BundleSource;
@@ -125,7 +126,7 @@ pub(in crate::run) fn report_missing(
         .map(|(host, _)| host.clone())
         .collect();
     // The digests of the image are those of the bundle, so the inventory cannot add one.
-    let without_image = planning.findings.extract_if(.., |finding| finding.code == "kuboard.no-digest");
+    let without_image = planning.findings.extract_if(.., |finding| finding.code == KUBOARD_NO_DIGEST);
     hosts.extend(without_image.filter_map(|finding| finding.host));
     for host in hosts {
         let Some(arch) = facts.host(&host).and_then(|observed| observed.system.arch) else { continue };

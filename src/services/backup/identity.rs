@@ -10,6 +10,7 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::services::backup::{MOMENT, SCRIPT, STAGE, audit_log, members};
+use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::services::common::usage::{data_history, users_prefix};
 use crate::services::etcd;
 use crate::shell::{Procedure, TITLE};
@@ -45,7 +46,7 @@ impl DataIdentity {
         if let Some(questdb) =
             audit_log::wanted(inventory).filter(|questdb| !members(inventory).contains(&questdb.host))
         {
-            let mut job = builder.job("backup.schedule", STAGE, &questdb.host);
+            let mut job = builder.job(SCHEDULE_JOB, STAGE, &questdb.host);
             self.record_installation(&mut job);
             job.done();
         }

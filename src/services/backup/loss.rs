@@ -1,5 +1,6 @@
 //! Data that changes without a restore: it was deleted, or the replicas get another etcd. That stays visible until the user decides.
 
+use crate::codes::ETCD_EMPTIED;
 use crate::facts::lineage::DataHistory;
 use crate::facts::operations::{Journal, OperationKind, OperationRecord, OperationState};
 use crate::plan::builder::{PlanBuilder, Rest};
@@ -86,7 +87,7 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
     };
     let finding = if is_emptied {
         let message = "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.";
-        Finding::cluster(Severity::Blocked, "etcd.emptied", message)
+        Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message)
     } else {
         let message = "Kuboard lost its data: etcd has none of the earlier users any more. Kuboard starts empty after such a loss, so \
                        it may look healthy.";

@@ -29,6 +29,7 @@ use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, TITLE, quote};
@@ -120,7 +121,7 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
     }
     for host in hosts(builder) {
         let mut job = builder.job("backup.retry", STAGE, &host);
-        job.after([&JobId::new("backup.schedule", &host)]);
+        job.after([&JobId::new(SCHEDULE_JOB, &host)]);
         let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
         if failure.is_some_and(|failure| !failure.is_temporary()) {
             let procedure = optional(script_call("backup.take", SCRIPT, "", "try the failed backup again"));
@@ -260,7 +261,7 @@ fn schedule(
     install(&mut job, files, [SERVICE, TIMER]);
     identity.record_installation(&mut job);
     let installed = job.done();
-    let mut job = builder.job("backup.schedule", STAGE, host);
+    let mut job = builder.job(SCHEDULE_JOB, STAGE, host);
     job.after([&installed]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::ReplicaReady);
     identity.record_baseline(&mut job, host);
     start(&mut job, TIMER, &format!("to take a backup every {} h", inventory.backup.every));

@@ -19,6 +19,7 @@ use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::backup::{FUNCTIONS, STAGE, audit_log, healthy_host, hosts, members, script_file};
+use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
 
@@ -72,7 +73,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
             Err(error) => return builder.find(Finding::defect(Some(host), "backup.template", &error)),
         };
         let mut job = builder.job("backup.off-site", STAGE, host);
-        job.after(secrets.get(host)).after([&JobId::new("backup.schedule", host)]);
+        job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
         job.packages(&PACKAGES, "they copy backups to another place");
         job.file(script);
         // So that a mistake in the configuration shows now.
@@ -148,7 +149,7 @@ fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let title = "remove the configuration of rclone".to_owned();
         let procedure = role.procedure(title, std::slice::from_ref(&id));
         let mut job = builder.job("backup.off-site", STAGE, host);
-        job.after([&JobId::new("backup.schedule", host)]);
+        job.after([&JobId::new(SCHEDULE_JOB, host)]);
         let reason = Reason::Needed("this host copies no backups any more".to_owned());
         job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, MOMENT);
         job.done();

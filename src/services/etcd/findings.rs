@@ -10,6 +10,7 @@ use super::drop_in;
 use super::member_view::MemberView;
 use super::quota::{NO_SPACE, nearly_full};
 use super::recovery_commands;
+use crate::codes::ETCD_EMPTIED;
 use crate::facts::service::Backup;
 use crate::inventory::Inventory;
 use crate::plan::builder::PlanBuilder;
@@ -215,7 +216,7 @@ impl<'a> FindingContext<'a> {
         );
         let hint = "restore the newest backup with users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
                     kuboard-ha up --accept-data-loss";
-        Finding::cluster(Severity::Blocked, "etcd.emptied", message).hint(hint)
+        Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message).hint(hint)
     }
 
     fn unknown(&self) -> Finding {

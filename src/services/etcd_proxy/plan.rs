@@ -18,6 +18,7 @@ use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::jobs::PROXY_INSTALL_JOB;
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
 
@@ -79,7 +80,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             Ok(files) => files,
             Err(error) => return builder.find(Finding::defect(None, "etcd.template", &error)),
         };
-        let mut job = builder.job("etcd-proxy.install", STAGE, host);
+        let mut job = builder.job(PROXY_INSTALL_JOB, STAGE, host);
         job.packages(&["haproxy"], "Kuboard cannot use TLS, so it needs a proxy to etcd");
         job.user(USER, FOLDER);
         job.directory(FOLDER, 0o755, "root:root");

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::docker_archive;
 use super::replica::{ReplicaState, state};
+use crate::codes::KUBOARD_NO_DIGEST;
 use crate::event::Cause;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
@@ -176,7 +177,7 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
         }
         Some(Err(error)) => {
             let message = format!("{error}. kuboard-ha does not load an image that it cannot verify.");
-            job.find(Severity::Blocked, "kuboard.no-digest", message, error.hint);
+            job.find(Severity::Blocked, KUBOARD_NO_DIGEST, message, error.hint);
             return job.done();
         }
         None if let Some(name) = inventory.mirrored_image() => ImageSource::Mirror { name },

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::requests::{hex, uses_replica};
 use super::rollout::{STAGE, await_answer};
-use super::strict_audit::HAPROXY_JOB;
 use super::{ALONE, HAPROXY, HEALTH_PORT, KEEPALIVED, address, files};
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
@@ -13,6 +12,7 @@ use crate::inventory::{Inventory, Service};
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::{Procedure, TITLE};
 
 const DRAIN: &str = "balancer.drain";

@@ -6,10 +6,11 @@ use crate::inventory::model::{LoadBalancer, Packages};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Severity};
 use crate::resource::HostName;
+use crate::services::common::jobs::BALANCER_PACKAGES_JOB;
 
 /// Adds the job that installs what this host needs of HAProxy and Keepalived, or reports what is missing.
 pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> JobId {
-    let mut job = builder.installation("balancer.packages", STAGE, host);
+    let mut job = builder.installation(BALANCER_PACKAGES_JOB, STAGE, host);
     let inventory = job.inventory();
     let needed: Vec<(&str, &str)> =
         [("haproxy", HAPROXY, inventory.uses_haproxy()), ("keepalived", KEEPALIVED, !balancer.is_local())]

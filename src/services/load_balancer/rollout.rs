@@ -13,6 +13,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -130,7 +131,7 @@ fn configure(
         builder.observed.host(host).is_some_and(|observed| address::holds_previous(observed, balancer));
     let change = if holds_previous { UnitChange::Restart } else { UnitChange::Reload };
     let before = if progress.serving { progress.jobs.clone() } else { Vec::new() };
-    let mut job = builder.job(strict_audit::HAPROXY_JOB, STAGE, host);
+    let mut job = builder.job(HAPROXY_JOB, STAGE, host);
     job.after([packages]).after(keys.get(host)).after(&before);
     if inventory.uses_haproxy() {
         strict_audit::prepare(&mut job);

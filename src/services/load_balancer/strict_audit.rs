@@ -12,13 +12,12 @@ use crate::inventory::ports::QUESTDB_HEALTH_PORT;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Severity};
 use crate::resource::ResourceId;
+use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::{Procedure, TITLE};
 use crate::template;
 
 use super::files::{HAPROXY_CFG, bracketed};
 
-/// The job that changes HAProxy on a host.
-pub(super) const HAPROXY_JOB: &str = "balancer.haproxy";
 const HEALTH_PAGE: &str = "balancer.audit-log";
 const ACCEPTS: &str = r#"tcp_open "$address" "$port" ||
 	fail "QuestDB on $log ($address:$port) accepts no connection from this host. Is it down, or does a firewall block the port?""#;

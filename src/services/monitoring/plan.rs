@@ -13,6 +13,7 @@ use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::retire::Role;
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, PROXY_INSTALL_JOB};
 use crate::shell::{Procedure, TITLE};
 
 const STAGE: &str = "monitoring";
@@ -48,7 +49,7 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
     let installed = install(builder, host);
     let mut job = builder.job("monitoring.start", STAGE, host);
     // The balancer or the proxy to etcd may install HAProxy earlier in the plan.
-    job.after([&installed, &JobId::new("balancer.packages", host), &JobId::new("etcd-proxy.install", host)]);
+    job.after([&installed, &JobId::new(BALANCER_PACKAGES_JOB, host), &JobId::new(PROXY_INSTALL_JOB, host)]);
     let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
     match files(inventory, host, listen, has_selinux) {
         Ok(files) => {

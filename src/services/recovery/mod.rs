@@ -19,6 +19,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::profile::Profile;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId, Sha256Digest};
+use crate::services::common::jobs::RECOVERY_JOB;
 use crate::services::common::units::{self, Unit};
 use crate::shell::{Procedure, TITLE};
 
@@ -26,7 +27,6 @@ pub(crate) use drop_in::is_in_home;
 use drop_in::{COMMANDS, PROGRAMS, SCRIPTS, UNIT_FOLDER, restarted};
 
 const STAGE: &str = "recovery";
-const JOB: &str = "recovery.units";
 pub(crate) const UNIT: &str = units::DISKS.name;
 const UNIT_FILE: &str = units::DISKS.file;
 /// In `/etc`, because any other directory may be on the disk that is late.
@@ -84,7 +84,7 @@ pub(crate) fn requests(
 
 /// The job that writes the drop-ins of a host. If a new unit starts before it, systemd needs a reload.
 pub(crate) fn job_on(host: &HostName) -> JobId {
-    JobId::new(JOB, host)
+    JobId::new(RECOVERY_JOB, host)
 }
 
 /// Adds a job for each host. Call it after all services are planned and retired.
@@ -92,7 +92,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     builder.stage(STAGE, "Automatic restarts");
     for host in inventory.hosts.keys() {
-        let mut job = builder.job(JOB, STAGE, host);
+        let mut job = builder.job(RECOVERY_JOB, STAGE, host);
         if let Err(error) = configure(&mut job) {
             job.defect("unit.template", &error);
         }

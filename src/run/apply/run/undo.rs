@@ -44,7 +44,7 @@ impl Run<'_> {
 
 /// The undo steps of a job as a new job; `None` if there are none.
 fn undo_job(job: &Job) -> Option<Job> {
-    let name = job.id.as_str().split('@').next().unwrap_or_default();
+    let name = job.id.name();
     let undo = Job {
         id: JobId::new(&format!("{name}.undo"), &job.host),
         guards: Vec::new(),

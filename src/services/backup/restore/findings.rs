@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::decision::NewData;
 use super::secrets;
+use crate::codes::BACKUP_RESTORE;
 use crate::facts::backup::{Backup, age};
 use crate::facts::lineage::{DataHistory, NEWEST};
 use crate::facts::operations::OperationRecord;
@@ -60,7 +61,7 @@ pub(super) fn announce(
         hints.push(ABANDON.to_owned());
     }
     let hint = (!hints.is_empty()).then(|| hints.join("\n"));
-    builder.find(Finding { hint, ..Finding::cluster(Severity::Warning, "backup.restore", message) });
+    builder.find(Finding { hint, ..Finding::cluster(Severity::Warning, BACKUP_RESTORE, message) });
     if inventory.etcd.is_present() && (!inventory.kuboard.is_present() || !inventory.etcd.clients.is_empty())
     {
         let message = "The revision of etcd goes back to that of the backup, so watches of other clients can miss changes.";

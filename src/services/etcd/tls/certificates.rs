@@ -19,6 +19,7 @@ use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Sev
 use crate::plan::retire::Role;
 use crate::resource::{Content, HostName, Part, ResourceId, SecretForm};
 use crate::secret::SecretId;
+use crate::services::common::jobs::{AUTHORITY_JOB, FILES_JOB};
 use crate::shell::Procedure;
 
 /// The key and the certificate of a member.
@@ -29,9 +30,7 @@ pub(super) const TRUSTED: &str = "/etc/etcd-tls/ca.crt";
 const EXPIRES: &str = "etcd.certificate-expires";
 const WARNING_DAYS: u64 = 90;
 const LAST_THIRD: &str = "it is in the last third of its validity";
-const AUTHORITY_JOB: &str = "etcd.ca";
 const CERTIFICATE_JOB: &str = "etcd.certificate";
-const FILES_JOB: &str = "etcd.certificate-files";
 
 fn authority() -> SecretId {
     SecretId::new(SecretId::ETCD_CA)

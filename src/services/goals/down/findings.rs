@@ -1,6 +1,7 @@
 //! What the user must know before `down`, and what other commands say about a stopped cluster.
 
 use super::DownPlanner;
+use crate::codes::HOST_UNREACHABLE;
 use crate::facts::Facts;
 use crate::facts::HostState;
 use crate::facts::model::HostFacts;
@@ -43,7 +44,7 @@ impl DownPlanner<'_, '_> {
         let message = format!("This host is unreachable: {why}. {left}.");
         let again = "when it is back, run the same command again";
         let hint = hint.as_ref().map_or_else(|| again.to_owned(), |hint| format!("{hint}\n{again}"));
-        Some(Finding::on(host, severity, "host.unreachable", message).hint(hint))
+        Some(Finding::on(host, severity, HOST_UNREACHABLE, message).hint(hint))
     }
 
     /// An adoption leaves services that are not ours yet. A restore decides by the running replicas whether it continues.

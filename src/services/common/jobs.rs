@@ -1,0 +1,36 @@
+//! Jobs that others wait for by their name, because they are planned later or not at all.
+
+use std::collections::BTreeSet;
+
+use crate::plan::model::{Job, JobId};
+use crate::plan::secrets::JOB_PREFIX;
+
+pub(crate) const AUTHORITY_JOB: &str = "etcd.ca";
+pub(crate) const FILES_JOB: &str = "etcd.certificate-files";
+pub(crate) const PROXY_INSTALL_JOB: &str = "etcd-proxy.install";
+pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
+pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
+pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
+pub(crate) const RECOVERY_JOB: &str = "recovery.units";
+
+const OPTIONAL: [&str; 7] = [
+    AUTHORITY_JOB,
+    FILES_JOB,
+    PROXY_INSTALL_JOB,
+    BALANCER_PACKAGES_JOB,
+    HAPROXY_JOB,
+    SCHEDULE_JOB,
+    RECOVERY_JOB,
+];
+
+/// The ids that jobs wait for, although no job has them and none may be missing. The order would drop them.
+pub(crate) fn misspelt(jobs: &[Job]) -> Vec<&JobId> {
+    let planned: BTreeSet<&JobId> = jobs.iter().map(|job| &job.id).collect();
+    let awaited = jobs.iter().flat_map(|job| &job.after);
+
+    awaited
+        .filter(|id| {
+            !planned.contains(id) && !OPTIONAL.contains(&id.name()) && !id.name().starts_with(JOB_PREFIX)
+        })
+        .collect()
+}
