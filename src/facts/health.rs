@@ -13,6 +13,9 @@ use crate::resource::HostName;
 pub struct HealthFacts {
     /// The services to which the container of the replica cannot connect.
     pub(crate) unreachable: BTreeSet<SocketAddr>,
+    /// Those of them that the watch keeps the replica from.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) avoided: BTreeSet<SocketAddr>,
     /// Whether the container runs, but its connections could not be tested.
     pub(crate) is_untested: bool,
     /// Whether Docker's firewall rules are missing. Only read if something is unreachable.

@@ -56,6 +56,7 @@ impl Replica {
             let (status, body) = match path {
                 "/sso/healthz" => (self.login.load(Ordering::SeqCst), "Health check"),
                 "/kuboard-resources/version.json" => (self.pages.load(Ordering::SeqCst), "{}"),
+                "/sso/auth" | "/k8s-api" => (FAILS, "error"),
                 "/drop" => {
                     self.dropped.fetch_add(1, Ordering::SeqCst);
                     return None;
@@ -117,9 +118,10 @@ impl Balancer {
             .replace("10.99.16.20:80", &format!("127.0.0.1:{port}"))
             .replace("10.99.16.21:80", &format!("127.0.0.1:{}", replicas[0].port))
             .replace("10.99.16.22:80", &format!("127.0.0.1:{}", replicas[1].port))
-            .replace("inter 2s fastinter 500ms downinter 1s", "inter 100ms fastinter 25ms downinter 50ms");
+            .replace("inter 2s fastinter 500ms downinter 1s", "inter 100ms fastinter 25ms downinter 50ms")
+            .replace("inter 1s fastinter 500ms downinter 1s", "inter 50ms fastinter 25ms downinter 50ms");
         // The replicas always answer, but on a busy machine they may be late.
-        let check_limit = regex::Regex::new(r"timeout check \d+s").unwrap();
+        let check_limit = regex::Regex::new(r"timeout check \d+m?s").unwrap();
         let configuration =
             check_limit.replace_all(&configuration, format!("timeout check {}s", hang::SECONDS));
         assert!(
@@ -260,6 +262,21 @@ fn clients_move_to_replicas_with_a_working_login_and_terminals_stay_open() {
 
     first.pages.store(503, Ordering::SeqCst);
     until("terminals of a replica without web pages close", || !is_open(&mut terminal.try_clone().unwrap()));
+    assert_eq!(balancer.serving(), [1]);
+}
+
+#[test]
+#[ignore = "needs HAProxy"]
+fn failed_login_moves_clients_and_other_errors_do_not() {
+    let printed = std::fs::read_to_string("tests/golden/haproxy/external.txt").unwrap();
+    let without_return = printed.split_once("\n# nginx").unwrap().0.replace("rise 30", "rise 100000");
+    let balancer = Balancer::run(&without_return, "-db");
+
+    assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(0)));
+    assert_eq!(balancer.serving(), [0, 1]);
+
+    assert_eq!(balancer.ask("GET", "/sso/auth", Some(0)), (FAILS, Some(0)));
+    assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(1)));
     assert_eq!(balancer.serving(), [1]);
 }
 

@@ -54,7 +54,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Boots new hosts for the lab with this name in `parts.txt`, from `NETWORK.11` upwards.
+    /// Boots new hosts for the lab with this name in `parts.txt`, from `NETWORK.11` upwards. Several clusters of one lab are `NAME/WORD`.
     /// `write` edits the lab's inventory for the topology before the hosts in it
     /// are booted. An image of the local Docker may follow the topology, after a space.
     pub fn boot(
@@ -93,7 +93,7 @@ impl Lab {
     }
 
     fn prepare(module: &str, network: &'static str, image: Image) -> Self {
-        let name = &format!("test-{}", module.replace('_', "-"));
+        let name = &format!("test-{}", module.replace(['_', '/'], "-"));
         // The same test in another checkout uses the same addresses.
         let lock = File::create(std::env::temp_dir().join(format!("kuboard-ha-lab-{name}.lock"))).unwrap();
         if lock.try_lock().is_err() {
@@ -106,7 +106,7 @@ impl Lab {
         let cache = folder.join("cache").to_string_lossy().into_owned();
         let lab = Self {
             name: name.clone(),
-            extras: parts::extras(module),
+            extras: parts::extras(module.split('/').next().unwrap()),
             network,
             image,
             disk: None,

@@ -20,6 +20,7 @@ fn cluster_is_built_changed_repaired_and_removed() {
         "logins work although the host with the leader and the floating address is silent",
         silent_host,
     );
+    course.step("logins work although a member is cut off from its peers", failover::member_without_peers);
     course.step("a wiped member is replaced", |lab| members::replace(lab, NODES[1]));
     course.step("lost data is restored", restore);
     course.step("exec --rolling restarts each replica", restart_replicas);

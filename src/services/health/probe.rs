@@ -37,7 +37,11 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         ("key", kuboard::KEY_IN_CONTAINER.to_owned()),
         ("targets", sockets.collect()),
     ];
-    let procedure = Procedure::new("health.probe", include_str!("probe.sh"), args);
+    let procedure = Procedure::new(
+        "health.probe",
+        concat!(include_str!("../kuboard/process.sh"), include_str!("probe.sh")),
+        args,
+    );
     requests.probes.push(Probe { procedure, limit: LIMIT, parse: read });
     if inventory.audit_log().is_some_and(|log| log.host == *host)
         && let Some(procedure) = audit_table::test(inventory, "health.table")
@@ -56,14 +60,15 @@ fn read(output: &str, facts: &mut HostFacts) {
             ["forwards", value] => health.lacks_forwarding = value == "0",
             ["untested"] => health.is_untested = true,
             ["no-rules"] => health.lacks_docker_rules = true,
-            ["unreachable", address, port] => {
-                if let (Ok(address), Ok(port)) = (address.parse(), port.parse()) {
-                    health.unreachable.insert(SocketAddr::new(address, port));
-                }
-            }
+            ["unreachable", address, port] => health.unreachable.extend(socket(address, port)),
+            ["avoided", address, port] => health.avoided.extend(socket(address, port)),
             _ => {}
         }
     }
+}
+
+fn socket(address: &str, port: &str) -> Option<SocketAddr> {
+    Some(SocketAddr::new(address.parse().ok()?, port.parse().ok()?))
 }
 
 fn read_table(output: &str, facts: &mut HostFacts) {

@@ -1,5 +1,5 @@
-# Prints failures of services that run. Arguments: watched (units), container (empty without a replica), processes (patterns of the files
-# with the processes of containers), key (a mount that only the replica has), targets (ADDRESS=PORT ...).
+# Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...),
+# and those of find_replica.
 
 # frozen NAME CGROUP : prints its processes that a signal has stopped.
 frozen() {
@@ -13,19 +13,7 @@ frozen() {
 for unit in $watched; do frozen "$unit" "/system.slice/$unit"; done
 [ -n "$container" ] || exit 0
 
-# Docker's client takes ten times as long as these files.
-set --
-for file in $processes; do
-	pid=
-	read -r pid <"$file"
-	[ -z "$pid" ] || set -- "$@" "/proc/$pid/mountinfo"
-done
-process=$(grep -lF " $key " "$@" /dev/null)
-process=${process%/mountinfo}
-if [ ! -d "$process" ] && is_active docker.service; then
-	process=/proc/$(timeout 1 docker inspect --type container --format '{{.State.Pid}}' "$container")
-fi
-[ -e "$process/ns/net" ] || exit 0
+find_replica || exit 0
 
 while IFS=: read -r _ controllers path; do
 	case $controllers:$path in :/?* | name=systemd:/?*) frozen "$container" "$path" && break ;; esac
@@ -44,6 +32,9 @@ for target in $targets; do
 	case $output in *"<$target>"*) ;; *) is_cut=yes && echo "unreachable ${target%=*} ${target#*=}" ;; esac
 done
 [ -n "$is_cut" ] || exit 0
+# The rules of the watch.
+timeout 1 nsenter --net="$process/ns/net" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' |
+	sed -n 's/.* -d \([^/]*\).* --dport \([0-9]*\) .*kuboard-ha.*/avoided \1 \2/p'
 # Since version 29, Docker can use nftables directly.
 rules=$(timeout 1 sh -c 'iptables -w -t nat -S POSTROUTING && iptables -w -S FORWARD') || exit 0
 case $rules in *MASQUERADE*DOCKER*) ;; *) nft list table ip docker-bridges >/dev/null || echo no-rules ;; esac

@@ -32,6 +32,14 @@ impl Neighbour<'_> {
         })
     }
 
+    /// Whether the container cannot connect to it. While the watch keeps the container away, only its host can show that.
+    fn is_cut_from(&self, observed: &HostFacts) -> bool {
+        if observed.health.avoided.contains(&self.socket) {
+            return self.is_open_to(observed) == Some(false);
+        }
+        observed.health.unreachable.contains(&self.socket)
+    }
+
     /// Whether the host of the replica can connect to it. The proxy accepts only the container.
     fn is_open_to(&self, observed: &HostFacts) -> Option<bool> {
         let kuboard = observed.kuboard.as_ref()?;
@@ -69,8 +77,7 @@ pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
 /// The cause on the host of a replica if there is evidence for one, or else each connection that fails.
 fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &HostFacts) -> Vec<Fault> {
     let health = &observed.health;
-    let cut: Vec<_> =
-        targets(inventory, host).filter(|target| health.unreachable.contains(&target.socket)).collect();
+    let cut: Vec<_> = targets(inventory, host).filter(|target| target.is_cut_from(observed)).collect();
     if health.lacks_docker_rules && cut.iter().any(|target| target.is_open_to(observed) == Some(true)) {
         // Without the rules, a container that `up` stops could not start again.
         let reason = "Docker's firewall rules are missing".to_owned();

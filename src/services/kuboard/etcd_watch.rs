@@ -1,5 +1,5 @@
-//! The unit that disconnects a replica from etcd members that do not answer. Kuboard's etcd client has no keepalive. The TCP setting of the
-//! container does not replace this unit: it needs a request that fails first, and it cannot detect a frozen process.
+//! The unit that keeps a replica from etcd members that cannot serve it. The TCP setting of the container does not replace this unit: it
+//! detects neither a frozen member nor one without its peers.
 
 use std::time::Duration;
 
@@ -15,8 +15,9 @@ use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
 use crate::services::common::units;
-use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
+use crate::services::kuboard::names::{CONTAINER, ENV_FILE, KEY_IN_CONTAINER};
 use crate::services::kuboard::plan::STAGE;
+use crate::services::kuboard::requests::PROCESSES;
 use crate::template;
 
 pub(crate) const UNIT: &str = units::ETCD_WATCH.name;
@@ -46,7 +47,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, replicas: &[(HostName, JobId)]
     }
 }
 
-/// The proxy to etcd has its own checks.
+/// The proxy to etcd applies the same rule itself.
 fn is_needed(inventory: &Inventory) -> bool {
     inventory.etcd.hosts.len() > 1 && !inventory.uses_etcd_proxy()
 }
@@ -58,6 +59,9 @@ fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
         addresses,
         port => inventory.etcd.client_port,
         container => CONTAINER,
+        key => KEY_IN_CONTAINER,
+        processes => PROCESSES,
+        find_replica => include_str!("process.sh"),
         env_file => ENV_FILE,
         script => SCRIPT,
     };

@@ -196,7 +196,7 @@ impl Wanted<'_> {
             device => place.device.as_str(),
             prefix => place.prefix,
             virtual_router_id => balancer.virtual_router_id,
-            priority => priority(balancer, host),
+            compares_replicas => inventory.kuboard.is_present() && !peers.is_empty(),
             source => inventory.address(host).to_string(),
             has_startup_delay => !observed.is_some_and(|host| host.has_older("keepalived", STARTUP_DELAY)),
             peers,
@@ -252,11 +252,4 @@ pub(super) fn script() -> Result<FileWanted, RenderError> {
     let content = render(template!("keepalived/haproxy-answers"), &context! { health_port => HEALTH_PORT })?;
     let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
     Ok(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) })
-}
-
-/// The VRRP priority, from 200 for the first host in the inventory down to 1, different on each host.
-fn priority(balancer: &LoadBalancer, host: &HostName) -> usize {
-    let index = balancer.hosts.iter().position(|other| other == host).unwrap_or(0);
-    let step = (200 / balancer.hosts.len().max(1)).clamp(1, 20);
-    200_usize.saturating_sub(step * index).max(1)
 }

@@ -90,8 +90,7 @@ fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding 
     Finding::cluster(Severity::Note, "balancer.own", message).hint(external_configuration(inventory))
 }
 
-/// Applies the effects of a step. A free floating address goes to the first host in the inventory with a working HAProxy, because it has
-/// the highest priority.
+/// Applies the effects of a step. Any balancer may take a free floating address, and this predicts the first one.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     drain::effects(step, host, facts);
     let Some(balancer) = &inventory.load_balancer else { return };

@@ -1,0 +1,135 @@
+//! Single faults that users must not notice for long: scenarios for other labs, and `make bench-failover`.
+
+mod faults;
+mod harm;
+mod table;
+mod users;
+
+use std::time::Duration;
+
+use crate::checks::{built, holders, is_healthy, login};
+use crate::lab::{Image, Lab};
+use crate::load::NODES;
+use crate::poll::until;
+
+/// A request that takes longer has failed.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// The values of `etcd.tls`: replicas depend on the watch, or on the proxy.
+const MODES: [&str; 2] = ["none", "all"];
+
+/// Makes `ss --kill` do nothing and succeed, as on a kernel without `CONFIG_INET_DIAG_DESTROY`.
+const WITHOUT_KILL: &str = r#"printf '%s\n' '#!/bin/sh' 'case "$*" in *--kill*) exit 0 ;; esac' 'exec /bin/ss "$@"' >/usr/local/sbin/ss
+    chmod +x /usr/local/sbin/ss"#;
+
+#[test]
+#[ignore = "needs root and Docker; a benchmark"]
+fn benchmark_of_faults() {
+    table::run();
+}
+
+#[test]
+#[ignore = "needs root and Docker; a benchmark"]
+fn benchmark_of_harm() {
+    harm::run();
+}
+
+/// Three hosts that run everything, each with its own disk.
+fn cluster(name: &'static str, network: &'static str, tls: &str) -> Lab {
+    let with_tls = |text: String| text.replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"));
+    let lab = Lab::boot_on(name, network, Image::Full, Some("2G"), "three", with_tls);
+    lab.exec_all(lab.hosts.keys(), WITHOUT_KILL);
+
+    built(&lab);
+    lab
+}
+
+/// Waits until the cluster has all its redundancy: each balancer uses each replica, and each replica each member.
+fn await_redundancy(lab: &Lab) {
+    let used = "curl -s 'http://127.0.0.1:304/stats;csv' | grep -c '^logins,node.*,UP,' | grep -x 3";
+    for node in NODES {
+        until("HAProxy uses all replicas", || lab.try_exec(node, used));
+        if !lab.inventory.text().contains("tls: all") {
+            await_connections(lab, &NODES, node);
+        }
+    }
+    lab.until_status("healthy", is_healthy);
+}
+
+/// Whether the container of a replica has a connection to the etcd member.
+pub fn is_connected(lab: &Lab, replica: &str, member: &str) -> bool {
+    let list = format!(
+        "nsenter -n -t $(docker inspect -f '{{{{.State.Pid}}}}' kuboard) ss -Htn state established dst {}:2379",
+        lab.address(member)
+    );
+    !lab.exec(replica, &list).trim().is_empty()
+}
+
+fn await_connections(lab: &Lab, replicas: &[&str], member: &str) {
+    until(&format!("connections to {member}"), || {
+        let other = replicas.iter().find(|replica| !is_connected(lab, replica, member));
+        other.map_or(Ok(()), |replica| Err(format!("not on {replica}")))
+    });
+}
+
+/// Silences the host of a member while no user is active. The replicas must leave it, although no failed login reveals it.
+pub fn silent_member(lab: &Lab, host: &str, replicas: &[&str]) {
+    await_connections(lab, replicas, host);
+    lab.hosts_do("cut", &[host]);
+    until(&format!("no replica is connected to {host}"), || {
+        let connected = replicas.iter().find(|replica| is_connected(lab, replica, host));
+        connected.map_or(Ok(()), |replica| Err(format!("{replica} is connected")))
+    });
+    until("30 logins in a row", || (0..30).try_for_each(|_| login(&lab.floating(), PATIENCE).map(drop)));
+
+    lab.hosts_do("mend", &[host]);
+    lab.until_status("healthy", is_healthy);
+}
+
+/// Cuts a follower off from its peers. It still accepts connections, so only the rule of the watch keeps the replicas from it.
+pub fn member_without_peers(lab: &Lab) {
+    let member = faults::Role::Follower.host(lab);
+    let rules =
+        "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) iptables -S | grep -c REJECT; true";
+    let await_rules = |count: &str| {
+        until(&format!("{count} rules of the watch"), || {
+            let found = lab.exec(NODES[0], rules);
+            if found.trim() == count { Ok(()) } else { Err(found) }
+        });
+    };
+    lab.exec_all(lab.hosts.keys(), WITHOUT_KILL);
+    faults::WITHOUT_PEERS.begin(lab, member);
+
+    for node in NODES {
+        until("9 logins in a row", || (0..9).try_for_each(|_| login(lab.address(node), PATIENCE).map(drop)));
+    }
+    lab.until_status("only the member is blamed", |status| {
+        let reasons = status["reasons"].to_string();
+        reasons.contains(&format!("etcd member {member} is cut off")) && !reasons.contains("Kuboard")
+    });
+
+    lab.exec(NODES[0], "systemctl kill -s KILL --kill-who=main kuboard-etcd-watch");
+    await_rules("0");
+    await_rules("1");
+
+    faults::WITHOUT_PEERS.end(lab, member);
+    lab.exec_all(lab.hosts.keys(), "rm /usr/local/sbin/ss; systemctl restart kuboard-etcd-watch");
+    await_rules("0");
+    lab.until_status("healthy", is_healthy);
+}
+
+/// A column of `etcdctl endpoint status`. It asks on the host, where no certificate is needed.
+fn member_status(lab: &Lab, node: &str, column: usize) -> String {
+    lab.exec(node, "etcdctl endpoint status").split(", ").nth(column).unwrap().to_owned()
+}
+
+fn leader<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
+    let leads = |node: &&str| member_status(lab, node, 4) == "true";
+    until("etcd has a leader", || nodes.iter().copied().find(leads).ok_or_else(String::new))
+}
+
+/// Makes the holder of the floating address the leader of etcd, and returns it.
+pub fn lead_on_holder<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
+    let holder = holders(lab, nodes)[0];
+    lab.exec(leader(lab, nodes), &format!("etcdctl move-leader {}", member_status(lab, holder, 1)));
+    holder
+}
