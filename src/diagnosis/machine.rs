@@ -9,7 +9,7 @@ pub fn architecture(what: impl Into<String>) -> Cause {
 }
 
 /// The cause for a program that was built for another processor.
-pub(super) fn other_architecture(program: &str, built: &str, machine: &str) -> Cause {
+pub(crate) fn other_architecture(program: &str, built: &str, machine: &str) -> Cause {
     Cause::new(
         "host.architecture",
         format!("{program} is built for {built}, but the processor of this host is {machine}."),

@@ -12,7 +12,18 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let title = evidence.profile.title;
     let program = evidence.programs.first();
     let path = program.map_or(title, |program| program.path.as_str());
+    if let Some(line) = evidence.printed(&[", but the processor of this host is "]) {
+        return Some(Cause { message: format!("{}.", super::plain(line)), ..other_architecture("", "", "") });
+    }
     if evidence.says(&["exec format error"]) {
+        // The programs of a service with a container are those of the engine, which runs.
+        if evidence.container.is_some() {
+            return Some(other_architecture(
+                "The image",
+                "another processor",
+                &evidence.observed.system.machine,
+            ));
+        }
         let built = program.map_or("another processor", |program| elf_machine(&program.machine));
         return Some(other_architecture(path, built, &evidence.observed.system.machine));
     }

@@ -30,6 +30,9 @@ pub struct Capabilities {
     /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) haproxy_exporter: Option<bool>,
+    /// The processor that the host's copy of Kuboard's image is built for, if the host has another one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) other_image_architecture: Option<String>,
 }
 
 /// What the package manager would do to install a package.

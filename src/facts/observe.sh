@@ -383,7 +383,7 @@ call_docker() {
 	docker_or_silent version --format 'version {{.Server.Version}}' &
 	docker_or_silent ps --format 'published {{.Names}} {{.Image}} {{.Ports}}' &
 	for name in $2; do
-		docker_or_silent image inspect --format "image $name {{.Id}}{{range .RepoDigests}} {{.}}{{end}}" "$name" &
+		docker_or_silent image inspect --format "image $name {{.Id}}{{range .RepoDigests}} {{.}}{{end}} arch={{.Architecture}}" "$name" &
 	done
 	# shellcheck disable=SC2086  # names contain no spaces
 	docker_or_silent inspect --type container --format \

@@ -61,6 +61,10 @@ release() {
     [ -z "$watchdog_pid" ] || kill -9 "$watchdog_pid" 2>/dev/null
     [ -z "$listener_pid" ] || kill -9 "$listener_pid" 2>/dev/null
     if [ -n "$leased" ]; then
+        # Steps leave these scripts for what must not outlast the run.
+        for script in "$WORK"/at-release.*; do
+            [ ! -f "$script" ] || run_observation 10 ". '$script'" >/dev/null 2>&1
+        done
         rm -rf "$WORK"
         flock -u 9
     fi

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::plan::availability::Availability;
 use crate::plan::goal::Goal;
 use crate::plan::model::{
     Action, Finding, Guard, Job, JobId, Reason, Risk, Severity, Stage, StageId, Step, UnitChange,
@@ -55,6 +56,8 @@ pub struct PlanBuilder<'a> {
     pub observed: &'a Facts,
     /// The state after the steps so far.
     pub facts: Facts,
+    /// What worked in the observed state.
+    pub(crate) availability: Availability,
     stages: Vec<Stage>,
     jobs: Vec<Job>,
     findings: Vec<Finding>,
@@ -82,6 +85,7 @@ impl<'a> PlanBuilder<'a> {
             inventory,
             observed,
             facts: observed.clone(),
+            availability: Availability::default(),
             stages: Vec::new(),
             jobs: Vec::new(),
             findings: Vec::new(),
@@ -96,6 +100,10 @@ impl<'a> PlanBuilder<'a> {
             is_first_part: false,
             store_serving: None,
         }
+    }
+
+    pub(crate) fn with_availability(self, availability: Availability) -> Self {
+        Self { availability, ..self }
     }
 
     /// Sets what runs before the first risky change.

@@ -2,6 +2,7 @@
 
 pub mod action;
 pub mod adoption;
+pub(crate) mod availability;
 pub mod builder;
 pub mod diff;
 pub mod effects;

@@ -186,8 +186,8 @@ pub enum Risk {
     None,
     /// Restarts, reloads or re-creates a running service. On a terminal the user must confirm it.
     Restart,
-    /// Replaces or removes a member, starts an empty audit log, or refuses a connected client. Needs `--yes`
-    /// without a terminal.
+    /// Replaces or removes a member, starts an empty audit log, refuses a connected client, or restarts the last
+    /// working replica of several. Needs `--yes` without a terminal.
     Replace,
 }
 

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::codes::HOST_UNREACHABLE;
+use crate::codes::{DISK_FULL, DISK_INODES, DISK_READ_ONLY, HOST_UNREACHABLE};
 use crate::facts::{Facts, HostState};
 use crate::inventory::Inventory;
-use crate::plan::builder::PlanBuilder;
+use crate::plan::availability::State;
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Job, JobId, Plan, Planning, Severity, Stage, StageId};
 use crate::resource::HostName;
 use crate::services::exec::{self, ExecPart};
-use crate::services::{down, effects};
+use crate::services::{down, effects, health, load_balancer};
 
 /// The plan of one part.
 pub(crate) fn part(
@@ -21,11 +21,14 @@ pub(crate) fn part(
     part: ExecPart<'_>,
 ) -> Planning {
     let goal = Goal::Exec(Box::new(request.clone()));
-    let mut builder = PlanBuilder::new(inventory, facts, effects, &goal);
+    let mut builder = super::new_builder(inventory, facts, &goal);
     exec::plan(&mut builder, request, part);
     let (stages, jobs, mut findings) = builder.into_parts();
-    if let ExecPart::Drain { host, .. } | ExecPart::Resume(host) = part {
+    if let ExecPart::Drain { host, .. } | ExecPart::Await(host) = part {
         findings.extend(unreachable(facts, host, Severity::Unknown));
+    }
+    if let ExecPart::Resume { before, .. } = part {
+        findings.extend(new_faults(inventory, before, facts));
     }
     Planning { plan: super::checked_order(stages, jobs), findings, is_first_part: false }
 }
@@ -55,13 +58,20 @@ fn rolling(inventory: &Inventory, facts: &Facts, request: &ExecRequest) -> Plann
         return Planning { findings: vec![stopped], ..Planning::default() };
     }
     let mut whole = Planning { findings: exec::notices(inventory, request), ..Planning::default() };
+    whole.findings.extend(request.hosts.iter().filter_map(|host| exec::not_applied(inventory, facts, host)));
+
     let mut predicted = facts.clone();
     let hosts = exec::order(inventory, facts, &request.hosts);
     for (turn, host) in hosts.iter().enumerate() {
         let title = format!("{host} ({} of {})", turn + 1, hosts.len());
         let stage = Stage { id: StageId(format!("exec.{host}")), title };
         let drain = ExecPart::Drain { host, waiting: &hosts[turn + 1..] };
-        let parts = [drain, ExecPart::Run(std::slice::from_ref(host)), ExecPart::Resume(host)];
+        let parts = [
+            drain,
+            ExecPart::Run(std::slice::from_ref(host)),
+            ExecPart::Await(host),
+            ExecPart::Resume { host, before: facts },
+        ];
         for (index, next) in parts.into_iter().enumerate() {
             let planning = part(inventory, &predicted, request, next);
             // Waits predict that a service works. A service that is down must still count for the later turns.
@@ -69,10 +79,54 @@ fn rolling(inventory: &Inventory, facts: &Facts, request: &ExecRequest) -> Plann
                 effects(step, &job.host, inventory, &mut predicted);
             }
             append(&mut whole.plan, &stage, turn * parts.len() + index + 1, planning.plan.jobs);
-            whole.findings.extend(planning.findings);
+            // Only an observation can show a new fault.
+            if !matches!(next, ExecPart::Resume { .. }) {
+                whole.findings.extend(planning.findings);
+            }
         }
     }
     whole
+}
+
+/// What is wrong `now` and was not `before` a command, as findings that block.
+pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> Vec<Finding> {
+    let mut findings = health::new_faults(inventory, before, now);
+
+    let earlier = health::availability(inventory, before);
+    for ((service, host), state) in health::availability(inventory, now).services {
+        if state.own != State::Works && earlier.of(service, &host).own == State::Works {
+            let why = state.own.why().unwrap_or_else(|| "its state is unknown".to_owned());
+            findings.push(new_fault(&host, &format!("{} does not work: {why}", service.title())));
+        }
+    }
+
+    if let ([_], [one, other, ..]) = (&*holders(before), &*holders(now)) {
+        findings.push(new_fault(
+            one,
+            &format!("this host and {other} hold the floating address at the same time"),
+        ));
+    }
+
+    let known = unwritable_disks(inventory, before);
+    let mut disks = unwritable_disks(inventory, now);
+    disks.retain(|disk| known.iter().all(|known| known.host != disk.host));
+    findings.extend(disks.into_iter().map(|disk| Finding { severity: Severity::Blocked, ..disk }));
+    findings
+}
+
+fn new_fault(host: &HostName, what: &str) -> Finding {
+    Finding::on(host, Severity::Blocked, "exec.new-fault", format!("Since the command has run, {what}."))
+        .hint("`kuboard-ha status` shows more. Undo what the command did, or let `kuboard-ha up` repair it")
+}
+
+fn holders(facts: &Facts) -> Vec<&HostName> {
+    facts.hosts.keys().filter(|host| load_balancer::holds_address(facts, host)).collect()
+}
+
+fn unwritable_disks(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
+    let mut findings = super::preflight::preflight(inventory, facts, &BTreeSet::new());
+    findings.retain(|finding| [DISK_FULL, DISK_INODES, DISK_READ_ONLY].contains(&finding.code.as_str()));
+    findings
 }
 
 /// Adds the jobs of a part after all earlier jobs. Its `number` makes their ids unique.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
-use crate::plan::model::{Plan, Planning};
-use crate::services::effects;
+use crate::plan::model::{Job, Plan, Planning, Step};
+use crate::services::{effects, health};
 
 /// The longest command that may be within prose, in characters.
 const LONGEST_INLINE: usize = 40;
@@ -40,7 +40,13 @@ pub fn lint(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<St
             }
         }
         let again = crate::planner::plan(inventory, &after, &crate::plan::goal::Goal::Converge);
-        for job in &again.plan.jobs {
+        // A fault is confirmed only after all changes, because one of them may end it.
+        let is_postponed = |job: &&Job| {
+            job.stage.0 == health::STAGE
+                && job.steps.iter().all(Step::is_minor)
+                && planning.plan.jobs.iter().all(|first| first.id != job.id)
+        };
+        for job in again.plan.jobs.iter().filter(|job| !is_postponed(job)) {
             for step in &job.steps {
                 violations.push(format!(
                     "after the plan, {} would still change {}: {}",

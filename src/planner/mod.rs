@@ -30,8 +30,7 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     if let Goal::Exec(request) = goal {
         return exec::whole(inventory, facts, request);
     }
-    let mut builder = PlanBuilder::new(inventory, facts, crate::services::effects, goal)
-        .with_safeguard(backup::before_change);
+    let mut builder = new_builder(inventory, facts, goal).with_safeguard(backup::before_change);
     for (host, state) in &facts.hosts {
         // `down` has its own finding about an unreachable host.
         if goal.down().is_some() && facts.host(host).is_none() {
@@ -70,6 +69,11 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     Planning { plan: checked_order(stages, jobs), findings, is_first_part }
 }
 
+fn new_builder<'a>(inventory: &'a Inventory, facts: &'a Facts, goal: &'a Goal) -> PlanBuilder<'a> {
+    PlanBuilder::new(inventory, facts, crate::services::effects, goal)
+        .with_availability(health::availability(inventory, facts))
+}
+
 /// Like [`order`]. In tests, it also fails if a job waits for an id that nobody plans.
 fn checked_order(stages: Vec<Stage>, jobs: Vec<Job>) -> Plan {
     debug_assert!(misspelt(&jobs).is_empty(), "no job has these ids: {:?}", misspelt(&jobs));
@@ -78,7 +82,7 @@ fn checked_order(stages: Vec<Stage>, jobs: Vec<Job>) -> Plan {
 
 /// The jobs of all parts of a deployment, whatever operation must come first. They show what the hosts must be able to install.
 pub(crate) fn deployment(inventory: &Inventory, facts: &Facts) -> Plan {
-    let mut builder = PlanBuilder::new(inventory, facts, crate::services::effects, &Goal::Converge);
+    let mut builder = new_builder(inventory, facts, &Goal::Converge);
     system::prepare(&mut builder);
     deploy(&mut builder);
     let (stages, jobs, _) = builder.into_parts();
@@ -94,7 +98,7 @@ fn check_rest(builder: &mut PlanBuilder<'_>) {
         return;
     }
     let predicted = builder.facts.clone();
-    let mut rest = PlanBuilder::new(builder.inventory, &predicted, crate::services::effects, &Goal::Converge);
+    let mut rest = new_builder(builder.inventory, &predicted, &Goal::Converge);
     deploy(&mut rest);
     let (_, _, findings) = rest.into_parts();
     // The warnings of an adoption describe the services that run now. Those after a restore depend on data that is unknown yet.

@@ -10,8 +10,8 @@ use crate::inventory::model::Firewall;
 use crate::inventory::ports::{Callers, ports};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::{HostName, Network};
-use crate::services::Service;
 use crate::services::access::{AccessList, container_bridge, container_networks};
+use crate::services::{Service, kuboard};
 
 /// What each host must test. Services that run already have proven their connections.
 pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, ConnectionRequests> {
@@ -31,6 +31,8 @@ pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, Conn
         // Docker forwards published ports past the firewall of the host.
         for port in ports(inventory, host).into_iter().filter(|port| port.service != Service::Kuboard) {
             let callers: BTreeSet<&HostName> = match port.callers {
+                // On this address, the replica has the port of the balancer, and may still wait for etcd.
+                _ if port.number == inventory.kuboard.http_port && kuboard::runs(observed) => continue,
                 Callers::SameHost => continue,
                 Callers::OwnContainer => BTreeSet::new(),
                 Callers::Services(_) => port.calling_hosts(inventory, host),

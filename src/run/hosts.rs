@@ -263,7 +263,7 @@ impl Cluster for Hosts<'_> {
             planning.findings.dedup();
         }
         if let Some(reviewed) = &self.reviewed {
-            reviewed.check(self.target.text, &mut planning);
+            reviewed.restrict(&self.target, facts, &mut planning);
         }
         planning
     }

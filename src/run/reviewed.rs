@@ -4,16 +4,25 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::model::{Action, BEFORE_CHANGE, Finding, Job, Planning, Risk, Severity, Step};
+use crate::facts::Facts;
+use crate::facts::model::FileState;
+use crate::plan::model::{
+    Action, BEFORE_CHANGE, Finding, Job, Planning, Reason, Risk, Severity, Step, UnitChange,
+};
 use crate::plan::title::step_title;
 use crate::resource::Sha256Digest;
-use crate::services::backup;
+use crate::run::Target;
+use crate::services::common::jobs::{HAPROXY_JOB, KEEPALIVED_JOB, PROXY_START_JOB, WATCH_JOB};
+use crate::services::{backup, effects};
 
 const SCHEMA: &str = "kuboard-ha.saved-plan/1";
 const STALE: &str = "plan.stale";
 const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff --out FILE";
 /// How many new changes a refusal lists.
 const LISTED: usize = 20;
+
+/// For each revision of the files that kuboard-ha writes, the jobs whose files it has changed. The cluster also works with the earlier files.
+const REVISIONS: [&[&str]; 1] = [&[WATCH_JOB, PROXY_START_JOB, HAPROXY_JOB, KEEPALIVED_JOB]];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,6 +31,9 @@ pub(crate) struct SavedPlan {
     cluster: String,
     /// The digest of the inventory's text.
     inventory: Sha256Digest,
+    /// How many of [`REVISIONS`] the program had that saved it.
+    #[serde(default)]
+    revision: usize,
     changes: Vec<SavedChange>,
 }
 
@@ -44,6 +56,7 @@ impl SavedPlan {
             schema: SCHEMA.to_owned(),
             cluster: cluster.to_owned(),
             inventory: inventory_digest(inventory),
+            revision: REVISIONS.len(),
             changes: changes(planning).map(change).collect(),
         }
     }
@@ -57,8 +70,54 @@ impl SavedPlan {
         serde_json::from_value(value).map_err(|error| error.to_string())
     }
 
+    /// Restricts the plan for these facts to what was reviewed. New files of a later version are left to the next `up`.
+    pub(crate) fn restrict(&self, target: &Target<'_>, facts: &Facts, planning: &mut Planning) {
+        let updates: Vec<_> = planning.plan.steps().filter(|(job, _)| self.is_update(job, facts)).collect();
+        if !updates.is_empty() {
+            let mut updated = facts.clone();
+            for (job, step) in updates {
+                effects(step, &job.host, target.inventory, &mut updated);
+            }
+            *planning = target.plan(&updated);
+
+            let message = "An earlier version of kuboard-ha saved this plan. The files that have changed since then are not updated.";
+            planning
+                .findings
+                .push(Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(NEXT));
+            planning.findings.sort();
+        }
+        self.check(target.text, planning);
+    }
+
+    /// Whether nobody has reviewed a job, and it only replaces intact files of an earlier revision.
+    fn is_update(&self, job: &Job, facts: &Facts) -> bool {
+        let is_revised = REVISIONS.iter().skip(self.revision).any(|jobs| jobs.contains(&job.id.name()));
+        let writes = job.steps.iter().any(|step| matches!(step.action, Action::WriteFile { .. }));
+
+        is_revised
+            && writes
+            && job.steps.iter().all(|step| {
+                let is_routine = match &step.action {
+                    Action::WriteFile { path, .. } => {
+                        let file = facts
+                            .host(&job.host)
+                            .and_then(|observed| observed.files.get(path)?.known()?.as_ref());
+                        file.is_some_and(|file| matches!(file.state, FileState::Ours { intact: true, .. }))
+                    }
+                    Action::Unit { unit, change, .. } => {
+                        *change == UnitChange::DaemonReload
+                            || matches!(step.reason, Reason::Needed(_))
+                                && facts.host(&job.host).is_some_and(|observed| observed.runs(unit))
+                    }
+                    _ => step.is_minor(),
+                };
+                let digest = digest(job, step);
+                is_routine && self.changes.iter().all(|change| change.digest != digest)
+            })
+    }
+
     /// Blocks a plan that would do something else. One that does less passes, so that a killed run can be repeated.
-    pub(crate) fn check(&self, inventory: &str, planning: &mut Planning) {
+    fn check(&self, inventory: &str, planning: &mut Planning) {
         let saved: BTreeSet<&Sha256Digest> = self.changes.iter().map(|change| &change.digest).collect();
         let mut new: Vec<String> = changes(planning)
             .filter(|(job, step)| !saved.contains(&digest(job, step)))

@@ -579,6 +579,7 @@ image_pull() {
 	note_created image "$1"
 	note_created image "$2"
 	docker pull -q "$2"
+	image_fits "$2"
 	[ "$1" = "$2" ] || docker tag "$2" "$1"
 	rm -rf "$WORK/docker"
 }
@@ -597,6 +598,15 @@ image_load() {
 		docker image inspect "$2" >/dev/null 2>&1 || docker image inspect "${3:-$2}" >/dev/null 2>&1 ||
 		fail "the archive holds no image named $2 but: $image_loaded"
 	rm -f "$STATE/stage/$1"
+	if [ -n "${3:-}" ]; then image_fits "$(image_name "$2" "$3")"; else image_fits "$2"; fi
+}
+
+# image_fits IMAGE : fails if it is built for another processor, unless the kernel emulates that one. Docker only warns.
+image_fits() {
+	image_machine=$(docker image inspect --format '{{.Architecture}}' "$1")
+	case $image_machine in amd64) image_machine=x86_64 ;; arm64) image_machine=aarch64 ;; '') return 0 ;; esac
+	[ "$image_machine" = "$(uname -m)" ] || [ -e "/proc/sys/fs/binfmt_misc/qemu-$image_machine" ] ||
+		fail "$1 is built for $image_machine, but the processor of this host is $(uname -m)"
 }
 
 # container_named NAME ENV_FILE DIGEST : sets the name, environment file and label for the functions below.

@@ -5,7 +5,6 @@ pub(crate) mod backup;
 mod clusters;
 mod etcd;
 mod external_etcd;
-mod faults;
 mod metrics;
 #[cfg(test)]
 pub mod sample;
@@ -133,6 +132,8 @@ pub struct Drift {
 /// Computes the status. `planning` is the result of planning with the same facts.
 pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Status {
     let has_data = inventory.etcd.is_present() || inventory.external_etcd.is_some();
+    let availability = health::availability(inventory, facts);
+
     let mut status = Status {
         schema: SCHEMA,
         cluster: inventory.cluster.clone(),
@@ -145,8 +146,11 @@ pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Stat
             .external_etcd
             .as_ref()
             .map(|etcd| external_etcd::external_etcd_status(etcd, facts)),
-        questdb: services::questdb_status(inventory, facts),
-        kuboard: inventory.kuboard.is_present().then(|| services::kuboard_status(inventory, facts)),
+        questdb: services::questdb_status(inventory, facts, &availability),
+        kuboard: inventory
+            .kuboard
+            .is_present()
+            .then(|| services::kuboard_status(inventory, facts, &availability)),
         clusters: clusters::clusters_status(inventory, facts),
         load_balancer: services::balancer_status(inventory, facts),
         backups: has_data.then(|| backup_status(inventory, facts)),
@@ -154,10 +158,7 @@ pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Stat
         drift: drift(planning),
         findings: planning.findings.clone(),
     };
-    let faults = health::faults(inventory, facts);
-    // A replica with a fault may still serve some users, so the verdict does not count it as down.
-    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts, &faults);
-    faults::mark(&mut status, &faults);
+    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts, &availability);
     shutdown::mark(&mut status, facts);
     status
 }

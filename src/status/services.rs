@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use crate::facts::Facts;
-use crate::facts::model::Observed;
-use crate::facts::service::{BalancerFacts, KuboardFacts};
-use crate::inventory::Inventory;
+use crate::facts::service::BalancerFacts;
 use crate::inventory::model::{LoadBalancer, Machine};
+use crate::inventory::{Inventory, Service};
+use crate::plan::availability::Availability;
 use crate::resource::HostName;
 use crate::services::kuboard;
 use crate::services::load_balancer::{SELF, machine_name};
@@ -95,66 +95,41 @@ pub struct MachineStatus {
     pub why: Option<String>,
 }
 
-const UNREACHABLE: &str = "its host is unreachable";
+/// The status of QuestDB.
+pub(super) fn questdb_status(
+    inventory: &Inventory,
+    facts: &Facts,
+    availability: &Availability,
+) -> Option<QuestdbStatus> {
+    let host = &inventory.questdb.as_ref()?.host;
+    let state = availability.of(Service::Questdb, host);
+    let version = facts.host(host).and_then(installed_version).map(str::to_owned);
 
-/// The status of QuestDB, from the facts.
-pub fn questdb_status(inventory: &Inventory, facts: &Facts) -> Option<QuestdbStatus> {
-    let wanted = inventory.questdb.as_ref()?;
-    let mut status = QuestdbStatus { host: wanted.host.clone(), healthy: None, version: None, why: None };
-    let Some(host) = facts.host(&wanted.host) else {
-        status.why = Some(UNREACHABLE.to_owned());
-        return Some(status);
-    };
-    status.version = installed_version(host).map(str::to_owned);
-    if let Some(observed) = &host.questdb {
-        (status.healthy, status.why) = all([(&observed.login, "a login with the stored password fails")]);
-    }
-    Some(status)
+    Some(QuestdbStatus { host: host.clone(), healthy: state.is_healthy(), version, why: state.why() })
 }
 
-/// The status of the replicas, from the facts.
-pub fn kuboard_status(inventory: &Inventory, facts: &Facts) -> KuboardStatus {
-    let replica = |name: &HostName| {
-        let mut status = ReplicaStatus {
-            host: name.clone(),
-            healthy: None,
-            image: None,
-            url: http_url(inventory.address(name), inventory.kuboard.http_port),
-            agents: None,
-            is_new: false,
-            why: None,
-        };
-        let Some(host) = facts.host(name) else {
-            status.why = Some(UNREACHABLE.to_owned());
-            return status;
-        };
-        let docker = host.docker.known().and_then(Option::as_ref);
-        status.image =
-            docker.and_then(|docker| docker.containers.get(kuboard::CONTAINER)).map(|c| c.image.clone());
-        if let Some(observed) = &host.kuboard {
-            status.agents = observed.agents.as_ref().map(|agents| agents.hosts.clone());
-            status.is_new = observed.agents.as_ref().is_some_and(|agents| !kuboard::is_settled(agents));
-            let parts = [
-                (&observed.web, "it does not serve pages"),
-                (&observed.agent, "its agent port does not answer"),
-            ];
-            (status.healthy, status.why) = all(parts);
-            if kuboard::serves_on_other_ports(inventory, host) {
-                let why = "it still uses other ports than those in the inventory".to_owned();
-                (status.healthy, status.why) = (None, Some(why));
-            }
-            if status.healthy == Some(true)
-                && let Some(why) = cut_off(observed).or_else(|| no_login(observed))
-            {
-                (status.healthy, status.why) = (Some(false), Some(why));
-            }
+/// The status of the replicas.
+pub(super) fn kuboard_status(
+    inventory: &Inventory,
+    facts: &Facts,
+    availability: &Availability,
+) -> KuboardStatus {
+    let replicas = inventory.kuboard.hosts.iter().map(|host| {
+        let state = availability.of(Service::Kuboard, host);
+        let docker = facts.host(host).and_then(|observed| observed.docker.known()?.as_ref());
+        let agents = facts.host(host).and_then(|observed| observed.kuboard.as_ref()?.agents.as_ref());
+
+        ReplicaStatus {
+            host: host.clone(),
+            healthy: state.is_healthy(),
+            image: docker.and_then(|docker| Some(docker.containers.get(kuboard::CONTAINER)?.image.clone())),
+            url: http_url(inventory.address(host), inventory.kuboard.http_port),
+            agents: agents.map(|agents| agents.hosts.clone()),
+            is_new: agents.is_some_and(|agents| !kuboard::is_settled(agents)),
+            why: state.why(),
         }
-        status
-    };
-    KuboardStatus {
-        url: inventory.kuboard.url.clone(),
-        replicas: inventory.kuboard.hosts.iter().map(replica).collect(),
-    }
+    });
+    KuboardStatus { url: inventory.kuboard.url.clone(), replicas: replicas.collect() }
 }
 
 /// The status of the balancer, from the facts.
@@ -199,29 +174,4 @@ fn port_status(inventory: &Inventory, facts: &Facts, balancer: &LoadBalancer, po
         MachineStatus { machine: name, healthy: state.map(Option::is_none), why: state.cloned().flatten() }
     };
     PortStatus { port, machines: balancer.forward[&port].iter().map(machine).collect() }
-}
-
-/// A replica that reaches no etcd member cannot work, even if it serves pages.
-fn cut_off(observed: &KuboardFacts) -> Option<String> {
-    (!observed.etcd.is_empty() && observed.etcd.values().all(|reached| !reached))
-        .then(|| "it reaches no etcd member".to_owned())
-}
-
-/// The login server of the replica reports that it cannot log users in.
-fn no_login(observed: &KuboardFacts) -> Option<String> {
-    (observed.login == Some(false)).then(|| "users cannot log in, because it cannot write to etcd".to_owned())
-}
-
-/// Healthy if all parts work; not healthy, with the reason, if one part fails; otherwise unknown, with the
-/// reason.
-fn all<const N: usize>(parts: [(&Observed<bool>, &str); N]) -> (Option<bool>, Option<String>) {
-    let mut unknown = None;
-    for (observed, why) in parts {
-        match observed {
-            Observed::Known(true) => {}
-            Observed::Known(false) => return (Some(false), Some(why.to_owned())),
-            Observed::Unknown(why) => unknown = Some(why.clone()),
-        }
-    }
-    if unknown.is_some() { (None, unknown) } else { (Some(true), None) }
 }

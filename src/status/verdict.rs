@@ -4,18 +4,19 @@
 //! unknown, unless something that depends on it fails. If no host answers, the cluster is down if nothing
 //! came back at all, and unknown if something did, for example a refused login or an unknown host key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
+use crate::plan::availability::{Availability, State};
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
 use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
-use crate::services::health::Fault;
+use crate::services::health;
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
-use crate::status::{ClusterState, FurtherBackups, KuboardStatus, PortStatus, Status, Verdict};
+use crate::status::{ClusterState, FurtherBackups, PortStatus, Status, Verdict};
 
 const EMPTIED: &str = "etcd has no user of Kuboard any more: its data was deleted, so logins fail";
 
@@ -24,19 +25,19 @@ pub(super) fn assess(
     status: &Status,
     inventory: &Inventory,
     facts: &Facts,
-    faults: &[Fault],
+    availability: &Availability,
 ) -> (Verdict, Vec<String>) {
     let mut reasons = Reasons::default();
     if status.hosts.values().any(|host| host.reachable) {
         hosts(status, &mut reasons);
-        for fault in faults {
+        for fault in health::faults(inventory, facts) {
             reasons.add(Verdict::Degraded, fault.summary());
         }
         disks(status, inventory, &mut reasons);
-        etcd(status, &mut reasons);
+        etcd(status, logins_work(facts, availability), &mut reasons);
         external_etcd(status, &mut reasons);
-        questdb(status, &mut reasons);
-        replicas(status, inventory, facts, &mut reasons);
+        questdb(availability, &mut reasons);
+        replicas(status, inventory, facts, availability, &mut reasons);
         balancer(status, inventory, facts, &mut reasons);
         clusters(status, inventory, facts, &mut reasons);
         exposure(status, &mut reasons);
@@ -141,7 +142,18 @@ fn disks(status: &Status, inventory: &Inventory, reasons: &mut Reasons) {
     }
 }
 
-fn etcd(status: &Status, reasons: &mut Reasons) {
+/// Whether a replica accepts logins, and exactly one etcd cluster has quorum. Replicas avoid the members of any other one.
+fn logins_work(facts: &Facts, availability: &Availability) -> bool {
+    let members = availability.hosts(Service::Etcd).filter_map(|(host, _)| facts.host(host)?.etcd.as_ref());
+    let healthy = members.filter(|etcd| etcd.health.known() == Some(&Ok(())));
+    let clusters: BTreeSet<&String> =
+        healthy.filter_map(|etcd| Some(&etcd.status.known()?.as_ref()?.cluster_id)).collect();
+
+    clusters.len() == 1
+        && availability.hosts(Service::Kuboard).any(|(_, state)| state.own.accepts_logins() == Some(true))
+}
+
+fn etcd(status: &Status, logins_work: bool, reasons: &mut Reasons) {
     let Some(etcd) = &status.etcd else { return };
     let arithmetic = format!(
         "{} of {} members healthy, {} needed",
@@ -154,7 +166,7 @@ fn etcd(status: &Status, reasons: &mut Reasons) {
         ClusterState::Emptied => (Verdict::Down, EMPTIED.to_owned()),
         ClusterState::Fresh => (Verdict::Down, "nothing is built yet: no etcd member has data".to_owned()),
         ClusterState::InterruptedBootstrap => (
-            Verdict::Down,
+            if logins_work { Verdict::Degraded } else { Verdict::Down },
             "the first start of etcd was interrupted: `kuboard-ha up` continues it".to_owned(),
         ),
         ClusterState::Stopped => (Verdict::Down, format!("etcd has no quorum: {arithmetic}")),
@@ -165,6 +177,9 @@ fn etcd(status: &Status, reasons: &mut Reasons) {
             Verdict::Down,
             "the data of etcd is missing: its disks are not mounted, or it was deleted".to_owned(),
         ),
+        ClusterState::Split if logins_work => {
+            (Verdict::Degraded, "an etcd member belongs to another cluster: run `kuboard-ha up`".to_owned())
+        }
         ClusterState::Split => (Verdict::Down, "etcd members belong to different clusters".to_owned()),
         ClusterState::Foreign if etcd.leader.is_some() => {
             (Verdict::Degraded, "etcd runs, but kuboard-ha did not build it".to_owned())
@@ -208,40 +223,58 @@ fn external_etcd(status: &Status, reasons: &mut Reasons) {
     }
 }
 
-fn questdb(status: &Status, reasons: &mut Reasons) {
-    if let Some(questdb) = &status.questdb
-        && questdb.healthy != Some(true)
-    {
-        let why = questdb.why.as_deref().unwrap_or("its state is unknown");
+fn why(state: &State) -> String {
+    state.why().unwrap_or_else(|| "its state is unknown".to_owned())
+}
+
+fn questdb(availability: &Availability, reasons: &mut Reasons) {
+    for (host, state) in availability.hosts(Service::Questdb).filter(|(_, state)| state.own != State::Works) {
         reasons.add(
             Verdict::Degraded,
-            format!("no audit log: QuestDB on {} is not healthy: {why}", questdb.host),
+            format!("no audit log: QuestDB on {host} is not healthy: {}", why(&state.own)),
         );
     }
 }
 
-fn replicas(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
-    let Some(KuboardStatus { replicas, .. }) = &status.kuboard else { return };
-    let balancer = status.load_balancer.as_ref().filter(|balancer| balancer.managed);
-    // A balancer that still has an earlier address says nothing about the replicas.
-    let asked = balancer.filter(|_| !has_unapplied_address(inventory, facts));
-    let answers = asked.and_then(|balancer| balancer.healthy);
-    let works = replicas.iter().any(|replica| replica.healthy == Some(true));
-    let all_fail = replicas.iter().all(|replica| replica.healthy == Some(false));
-    // The floating address only answers through a replica, so it also shows whether an unobserved one works.
-    if all_fail || !works && answers == Some(false) {
-        reasons.add(Verdict::Down, "no Kuboard replica works");
-    } else if !works && answers != Some(true) {
-        reasons.add(Verdict::Unknown, "it is unknown whether a Kuboard replica works");
+fn replicas(
+    status: &Status,
+    inventory: &Inventory,
+    facts: &Facts,
+    availability: &Availability,
+    reasons: &mut Reasons,
+) {
+    if status.kuboard.is_none() {
+        return;
     }
-    for replica in replicas.iter().filter(|replica| replica.healthy != Some(true)) {
-        let why = replica.why.as_deref().unwrap_or("its state is unknown");
-        if is_reachable(status, &replica.host) {
+    // A balancer that still has an earlier address says nothing about the replicas.
+    let balancer = status
+        .load_balancer
+        .as_ref()
+        .filter(|balancer| balancer.managed && !has_unapplied_address(inventory, facts));
+    let answers = balancer.and_then(|balancer| balancer.healthy);
+    let holders = balancer.map_or(&[][..], |balancer| &balancer.holders);
+
+    let mut logins = Vec::new();
+    for host in &inventory.kuboard.hosts {
+        let state = availability.of(Service::Kuboard, host).own;
+        if ![State::Works, State::Unreachable].contains(&state) {
             reasons.add(
                 Verdict::Degraded,
-                format!("the Kuboard replica on {} is not healthy: {why}", replica.host),
+                format!("the Kuboard replica on {host} is not healthy: {}", why(&state)),
             );
         }
+        let is_unused = matches!(holders, [holder] if facts.host(holder).is_some_and(|own| own.health.unused_replicas.contains_key(host)));
+        logins.push(if is_unused { Some(false) } else { state.accepts_logins() });
+    }
+
+    // The floating address only answers through a replica, so it also shows whether an unobserved one works.
+    match answers {
+        _ if logins.contains(&Some(true)) => {}
+        Some(true) if logins.contains(&None) => {}
+        None if logins.contains(&None) => {
+            reasons.add(Verdict::Unknown, "it is unknown whether a Kuboard replica works");
+        }
+        _ => reasons.add(Verdict::Down, "no Kuboard replica works"),
     }
 }
 
@@ -297,9 +330,11 @@ fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
                 unreachable.join(" or ")
             ),
         ),
+        // It may have moved during the observation.
+        ([], Some(true)) => reasons.add(Verdict::Degraded, format!("no host holds {address}")),
         ([], _) => reasons.add(Verdict::Down, format!("no host holds {address}")),
-        ([_], Some(true)) => {}
-        ([holder], Some(false)) => {
+        ([holder], Some(true)) if !is_hidden(&wanted.hosts, holder, facts) => {}
+        ([holder], Some(_)) => {
             reasons.add(Verdict::Down, format!("{address} does not answer, although {holder} holds it"));
         }
         ([_], None) => reasons.add(Verdict::Unknown, format!("it is unknown whether {address} answers")),
@@ -311,6 +346,15 @@ fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
             );
         }
     }
+}
+
+/// Whether the address answers only its holder. One other balancer alone may have a fault of its own.
+fn is_hidden(balancers: &[HostName], holder: &HostName, facts: &Facts) -> bool {
+    let others = balancers.iter().filter(|host| *host != holder);
+    let answers: Vec<bool> =
+        others.filter_map(|host| facts.host(host)?.balancer.as_ref()?.answers.known()).copied().collect();
+
+    answers.len() > 1 && !answers.contains(&true)
 }
 
 /// The machines behind a forwarded port. Without any of them, the cluster is down if it has nothing else to serve.

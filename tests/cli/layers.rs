@@ -131,6 +131,8 @@ impl<'ast> Visit<'ast> for Names {
         }
     }
 
+    fn visit_visibility(&mut self, _: &'ast syn::Visibility) {}
+
     fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
         self.tree("", &item.tree);
     }
@@ -234,7 +236,7 @@ fn below_services<'a>(module: &[&'a str], path: &'a str) -> Option<&'a str> {
         }
     }
 
-    absolute.strip_prefix(&["services"])?.first().copied()
+    Some(absolute.strip_prefix(&["services"])?.first().copied().unwrap_or("self"))
 }
 
 /// The names that a file of `services` takes from a higher floor, or from `services/mod.rs`.
@@ -274,6 +276,7 @@ fn every_way_to_a_higher_floor_is_seen() {
     for (file, source) in [
         ("etcd/jobs.rs", "use crate::services::{access, kuboard};"),
         ("etcd/jobs.rs", "use super::super::kuboard::CONTAINER;"),
+        ("etcd/jobs.rs", "use crate::services;"),
         ("etcd/mod.rs", "use super::kuboard;"),
         ("access.rs", "fn f() { super::effects() }"),
         ("access.rs", "fn f() { format!(\"{}\", crate::services::etcd::UNIT) }"),

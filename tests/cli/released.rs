@@ -229,6 +229,8 @@ fn saved_plan_applies_only_to_its_changes() {
         3,
         "{plan:#}"
     );
+    assert!(plan["findings"].to_string().contains("plan.earlier-version"), "{plan:#}");
+    assert!(!plan["jobs"].to_string().contains("haproxy.cfg"), "nobody has reviewed the new files: {plan:#}");
 
     let refusal = document_of(FORMAT_3, &facts(FORMAT_3, "stopped"), &up, 5);
     assert_eq!(refusal["findings"][0]["code"], "plan.stale");

@@ -119,9 +119,9 @@ impl Balancer {
             .replace("10.99.16.21:80", &format!("127.0.0.1:{}", replicas[0].port))
             .replace("10.99.16.22:80", &format!("127.0.0.1:{}", replicas[1].port))
             .replace("inter 2s fastinter 500ms downinter 1s", "inter 100ms fastinter 25ms downinter 50ms")
-            .replace("inter 1s fastinter 500ms downinter 1s", "inter 50ms fastinter 25ms downinter 50ms");
+            .replace("inter 1s fastinter 500ms downinter 500ms", "inter 50ms fastinter 25ms downinter 50ms");
         // The replicas always answer, but on a busy machine they may be late.
-        let check_limit = regex::Regex::new(r"timeout check \d+m?s").unwrap();
+        let check_limit = regex::Regex::new(r"timeout check \d+s").unwrap();
         let configuration =
             check_limit.replace_all(&configuration, format!("timeout check {}s", hang::SECONDS));
         assert!(
@@ -269,7 +269,7 @@ fn clients_move_to_replicas_with_a_working_login_and_terminals_stay_open() {
 #[ignore = "needs HAProxy"]
 fn failed_login_moves_clients_and_other_errors_do_not() {
     let printed = std::fs::read_to_string("tests/golden/haproxy/external.txt").unwrap();
-    let without_return = printed.split_once("\n# nginx").unwrap().0.replace("rise 30", "rise 100000");
+    let without_return = printed.split_once("\n# nginx").unwrap().0.replace("rise 24", "rise 100000");
     let balancer = Balancer::run(&without_return, "-db");
 
     assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(0)));

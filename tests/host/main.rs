@@ -6,6 +6,7 @@ mod backups;
 mod balancing;
 mod clock;
 mod contract;
+mod etcd_watch;
 mod executable;
 mod hang;
 mod interpreters;

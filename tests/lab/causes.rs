@@ -28,6 +28,8 @@ fn failures_have_a_cause_and_a_hint() {
     course.early("up names a taken port, a wrong owner and a wrong password", first_causes);
     course.early("up names noexec, a full disk, too little memory and an unreachable registry", more_causes);
     course.must("up succeeds after everything is repaired", built);
+    course.step("a replica does not stop if its spare is lost", crate::turns::spare_is_lost);
+    course.step("a bad image costs at most one replica, and up names the way back", crate::turns::bad_images);
     course
         .step("an audit log that failed at its first start is created again", audit_log::first_start_failed);
     course.step("working replicas are not changed while the audit log is down", audit_log::down);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::checks::{built, is_healthy, login};
+use crate::checks::{built, converged, is_healthy, login};
 use crate::course::Course;
 use crate::etcd::Etcd;
 use crate::lab::{Image, Lab};
@@ -32,7 +32,8 @@ fn commands_run_on_the_hosts() {
     course.must("up builds the cluster", built);
     course.step("exec keeps arguments, masks secrets and names failures", at_once);
     course.step("exec --rolling stops at the first failure", first_failure);
-    course.step("up ends the drain of a killed exec --rolling", killed);
+    course.step("the drain of a killed exec --rolling ends by itself", killed);
+    course.step("exec --rolling stops at a fault that its command has caused", new_fault);
     course.step("exec --rolling reboots all hosts while users work", reboots);
     course.step("exec names a host that is down, and --rolling refuses", one_host_down);
     course.end();
@@ -123,8 +124,6 @@ fn killed(lab: &Lab) {
         if has_started { Ok(run) } else { Err(run.finish().transcript()) }
     });
     until("the command runs", || lab.try_exec("node-2", "test -e /root/runs"));
-    run.kill();
-    lab.exec("node-2", "touch /root/go");
     assert_eq!(drained(lab), ["node-2", "node-2"]);
     until("a browser with the cookie of node-2 gets node-1", || {
         let request = format!(
@@ -137,11 +136,30 @@ fn killed(lab: &Lab) {
     lab.until_status("status names the drain", |status| {
         status["reasons"].to_string().contains("node-2 is drained")
     });
+
+    run.kill();
+    lab.exec("node-2", "touch /root/go");
     // The lock of the killed run ends when its shells notice that.
     lab.until_status("no run holds a lock", |status| status["running"].is_null());
-    lab.up();
     assert!(drained(lab).is_empty());
+    converged(lab);
     assert_eq!(lab.exec("node-2", "cat /root/runs"), "\n");
+}
+
+fn new_fault(lab: &Lab) {
+    let outcome = rolling(
+        lab,
+        &["exec", "--rolling", "--yes", "--on", "kuboard", "--", "sysctl", "-w", "net.ipv4.ip_forward=0"],
+    )
+    .exits(6);
+    eprintln!("{}", outcome.transcript());
+    outcome.says("docker.ip-forward");
+    outcome.says("done on 0 of 2 hosts");
+
+    let settings = lab.exec_all(&["node-1", "node-2"].map(str::to_owned), "sysctl -n net.ipv4.ip_forward");
+    assert_eq!(settings.values().filter(|value| value.trim() == "0").count(), 1, "{settings:?}");
+    assert!(drained(lab).is_empty());
+    built(lab);
 }
 
 fn reboots(lab: &Lab) {
@@ -239,7 +257,8 @@ fn field(event: &Value, name: &str) -> Vec<Value> {
 
 /// The replicas that HAProxy shows in maintenance, once for each balancer.
 fn drained(lab: &Lab) -> Vec<String> {
-    let script = "curl -sS 'http://127.0.0.1:304/stats;csv' | awk -F , '$18 ~ /^MAINT/ { print $2 }'";
+    let script =
+        "curl -sS 'http://127.0.0.1:304/stats;csv' | awk -F , '/^logins,/ && $18 ~ /^MAINT/ { print $2 }'";
     let names: String = NODES[..2].iter().map(|balancer| lab.exec(balancer, script)).collect();
     names.lines().map(str::to_owned).collect()
 }

@@ -84,7 +84,7 @@ fn bare_container(lab: &Lab) {
     assert_eq!(lab.exec(REPLICA, run).trim(), "1 32b7d6572c6255211b4eec9009e4a816");
 }
 
-/// Requests go to a frozen member until the watch closes the connections.
+/// Requests go to a frozen member until the watch resets the connections.
 fn etcd_client(lab: &Lab) {
     let logins = || (0..6).try_for_each(|_| login(lab.address(REPLICA), PATIENCE).map(drop));
     assert!(NODES.iter().all(|member| is_connected(lab, REPLICA, member)), "it must connect to all members");

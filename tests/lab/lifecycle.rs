@@ -5,7 +5,7 @@ use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::load::{self, NODES};
 use crate::sequences::{self, MANAGED, replica_start};
-use crate::{down, exec, failover, members, separate_hosts};
+use crate::{down, exec, failover, members, separate_hosts, turns};
 
 #[test]
 #[ignore = "needs root and Docker"]
@@ -15,6 +15,7 @@ fn cluster_is_built_changed_repaired_and_removed() {
     course.must("up builds the cluster", built);
     course.step("a second up changes nothing", separate_hosts::again::up);
     course.step("up replaces the replicas while users log in", load::roll_replicas);
+    course.step("up replaces the only working replica last", turns::only_one_works);
     course.step("up finishes a rolling update of etcd that was killed", killed_run);
     course.step(
         "logins work although the host with the leader and the floating address is silent",

@@ -77,11 +77,8 @@ pub fn finish_up(lab: &Lab) {
     lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
 }
 
-/// Replaces all replicas while users log in. No login may fail, and no request may go to a stopped replica.
-pub fn roll_replicas(lab: &Lab) {
-    lab.until_status("the balancers use all replicas", is_healthy);
-    lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
-    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
+/// Runs `up`. No login may fail meanwhile.
+pub fn up_while_users_log_in(lab: &Lab) -> Outcome {
     let is_done = AtomicBool::new(false);
     let (outcome, logins) = thread::scope(|scope| {
         let user = || {
@@ -96,8 +93,17 @@ pub fn roll_replicas(lab: &Lab) {
         is_done.store(true, Ordering::SeqCst);
         (outcome, users.into_iter().try_for_each(|user| user.join().unwrap()))
     });
-    outcome.exits(0);
-    logins.unwrap();
+
+    assert_eq!(logins, Ok(()), "{}", outcome.transcript());
+    outcome
+}
+
+/// Replaces all replicas while users log in. No login may fail, and no request may go to a stopped replica.
+pub fn roll_replicas(lab: &Lab) {
+    lab.until_status("the balancers use all replicas", is_healthy);
+    lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
+    up_while_users_log_in(lab).exits(0);
     // HAProxy logs how often it connected again: the last of the five numbers after the state at the end.
     let retried = "journalctl -u haproxy -o cat --after-cursor=\"$(cat /run/cursor)\" | grep -E ' [-A-Za-z]{4} ([0-9]+/){4}[+1-9]' || true";
     for (host, requests) in lab.exec_all(lab.hosts.keys(), retried) {

@@ -69,6 +69,7 @@ mod single_host;
 mod slow_disk;
 mod tool;
 mod torture;
+mod turns;
 mod two_runs;
 mod upgrade;
 mod used_hosts;

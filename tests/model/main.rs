@@ -1,5 +1,6 @@
 //! Tests of the planner and the parsers with simulated hosts (`tests/world`).
 
+mod availability;
 mod convergence;
 mod etcd_versions;
 mod frugal;

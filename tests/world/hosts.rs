@@ -434,17 +434,6 @@ impl World {
             "kuboard.no-containers" => {
                 self.facts.host(host).is_some_and(|observed| observed.leftovers.containers.is_empty())
             }
-            "clusters.others" => {
-                let mut others = self.inventory.kuboard.hosts.iter().filter(|other| *other != host);
-                others.any(|other| {
-                    !self.unreachable.contains_key(other)
-                        && self
-                            .facts
-                            .host(other)
-                            .and_then(container)
-                            .is_some_and(|container| container.running)
-                })
-            }
             "kuboard.audit-log" => self.audit().is_none_or(|host| self.is_active(host, "questdb.service")),
             "questdb.no-database" => self
                 .facts

@@ -32,8 +32,8 @@ use crate::run::{HostOptions, Outcome, random_name};
 /// Make the hosts match the inventory
 ///
 /// You can repeat it, interrupt it, and continue from another machine. On a terminal, it asks before it restarts a running
-/// service, and before it replaces or removes something in use. Without a terminal, restarts need no confirmation, and the rest
-/// needs --yes. On new hosts, it never asks.
+/// service, and before it replaces or removes something in use. Without a terminal, restarts need no confirmation, except that of
+/// the last working replica. The rest needs --yes. On new hosts, it never asks.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -160,7 +160,7 @@ async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -
     if args.dry_run || args.saved.facts.is_some() {
         let mut planned = dry_run(args, site, without, global, console).await?;
         if let Some(reviewed) = &reviewed {
-            reviewed.check(&planned.site.text, &mut planned.planning);
+            reviewed.restrict(&planned.site.target(), &planned.facts, &mut planned.planning);
         }
         plan::print(&planned, false, console)?;
         return Ok(base_exit(&planned));

@@ -145,7 +145,8 @@ fn every_text_of_a_view_has_chinese() {
 
 #[test]
 fn all_reasons_of_the_status_are_translated() {
-    let missing = untranslated("src/status", |path, _| !path.ends_with("metrics.rs"), &MESSAGES);
+    let mut missing = untranslated("src/status", |path, _| !path.ends_with("metrics.rs"), &MESSAGES);
+    missing.extend(untranslated("src/plan", |path, _| path.ends_with("availability.rs"), &MESSAGES));
     assert!(missing.is_empty(), "src/cli/language/messages.txt lacks {missing:#?}");
 }
 

@@ -218,7 +218,9 @@ impl<'a> ExecEnding<'a> {
             ));
         }
         let rest = self.hosts(CommandResult::has_not_run);
-        if self.has_begun() && !rest.is_empty() {
+        // The same command would break the other hosts too.
+        let has_broken_a_host = outcome.result == RunResult::Failed && outcome.planning.is_blocked();
+        if self.has_begun() && !rest.is_empty() && !has_broken_a_host {
             hints.push(format!("for the hosts that have not run the command:\n  {}", self.command(&rest)));
         }
         hints

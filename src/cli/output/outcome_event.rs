@@ -13,6 +13,7 @@ use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::run::apply::FailedStep;
 use crate::run::{Outcome, ReplanReason, RunResult, losses};
+use crate::services::kuboard::Rollback;
 
 /// The last event of `up`.
 #[derive(Serialize)]
@@ -142,6 +143,7 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
             hints.push(hint.clone());
         }
     }
+    hints.extend(after_bad_image(site, outcome).into_iter().flatten());
     if outcome.result == RunResult::NotConverged {
         hints.push(if lost_connection(outcome) {
             format!("when the connections are stable, run `{}` again", site.command("up"))
@@ -162,6 +164,24 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
         });
     }
     hints
+}
+
+/// Who still serves, and how to roll back.
+fn after_bad_image(site: &Site, outcome: &Outcome) -> Option<[String; 2]> {
+    let failed: Vec<_> = outcome.failed.iter().map(|failure| (&failure.host, &failure.job)).collect();
+    let rollback = Rollback::after(&site.inventory, &outcome.facts, &failed)?;
+
+    let serving = if rollback.serving.is_empty() {
+        "no other replica works, so users cannot log in".to_owned()
+    } else {
+        format!("Kuboard still serves users on {}", rollback.serving.join(", "))
+    };
+    let up = site.command("up");
+    let way_back = format!(
+        "to roll back, put this into the section `kuboard`, with its archive if it had one, and run `{up}`:\n  image: {}",
+        rollback.image
+    );
+    Some([serving, way_back])
 }
 
 /// Whether a connection was lost while the last plan was applied.

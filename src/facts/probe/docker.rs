@@ -69,6 +69,18 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     Observed::Known(Some(docker))
 }
 
+/// The processor that the requested image is built for, from the same output: `amd64`.
+pub(crate) fn image_architecture(lines: &[&str]) -> Option<String> {
+    let found = lines.iter().find_map(|line| match line.strip_prefix("image ") {
+        Some(words) => Some(words.rsplit_once(" arch=")?.1.to_owned()),
+        None if line.starts_with('{') => {
+            Some(serde_json::from_str::<Value>(line).ok()?["Architecture"].as_str()?.to_owned())
+        }
+        None => None,
+    });
+    found.filter(|architecture| !architecture.is_empty())
+}
+
 /// Parses an answer of the engine: the list of containers, or an image.
 fn engine(url: &str, value: &Value, docker: &mut Docker) {
     let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -178,6 +190,17 @@ mod tests {
         assert_eq!(by_engine, by_client);
         assert_eq!(by_engine.known().unwrap().as_ref().unwrap().digests["a/b:1"].as_str(), digest);
         assert_eq!(docker(&["present", "{", "url http://docker/version", "url x"]), docker(&["present"]));
+    }
+
+    #[test]
+    fn architecture_of_the_image_is_read_from_both_answers() {
+        for answer in ["image a/b:1 sha256:12 arch=arm64", r#"{"Id":"sha256:12","Architecture":"arm64"}"#] {
+            assert_eq!(
+                image_architecture(&["present", r#"{"message":"No such image"}"#, answer]).unwrap(),
+                "arm64"
+            );
+        }
+        assert_eq!(image_architecture(&["present", "image a/b:1 sha256:12 arch="]), None);
     }
 
     #[test]

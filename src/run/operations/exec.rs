@@ -28,7 +28,7 @@ pub use report::{CommandEnd, CommandResult, ExecReport};
 /// The time between two questions to a host that is not ready.
 const PAUSE: Duration = Duration::from_secs(1);
 /// How often a part is planned again while a finding blocks it. Kuboard needs up to 15 s to notice that etcd works.
-const ATTEMPTS: usize = 30;
+const ATTEMPTS: usize = 16;
 
 /// Hosts that can tell what became of a command.
 #[expect(async_fn_in_trait, reason = "used as a bound only, on one thread's stack")]
@@ -143,6 +143,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         report: &mut ExecReport,
     ) -> Result<(), RunError> {
         self.reach(ExecPart::Drain { host, waiting }, report).await?;
+        let before = report.outcome.facts.clone();
         if report.outcome.is_success() {
             let shutdowns = self.shutdowns(&report.outcome.facts).await;
             if shutdowns.is_empty() {
@@ -165,11 +166,36 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         // Also after a command that failed, the host gets its requests back if its services work.
         report.hosts.insert(host.clone(), CommandResult { is_unverified: true, ..result.clone() });
         if !result.is_unverified && report.outcome.is_success() {
-            self.reach(ExecPart::Resume(host), report).await?;
+            self.resume(host, &before, report).await?;
             report.hosts.insert(
                 host.clone(),
                 CommandResult { is_unverified: !report.outcome.is_success(), ..result },
             );
+        }
+        Ok(())
+    }
+
+    /// Waits for the services of a host, and ends its drain if a new observation shows no fault that was not there `before`.
+    async fn resume(
+        &mut self,
+        host: &HostName,
+        before: &Facts,
+        report: &mut ExecReport,
+    ) -> Result<(), RunError> {
+        self.reach(ExecPart::Await(host), report).await?;
+        if report.outcome.is_success() {
+            self.reach(ExecPart::Resume { host, before }, report).await?;
+        }
+
+        let outcome = &mut report.outcome;
+        match outcome.result {
+            // A wait rarely knows why it has failed.
+            RunResult::Failed => {
+                let now = self.hosts.observe().await;
+                outcome.planning.findings.extend(planner::exec::new_faults(self.inventory, before, &now));
+            }
+            RunResult::Blocked if outcome.facts.host(host).is_some() => outcome.result = RunResult::Failed,
+            _ => {}
         }
         Ok(())
     }
@@ -200,7 +226,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
             request,
             part,
             facts: Facts::default(),
-            has_resumed: false,
+            has_waited: false,
         };
         let mut attempts = 1;
         let outcome = loop {
@@ -258,19 +284,19 @@ struct PartHosts<'a, H> {
     /// The last observation.
     facts: Facts,
     /// Whether all waits for the services have ended. No fact shows that, so they would be planned again.
-    has_resumed: bool,
+    has_waited: bool,
 }
 
 impl<H: Cluster> Cluster for PartHosts<'_, H> {
     async fn observe(&mut self) -> Facts {
-        if !self.has_resumed {
+        if !self.has_waited {
             self.facts = self.hosts.observe().await;
         }
         self.facts.clone()
     }
 
     fn plan(&self, facts: &Facts) -> Planning {
-        if self.has_resumed {
+        if self.has_waited {
             return Planning::default();
         }
         planner::exec::part(self.inventory, facts, self.request, self.part)
@@ -278,7 +304,8 @@ impl<H: Cluster> Cluster for PartHosts<'_, H> {
 
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let outcome = self.hosts.apply(plan).await?;
-        self.has_resumed = outcome.is_complete() && matches!(self.part, ExecPart::Resume(_));
+        self.has_waited =
+            outcome.is_complete() && matches!(self.part, ExecPart::Await(_) | ExecPart::Resume { .. });
         Ok(outcome)
     }
 }

@@ -35,19 +35,11 @@ fn record<'b>(builder: &'b PlanBuilder<'_>, name: &str) -> Option<(&'b HostName,
     records.find(|(_, value)| *value != PENDING)
 }
 
-/// Reports that an import would stop the only reachable replica.
-pub(super) fn is_last_replica(builder: &mut PlanBuilder<'_>) -> bool {
-    let hosts = &builder.inventory.kuboard.hosts;
-    let reachable = hosts.iter().filter(|host| builder.observed.host(host).is_some()).count();
-    let is_last = hosts.len() > 1 && reachable < 2;
-    if is_last {
-        let message = "Clusters are not imported: the import restarts a replica, and only one is reachable.";
-        let hint = "make another replica host reachable, then run `kuboard-ha up`";
-        builder.find_obstacle(
-            Finding::cluster(Severity::Blocked, "kubernetes.import-waits", message).hint(hint),
-        );
-    }
-    is_last
+/// The finding for an import that would stop the last replica that works.
+pub(super) fn import_waits() -> Finding {
+    let message = "Clusters are not imported: the import restarts a replica, and no other one works.";
+    let hint = "repair another replica, then run `kuboard-ha up`";
+    Finding::cluster(Severity::Blocked, "kubernetes.import-waits", message).hint(hint)
 }
 
 /// Reports clusters that cannot be imported or that Kuboard cannot use.

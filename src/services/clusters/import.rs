@@ -16,6 +16,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::common::usage::hosts_that_served;
+use crate::services::kuboard::turn::{self, Turn};
 use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, SUPPLIED, TITLE};
 
@@ -57,14 +58,18 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
     findings::report(builder, &imported);
     decoded_tokens::report(builder);
-    if !missing.is_empty() && findings::is_last_replica(builder) {
+    if missing.keys().any(|host| turn::is_last(builder, host)) {
+        builder.find_obstacle(findings::import_waits());
         return;
     }
-    let mut before: Vec<JobId> =
-        builder.job_ids().into_iter().filter(|job| job.as_str().starts_with("kuboard.")).collect();
+
+    let mut before = builder.job_ids();
+    before.retain(|job| job.name().starts_with(Service::Kuboard.stage()));
+    before.extend(builder.milestone(Milestone::ReplicaReady));
     // One after another, because each import restarts a replica.
     for (host, names) in &missing {
-        before = vec![import(builder, host, names, &before)];
+        before =
+            turn::take(builder, host, "-import", &before, |builder, turn| import(builder, host, names, turn));
     }
     for host in &inventory.kuboard.hosts {
         if !missing.contains_key(host) {
@@ -85,7 +90,7 @@ fn imported(builder: &PlanBuilder<'_>) -> Option<BTreeSet<String>> {
         .then(|| answering.iter().flat_map(|etcd| etcd.clusters.iter().cloned()).collect())
 }
 
-/// The host whose replica imports a cluster: the one with an unfinished import, or the first one that can log in to the cluster.
+/// The host whose replica imports a cluster: the one with an unfinished import, or the first one that can log in to the cluster and has a spare.
 fn host_for(builder: &PlanBuilder<'_>, name: &str) -> Option<HostName> {
     let observed = |host: &HostName| builder.observed.host(host);
     let is_pending = |host: &&HostName| {
@@ -99,19 +104,18 @@ fn host_for(builder: &PlanBuilder<'_>, name: &str) -> Option<HostName> {
         let answers = facts.apiservers.get(name);
         answers.is_none_or(|all| all.values().any(|answer| matches!(answer, ApiserverAnswer::Version(_))))
     };
-    let hosts = || builder.inventory.kuboard.hosts.iter().filter(logs_in);
-    hosts().find(is_pending).or_else(|| hosts().next()).cloned()
+    let hosts = builder.inventory.kuboard.hosts.iter().filter(logs_in);
+    hosts.min_by_key(|host| (!is_pending(host), turn::is_last(builder, host))).cloned()
 }
 
 /// Adds the job that imports these clusters through the replica on `host`.
-fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], before: &[JobId]) -> JobId {
+fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], turn: &Turn) -> JobId {
     let inventory = builder.inventory;
-    let risk = restart_risk(builder, host);
+    let risk = restart_risk(builder, host, turn);
     let members = etcd::observed_hosts(builder);
     let imports = imports(builder, names);
     let mut job = builder.job("clusters.import", STAGE, host);
-    job.after(before).after_milestone(Milestone::StoreReady).after_milestone(Milestone::ReplicaReady);
-    guard_others(&mut job);
+    job.after(&turn.after);
     job.packages(&["curl"], "it connects to the apiservers");
     for name in names {
         let title = format!(
@@ -159,9 +163,9 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], bef
 }
 
 /// A restart interrupts nobody if this plan creates the replica.
-pub(super) fn restart_risk(builder: &PlanBuilder<'_>, host: &HostName) -> Risk {
+pub(super) fn restart_risk(builder: &PlanBuilder<'_>, host: &HostName, turn: &Turn) -> Risk {
     let serves = hosts_that_served(builder.inventory, builder.observed).contains(&host);
-    if serves { Risk::Restart } else { Risk::None }
+    if serves { turn.risk } else { Risk::None }
 }
 
 /// Starts a job that waits for a restarted replica. It is in the stage of Kuboard, so that a failure is explained as that of a replica.
@@ -205,20 +209,6 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
         ));
     }
     steps
-}
-
-/// Adds a precondition: this is not the last replica that serves.
-pub(super) fn guard_others(job: &mut JobBuilder<'_, '_>) {
-    let inventory = job.inventory();
-    let kuboard = &inventory.kuboard;
-    let others = kuboard.hosts.iter().filter(|host| *host != job.host_name());
-    let others: Vec<String> =
-        others.map(|host| format!("{}={}", inventory.address(host), kuboard.http_port)).collect();
-    if !others.is_empty() {
-        let test =
-            Procedure::new("clusters.others", include_str!("others.sh"), [("replicas", others.join(" "))]);
-        job.guard("another replica serves", test);
-    }
 }
 
 /// Adds the step that waits for the clusters and deletes the import file.

@@ -3,12 +3,13 @@
 //!
 //! The importing host records each restart that is due. So a later run finds it, also for a replica that is unreachable now.
 
-use super::import::{RESTART, STAGE, await_replica, guard_others, restart_risk};
+use super::import::{RESTART, STAGE, await_replica, restart_risk};
 use crate::inventory::Inventory;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
 use crate::resource::{HostName, ResourceId};
 use crate::services::kuboard;
+use crate::services::kuboard::turn::{self, Turn};
 use crate::shell::{Procedure, TITLE};
 
 const ENTRY: &str = "restart-after-import ";
@@ -27,7 +28,10 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostNam
     let inventory = builder.inventory;
     let mut before = before.to_vec();
     let mut unreachable = Vec::new();
-    for host in &inventory.kuboard.hosts {
+    let mut hosts: Vec<&HostName> = inventory.kuboard.hosts.iter().collect();
+    turn::order(builder, &mut hosts);
+
+    for host in hosts {
         let is_due =
             inventory.hosts.keys().any(|importer| recorded(builder, importer).contains(&entry(host)));
         let Some(runs) = builder.facts.host(host).map(kuboard::runs) else {
@@ -35,7 +39,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostNam
             continue;
         };
         if is_due && runs && Some(host) != last_importer {
-            before = vec![restart(builder, host, &before)];
+            before =
+                turn::take(builder, host, "-restart", &before, |builder, turn| restart(builder, host, turn));
         }
     }
     for importer in inventory.hosts.keys() {
@@ -59,11 +64,10 @@ fn recorded(builder: &PlanBuilder<'_>, importer: &HostName) -> Vec<String> {
     entries.filter(|entry| entry.starts_with(ENTRY)).cloned().collect()
 }
 
-fn restart(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> JobId {
-    let risk = restart_risk(builder, host);
+fn restart(builder: &mut PlanBuilder<'_>, host: &HostName, turn: &Turn) -> JobId {
+    let risk = restart_risk(builder, host, turn);
     let mut job = builder.job("clusters.restart", STAGE, host);
-    job.after(before);
-    guard_others(&mut job);
+    job.after(&turn.after);
     let args = [("container", kuboard::CONTAINER.to_owned()), (TITLE, "restart the replica".to_owned())];
     let restart = Procedure::new("clusters.restart", include_str!("restart.sh"), args);
     let reason = Reason::Needed("it may not serve the imported clusters until it restarts".to_owned());

@@ -222,16 +222,25 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             format!("{} ({}:{}) {how}", reached.host, reached.address, reached.port)
         })
         .collect();
+
+    let is_cut_off =
+        evidence.reach.len() > 1 && evidence.reach.iter().all(|reached| reached.how == Reach::Silent);
+    let hint = if is_cut_off {
+        format!(
+            "no other member answers, so check the firewall of this host first. It must allow TCP port {port} in both directions"
+        )
+    } else {
+        format!(
+            "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nand that no firewall drops tcp {port} between the hosts",
+            first.host
+        )
+    };
     Some(Cause {
         waits_for: unreachable.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(
             "etcd.peers-unreachable",
             format!("Other members are unreachable from this host: {}.", observed.join("; ")),
-            format!(
-                "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nand that no firewall drops tcp \
-                 {port} between the hosts",
-                first.host
-            ),
+            hint,
         )
         .temporary()
     })

@@ -13,7 +13,7 @@ use crate::facts::model::{Facts, HostState, Observed};
 use crate::facts::service::Member;
 use crate::inventory::Inventory;
 use crate::resource::HostName;
-use crate::services;
+use crate::services::common::usage::users_are_expected;
 
 /// Assesses the cluster and its members from the facts.
 pub fn assess(inventory: &Inventory, facts: &Facts) -> Assessment {
@@ -59,7 +59,7 @@ impl<'a> ClusterView<'a> {
             recorded: views.iter().filter_map(MemberView::recorded_cluster).collect(),
             published: peers.flat_map(|view| view.published.iter().map(String::as_str)).collect(),
             listed: listing(&views),
-            served: services::users_are_expected(inventory, facts),
+            served: users_are_expected(inventory, facts),
             views,
         }
     }

@@ -16,7 +16,7 @@ use crate::inventory::Inventory;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
-use crate::services;
+use crate::services::common::usage::{data_history, hosts_that_served};
 
 /// Adds the findings; returns whether jobs can be planned.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
@@ -68,10 +68,9 @@ impl<'a> FindingContext<'a> {
     pub(super) fn new<'b: 'a>(builder: &PlanBuilder<'b>, assessment: &'a Assessment) -> Self {
         let left_out = &builder.observed.without;
         let views = MemberView::all(builder.inventory, builder.observed);
-        let replicas = services::hosts_that_served(builder.inventory, builder.observed);
-        let backup = services::data_history(builder.inventory, builder.observed)
-            .newest()
-            .map(|(_, backup)| backup.clone());
+        let replicas = hosts_that_served(builder.inventory, builder.observed);
+        let backup =
+            data_history(builder.inventory, builder.observed).newest().map(|(_, backup)| backup.clone());
         Self { inventory: builder.inventory, views, assessment, left_out, replicas, backup }
     }
 

@@ -6,7 +6,7 @@ use super::findings::join;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
-use crate::services;
+use crate::services::common::usage::hosts_that_served;
 
 /// Adds a finding if a first start would hide an earlier cluster; returns whether it did.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
@@ -16,7 +16,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let (inventory, observed) = (builder.inventory, builder.observed);
     let recorded = |host: &&HostName| Some(observed.host(host)?.manifest.get(CLUSTER_ID)?.as_str());
     let members: Vec<&HostName> = inventory.hosts.keys().filter(|host| recorded(host).is_some()).collect();
-    let replicas = services::hosts_that_served(inventory, observed);
+    let replicas = hosts_that_served(inventory, observed);
     if members.is_empty() && replicas.is_empty() {
         return false;
     }

@@ -72,13 +72,8 @@ pub fn restore(
 ) -> JobId {
     let inventory = builder.inventory;
     let data_dir = &inventory.etcd.data_dir;
-    let mut stopped = after.to_vec();
-    for host in inventory.etcd.hosts.iter().filter(|host| *host != source) {
-        let mut job = builder.job("etcd.stop", "etcd", host);
-        job.after(after);
-        set_aside(&mut job);
-        stopped.push(job.done());
-    }
+    let stopped = stop_members(builder, source, after);
+
     let mut job = builder.job("etcd.restore", "etcd", source);
     job.after(&stopped);
     set_aside(&mut job);
@@ -106,6 +101,41 @@ pub fn restore(
     job.done()
 }
 
+/// Adds the jobs that set the data of the members aside, except that of `source`. The leader stops last: it would choose a successor
+/// that is stopping too, and wait 15 s for it (`TransferLeadership` in etcd's `server/etcdserver/server.go`).
+fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId]) -> Vec<JobId> {
+    let leader = super::assess(builder.inventory, builder.observed).leader.filter(|leader| leader != source);
+
+    let mut stopped = after.to_vec();
+    for host in builder.inventory.etcd.hosts.iter().filter(|host| Some(*host) != leader.as_ref()) {
+        let mut job = builder.job("etcd.stop", "etcd", host);
+        job.after(after);
+        if host != source {
+            set_aside(&mut job);
+        } else if leader.is_some() {
+            stop(&mut job);
+        }
+        stopped.push(job.done());
+    }
+
+    if let Some(leader) = leader {
+        let mut job = builder.job("etcd.stop", "etcd", &leader);
+        set_aside(job.after(&stopped));
+        stopped.push(job.done());
+    }
+    stopped
+}
+
+fn reason() -> Reason {
+    Reason::Needed("a backup replaces its data".to_owned())
+}
+
+fn stop(job: &mut JobBuilder<'_, '_>) {
+    if job.host().is_some_and(|observed| matches!(observed.units.get(UNIT), Some(Some(_)))) {
+        job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, FORMING);
+    }
+}
+
 /// Records the new cluster on the host of the job, unless it has a record.
 pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
     if job.host().is_some_and(|observed| observed.recorded_cluster().is_none()) {
@@ -119,12 +149,9 @@ pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
 pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
     let path = job.inventory().etcd.data_dir.clone();
     let Some(observed) = job.host() else { return };
-    let has_unit = matches!(observed.units.get(UNIT), Some(Some(_)));
     let has_data = observed.etcd.as_ref().is_some_and(|etcd| !etcd.entries.is_empty());
-    let reason = || Reason::Needed("a backup replaces its data".to_owned());
-    if has_unit {
-        job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, FORMING);
-    }
+
+    stop(job);
     if has_data {
         let resource = ResourceId::new("directory", &path);
         job.step(resource, Action::SetAside { path }, reason(), Risk::Replace, FORMING);

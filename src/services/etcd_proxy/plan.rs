@@ -18,7 +18,7 @@ use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::PROXY_INSTALL_JOB;
+use crate::services::common::jobs::{PROXY_INSTALL_JOB, PROXY_START_JOB};
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
 
@@ -26,7 +26,7 @@ use crate::shell::{Procedure, TITLE};
 pub const CREATE: &str = "etcd-proxy.network";
 pub(super) const STAGE: &str = "etcd-proxy";
 const START: Duration = Duration::from_mins(1);
-/// HAProxy's first checks take 4 s at most.
+/// HAProxy's first checks take 11 s at most.
 pub(super) const READY: Duration = Duration::from_secs(30);
 
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` without a proxy.
@@ -86,7 +86,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         job.directory(FOLDER, 0o755, "root:root");
         let installed = job.done();
         let is_new = !builder.observed.host(host).is_some_and(has_network);
-        let mut job = builder.job("etcd-proxy.start", STAGE, host);
+        let mut job = builder.job(PROXY_START_JOB, STAGE, host);
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
         job.after(&members_ready);
         configure(&mut job, &files);

@@ -31,21 +31,69 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
     })
 }
 
-/// Two healthy members that cannot connect to each other lose the quorum with the third one.
-pub(super) fn peers(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+/// Of the members that answer their clients, the healthy ones or the others.
+fn members<'a>(inventory: &'a Inventory, facts: &'a Facts, is_healthy: bool) -> Vec<&'a HostName> {
     let members =
         inventory.etcd.hosts.iter().filter_map(|host| Some((host, facts.host(host)?.etcd.as_ref()?)));
-    let healthy = members.filter(|(_, etcd)| etcd.health == Observed::Known(Ok(())));
+    let answering = members.filter(|(_, etcd)| matches!(etcd.status, Observed::Known(Some(_))));
+
+    answering
+        .filter(|(_, etcd)| (etcd.health == Observed::Known(Ok(()))) == is_healthy)
+        .map(|(host, _)| host)
+        .collect()
+}
+
+fn peer_socket(inventory: &Inventory, host: &HostName) -> SocketAddr {
+    SocketAddr::new(inventory.address(host), inventory.etcd.peer_port)
+}
+
+/// Whether a request from one host to the peer port of another has failed.
+fn is_cut(inventory: &Inventory, facts: &Facts, from: &HostName, to: &HostName) -> bool {
+    let etcd = facts.host(from).and_then(|observed| observed.etcd.as_ref());
+    let mut failed = etcd.into_iter().flat_map(|etcd| &etcd.answering).filter(|(_, answers)| !**answers);
+
+    failed.any(|(url, _)| url.ends_with(&format!("//{}", peer_socket(inventory, to))))
+}
+
+/// Two healthy members that cannot connect to each other lose the quorum with the third one.
+pub(super) fn peers(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let healthy = members(inventory, facts, true);
+
     let mut faults = Vec::new();
-    for (host, etcd) in healthy.clone().filter(|(_, etcd)| etcd.answering.values().any(|answers| !answers)) {
-        for (peer, _) in healthy.clone() {
-            let socket = SocketAddr::new(inventory.address(peer), inventory.etcd.peer_port);
-            if etcd.answering.iter().any(|(url, answers)| !answers && url.ends_with(&format!("//{socket}"))) {
-                faults.push(unreachable_peer(host, peer, socket));
-            }
+    for host in &healthy {
+        for peer in healthy.iter().filter(|peer| is_cut(inventory, facts, host, peer)) {
+            faults.push(unreachable_peer(host, peer, peer_socket(inventory, peer)));
         }
     }
     faults
+}
+
+/// Members that run, but have lost all the healthy ones in at least one direction.
+pub(super) fn cut_off_members(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let healthy = members(inventory, facts, true);
+    let mut others = members(inventory, facts, false);
+    others.retain(|host| {
+        !healthy.is_empty()
+            && healthy
+                .iter()
+                .all(|peer| is_cut(inventory, facts, host, peer) || is_cut(inventory, facts, peer, host))
+    });
+
+    others.into_iter().map(|host| cut_off(host, inventory.etcd.peer_port)).collect()
+}
+
+fn cut_off(host: &HostName, port: u16) -> Fault {
+    Fault {
+        host: host.clone(),
+        breaks: None,
+        reason: format!("etcd member {host} is cut off from its peers on port {port}"),
+        cause: Cause::new(
+            "etcd.peers-unreachable",
+            "This member runs, but is cut off from the others, which have quorum without it.",
+            format!("allow TCP port {port} to and from {host}. The member then returns by itself"),
+        ),
+        remedy: Remedy::Warn,
+    }
 }
 
 fn unreachable_peer(host: &HostName, peer: &HostName, socket: SocketAddr) -> Fault {

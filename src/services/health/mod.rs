@@ -2,6 +2,7 @@
 //! members, and in the audit table. Each service may look healthy on its own host meanwhile. `status` and `up` use the same list.
 
 mod audit_table;
+mod availability;
 mod drains;
 mod links;
 mod probe;
@@ -19,6 +20,7 @@ use crate::resource::{HostName, ResourceId};
 use crate::services::etcd;
 use crate::shell::{Procedure, TITLE};
 
+pub(crate) use availability::availability;
 pub(crate) use probe::requests;
 
 pub(crate) const STAGE: &str = "health";
@@ -40,6 +42,12 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
+    /// Whether it is the same fault. Details of the reason may change between two observations.
+    fn is_like(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|fault| fault.reason.split(" (").next());
+        self.host == other.host && self.breaks == other.breaks && own == others
+    }
+
     /// The reason, with the service and the host.
     pub fn summary(&self) -> String {
         match &self.breaks {
@@ -67,9 +75,20 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     faults.extend(replica::faults(inventory, facts));
     faults.extend(drains::faults(facts));
     faults.extend(links::floating_address(inventory, facts));
+    faults.extend(links::cut_off_members(inventory, facts));
     faults.extend(links::peers(inventory, facts));
     faults.extend(audit_table::fault(inventory, facts));
     faults
+}
+
+/// The faults that were not there `before`, except drains, as findings that block.
+pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> Vec<Finding> {
+    let mut known = faults(inventory, before);
+    known.extend(drains::faults(now));
+
+    let mut new = faults(inventory, now);
+    new.retain(|fault| !known.iter().any(|known| known.is_like(fault)));
+    new.into_iter().map(|fault| Finding::of(Some(&fault.host), Severity::Blocked, fault.cause)).collect()
 }
 
 /// Adds the findings and jobs. Call it after all services are planned.

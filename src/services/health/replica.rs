@@ -8,7 +8,7 @@ use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, QUESTDB_PORT};
 use crate::inventory::{Inventory, Service};
 use crate::resource::HostName;
-use crate::services::{kuboard, load_balancer};
+use crate::services::{etcd_proxy, kuboard, load_balancer};
 use crate::shell::{Procedure, TITLE};
 
 /// A service to which a replica connects.
@@ -91,6 +91,7 @@ fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &H
     }
     let answering = cut.iter().filter(|target| target.answers(facts));
     let mut faults: Vec<Fault> = answering.map(|target| unreachable(host, observed, target)).collect();
+    faults.extend(behind_proxy(inventory, facts, host, observed));
     faults.extend(health.is_untested.then(|| untested(host)));
     if observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.web == Observed::Known(true)) {
         faults.extend(unused(inventory, facts, host));
@@ -138,6 +139,32 @@ fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) ->
     broken(host, format!("it cannot connect to {name}"), cause, Remedy::Confirm(wait))
 }
 
+/// The members that answer on their own hosts, but neither the proxy nor the host of a replica.
+fn behind_proxy(
+    inventory: &Inventory,
+    facts: &Facts,
+    replica: &HostName,
+    observed: &HostFacts,
+) -> Vec<Fault> {
+    let Some(checks) = observed.etcd_proxy.as_ref().and_then(|proxy| proxy.members.known()) else {
+        return Vec::new();
+    };
+
+    let mut faults = Vec::new();
+    for host in &inventory.etcd.hosts {
+        let member = Neighbour {
+            service: Service::Etcd,
+            host,
+            socket: (inventory.address(host), inventory.etcd.client_port).into(),
+        };
+        let is_down = checks.get(&etcd_proxy::member_name(&member.socket)).is_some_and(Option::is_some);
+        if is_down && member.is_open_to(observed) == Some(false) && member.answers(facts) {
+            faults.push(Fault { remedy: Remedy::Warn, ..unreachable(replica, observed, &member) });
+        }
+    }
+    faults
+}
+
 fn untested(host: &HostName) -> Fault {
     Fault {
         host: host.clone(),
@@ -167,7 +194,7 @@ fn unused(inventory: &Inventory, facts: &Facts, replica: &HostName) -> Vec<Fault
             ),
         );
         let reason = format!("HAProxy on {balancer} does not use it ({why})");
-        let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, replica));
+        let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, inventory, replica));
         Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
     };
     Service::LoadBalancer.hosts(inventory).iter().filter_map(fault).collect()

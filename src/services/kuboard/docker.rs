@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::docker_archive;
-use super::replica::{ReplicaState, state};
+use super::state::is_in_use;
 use crate::codes::KUBOARD_NO_DIGEST;
+use crate::diagnosis::machine::other_architecture;
 use crate::event::Cause;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
@@ -19,6 +20,7 @@ use crate::shell::Procedure;
 
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
+pub(super) const IMAGE_JOB: &str = "kuboard.image";
 const START: Duration = Duration::from_mins(2);
 const IMAGE: Duration = Duration::from_mins(30);
 
@@ -120,7 +122,7 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
 
 /// Adds the job that installs, enables and starts Docker.
 pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
-    let is_down = matches!(state(builder.inventory, builder.observed.host(host)), ReplicaState::Down);
+    let is_down = !builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed));
     let mut job = builder.installation("kuboard.docker", STAGE, host);
     let uses_archive = job.host().is_some_and(|observed| docker_archive::is_used(job.inventory(), observed));
     if uses_archive {
@@ -143,7 +145,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
     }
     // If the replica serves, the rolling update restarts Docker instead.
     if is_down {
-        docker_archive::restart(&mut job);
+        docker_archive::restart(&mut job, Risk::Restart);
     }
     job.done()
 }
@@ -156,13 +158,13 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     let served = builder.observed.host(host).is_some_and(|observed| observed.manifest.contains_key(SERVED));
     let digest =
         digest_in_use(builder, builder.observed.host(host).and_then(|observed| observed.system.arch));
-    let mut job = builder.installation("kuboard.image", STAGE, host);
+    let mut job = builder.installation(IMAGE_JOB, STAGE, host);
     job.after(before);
     let here = job
         .host()
         .and_then(|host| host.docker.known()?.as_ref())
         .is_some_and(|docker| docker.images.contains_key(image));
-    if here {
+    if here && !reports_other_processor(&mut job) {
         return job.done();
     }
     if docker_was_stopped {
@@ -190,6 +192,22 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     let reason = if served && docker_was_stopped { unknown_state() } else { Reason::Missing };
     job.step(ResourceId::new("image", image), action, reason, Risk::None, IMAGE);
     job.done()
+}
+
+/// Warns if the host has the image for another processor, and returns whether it does. The step that fetches the image again fails
+/// unless the source has been corrected. A replica that serves with it runs in an emulator.
+fn reports_other_processor(job: &mut JobBuilder<'_, '_>) -> bool {
+    let image = &job.inventory().kuboard.image;
+    let Some(observed) = job.host() else { return false };
+    let Some(built) = &observed.capabilities.other_image_architecture else { return false };
+    let container = observed.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
+    if container.is_some_and(|container| container.image == *image) && is_in_use(job.inventory(), observed) {
+        return false;
+    }
+
+    let cause = other_architecture(image, built, &observed.system.machine);
+    job.find(Severity::Warning, &cause.code, cause.message, cause.hint);
+    true
 }
 
 /// The registry's digest of the image that replicas with this architecture run. A tag may move, and all replicas must run the same

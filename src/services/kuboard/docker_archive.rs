@@ -151,11 +151,11 @@ pub(super) fn is_outdated(inventory: &Inventory, observed: &HostFacts) -> bool {
 }
 
 /// Adds the step that restarts an outdated Docker, and with it all containers. Returns whether one is needed.
-pub(super) fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
+pub(super) fn restart(job: &mut JobBuilder<'_, '_>, risk: Risk) -> bool {
     let is_needed = job.host().is_some_and(|observed| is_outdated(job.inventory(), observed));
     if is_needed {
         let reason = Reason::Needed("so that it uses its new programs".to_owned());
-        job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, Risk::Restart, RESTART);
+        job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, RESTART);
     }
     is_needed
 }

@@ -47,6 +47,13 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
         }
         Action::Call(call) => super::shutdown::effects(call, observed),
         Action::Container { .. } => {
+            if let Observed::Known(Some(docker)) = &mut observed.docker {
+                let wanted = [inventory.kuboard.http_port, inventory.kuboard.agent_port];
+                docker
+                    .published
+                    .retain(|published| published.container != CONTAINER || wanted.contains(&published.port));
+            }
+            observed.health.unreachable.clear();
             // Until the wait for it succeeds.
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));

@@ -8,3 +8,6 @@ logs_in='
 		case ${answer#* } in 200*"Health check passed"*) return 0 ;; 5[0-9][0-9]*) return 1 ;; *) return 2 ;; esac
 	}
 '
+# The start of a login, which Kuboard stores in etcd.
+login_path='/sso/auth?access_type=offline&client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code&scope=openid+profile+email+groups&state=%2F'
+[ "$login" != default ] || login_path="$login_path&connector_id=default"

@@ -20,8 +20,11 @@ mod profile;
 mod read;
 mod replica;
 mod requests;
+mod rollback;
 mod shutdown;
+mod state;
 mod store;
+pub(crate) mod turn;
 
 pub(crate) use admin_password::check_admin_password;
 pub(crate) use adoption::udp_agents;
@@ -39,13 +42,15 @@ pub use names::{CONTAINER, ENV_FILE, SERVED};
 pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER};
 pub use plan::plan;
 pub use profile::profile;
-pub use replica::{renew, serves_on_other_ports, stop};
-pub(crate) use replica::{runs, serves};
+pub use replica::{renew, stop};
 pub(crate) use requests::{PROCESSES, reconnected};
 pub use requests::{ready, requests};
+pub(crate) use rollback::Rollback;
 pub(crate) use shutdown::{
     docker_requests, is_part_of_docker, keeps_docker, shut_down, uninstall, uninstall_docker,
 };
+pub use state::serves_on_other_ports;
+pub(crate) use state::{runs, state};
 pub(crate) use store::{has_moved, needs_former_proxy, other_store};
 
 pub use crate::services::common::names::removal_command;

@@ -9,15 +9,15 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
-use crate::services::kuboard::replica::{
-    Duties, ReplicaState, SharedSettings, deploy, needs_new_container, replace, state,
-};
+use crate::services::kuboard::replica::{Duties, SharedSettings, deploy, needs_new_container, replace};
 use crate::services::kuboard::requests::env_secrets;
+use crate::services::kuboard::state::is_in_use;
+use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
     missing_agents,
 };
-use crate::services::{etcd, etcd_proxy, load_balancer};
+use crate::services::{Service, etcd, etcd_proxy};
 
 /// The stage of Kuboard's jobs.
 pub const STAGE: &str = "kuboard";
@@ -44,8 +44,11 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         check::container(builder, host);
         check::folder(builder, host);
         check::agent_key(builder, host);
-        // The connections of a running replica are observed from inside its container.
-        if builder.observed.host(host).is_some_and(|observed| observed.health.unreachable.is_empty()) {
+        // The connections of a running replica are observed from inside its container, and by its proxy.
+        let has_fault = !builder.availability.of(Service::Kuboard, host).faults.is_empty();
+        if !has_fault
+            && builder.observed.host(host).is_some_and(|observed| observed.health.unreachable.is_empty())
+        {
             check::blocked_ports(builder, host);
         }
         let observed = builder.observed.host(host).into_iter();
@@ -98,7 +101,7 @@ fn has_served(builder: &PlanBuilder<'_>) -> bool {
 
 /// Adds the jobs of the replicas. In a new Kuboard, the first replica runs alone until it has written its first keys, because a second
 /// one would write them too; then all others start in parallel. In an existing Kuboard, replicas that are down are deployed first and
-/// in parallel, then those that serve are replaced one by one.
+/// in parallel, then those in use take turns.
 fn roll(
     builder: &mut PlanBuilder<'_>,
     hosts: &[HostName],
@@ -106,14 +109,11 @@ fn roll(
     prepared: &BTreeMap<HostName, JobId>,
 ) {
     let mut all_prepared: Vec<JobId> = prepared.values().cloned().collect();
-    let mut down = Vec::new();
-    let mut serving = Vec::new();
-    for host in hosts {
-        match state(builder.inventory, builder.observed.host(host)) {
-            ReplicaState::Down => down.push(host),
-            ReplicaState::Serving => serving.push(host),
-        }
-    }
+    let (mut serving, down): (Vec<_>, Vec<_>) = hosts.iter().partition(|host| {
+        builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed))
+    });
+    turn::order(builder, &mut serving);
+
     let first_start = !initialised(builder);
     let mut started: Option<JobId> = None;
     let mut done: Vec<JobId> = Vec::new();
@@ -148,13 +148,12 @@ fn roll(
         }
         let before: Vec<JobId> = all_prepared.iter().chain(&done).cloned().collect();
         let creates_table = needs_table && done.is_empty();
-        let update = |builder: &mut PlanBuilder<'_>, before: &[JobId]| {
-            replace(builder, host, shared, before, creates_table)
-        };
         let jobs = if is_outdated || creates_table {
-            load_balancer::drain_during(builder, host, &before, update)
+            turn::take(builder, host, "", &before, |builder, turn| {
+                replace(builder, host, shared, turn, creates_table)
+            })
         } else {
-            vec![update(builder, &before)]
+            vec![replace(builder, host, shared, &Turn::after(builder, &before), false)]
         };
         watched.push((host.clone(), jobs[0].clone()));
         done.extend(jobs);

@@ -1,13 +1,13 @@
 # Observes a replica. Arguments: address http_port agent_port image_port etcd (HOST=ADDRESS=PORT …) questdb (empty without audit log)
-# questdb_port folder_key (a path) processes (patterns of the files with the processes of containers). Connections are tested in
-# parallel, because one to a dead host hangs. The requests do not make Kuboard write anything.
+# questdb_port login folder_key (a path) processes (patterns of the files with the processes of containers). Connections are tested in
+# parallel, because one to a dead host hangs. Only a replica that reports failing logins is asked to start one.
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
 output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
 	try() { opens "$2" "$3" && echo "<$1>"; }
 	address=$1 http_port=$2 agent_port=$3 processes=$4
 	[ -z "$5" ] || try questdb "$5" "$6" &
-	image_port=$7
-	shift 7
+	image_port=$7 login_path=$8
+	shift 8
 	for member; do
 		at=${member#*=}
 		try "etcd ${member%%=*}" "${at%=*}" "${at##*=}" &
@@ -19,8 +19,16 @@ output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
 	answer=${answer#* }
 	[ "${answer%%[!0-9]*}" != 200 ] || echo "<web>"
 	logs_in
-	case $? in 0) echo "<login>" ;; 1) echo "<no login>" ;; esac
-	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" $etcd)
+	case $? in
+	0) echo "<login>" ;;
+	1)
+		echo "<no login>"
+		# That report is up to 15 s old.
+		ask "$address" "$http_port" "$login_path"
+		case ${answer#* } in 30[23]*"req="*) echo "<login>" ;; esac
+		;;
+	esac
+	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" $etcd)
 
 say() {
 	case $output in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac

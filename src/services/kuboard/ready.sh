@@ -1,4 +1,4 @@
-# Exits 0 if a replica works, else prints what is missing on the last line. Arguments: as in probe.sh, login (KUBOARD_LOGIN_TYPE),
+# Exits 0 if a replica works, else prints what is missing on the last line. Arguments: as in probe.sh, and
 # steady (how many seconds the pages must have answered).
 mark=$WORK/kuboard.steady
 since=$(cat "$mark" 2>/dev/null) || since=
@@ -31,7 +31,7 @@ if [ $((up - ${since:=$up})) -lt "$steady" ]; then
 	fail "the replica answers; balancers will use it in $((steady - up + since)) s"
 fi
 
-# If the replica does not report whether logins work, start one. Kuboard stores each login in etcd, so probe.sh does not do this.
+# If the replica does not report whether logins work, start one.
 login_works=0
 # shellcheck disable=SC2016  # the inner bash expands its own variables
 timeout 5 bash -c "$http_ask$logs_in"'address=$1 http_port=$2
@@ -40,8 +40,6 @@ case $login_works in
 0) exit 0 ;;
 1) fail "logins fail at http://$address:$http_port: the login server cannot write to etcd, see: docker logs --tail 50 kuboard" ;;
 esac
-login_path='/sso/auth?access_type=offline&client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code&scope=openid+profile+email+groups&state=%2F'
-[ "$login" = default ] && login_path="$login_path&connector_id=default"
 status=$(http_get "$address" "$http_port" "$login_path") || status=
 status=${status#* }
 status=${status%%[!0-9]*}

@@ -1,9 +1,8 @@
-//! One replica: its state, and the jobs that bring it to the state in the inventory.
+//! The jobs that bring one replica to the state in the inventory.
 
 use std::time::Duration;
 
-use crate::facts::model::{HostFacts, Observed, System};
-use crate::facts::service::KuboardFacts;
+use crate::facts::model::{HostFacts, System};
 use crate::inventory::Inventory;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -17,8 +16,13 @@ use crate::services::kuboard::names::{
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
+use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
+use crate::services::kuboard::turn::Turn;
 use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch};
 use crate::shell::{Procedure, TITLE};
+
+pub(super) const RUN_JOB: &str = "kuboard.run";
+pub(super) const READY_JOB: &str = "kuboard.ready";
 
 const RUN: Duration = Duration::from_mins(2);
 /// The image's entrypoint sleeps for 18 s, and a first start takes longer.
@@ -30,75 +34,9 @@ pub const STOP: &str = "kuboard.stop";
 /// How long a container that has worked may take to recover. Its server starts within 20 s, and tests etcd every 15 s.
 const RECOVERY: Duration = Duration::from_secs(50);
 
-/// Whether users depend on a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ReplicaState {
-    /// Runs, has passed its check and answers. Replacing it interrupts users.
-    Serving,
-    /// Missing, stopped, not answering, or never passed its check. Starting or replacing it does not interrupt users.
-    Down,
-}
-
-/// The state of a replica.
-pub fn state(inventory: &Inventory, observed: Option<&HostFacts>) -> ReplicaState {
-    let serves = |observed: &HostFacts| {
-        runs(observed) && works(observed) || serves_on_other_ports(inventory, observed)
-    };
-    if observed.is_some_and(serves) { ReplicaState::Serving } else { ReplicaState::Down }
-}
-
-/// Whether the container of the replica runs.
-pub(crate) fn runs(observed: &HostFacts) -> bool {
-    let docker = observed.docker.known().and_then(Option::as_ref);
-    docker.and_then(|docker| docker.containers.get(CONTAINER)).is_some_and(|container| container.running)
-}
-
-/// Whether this container has passed its check and both its ports answer. Answering ports alone prove nothing: the pages are static,
-/// and the agent port belongs to another program than the server.
-fn works(observed: &HostFacts) -> bool {
-    let answers = |kuboard: &KuboardFacts| {
-        kuboard.web == Observed::Known(true) && kuboard.agent == Observed::Known(true)
-    };
-    has_passed_check(observed) && observed.kuboard.as_ref().is_some_and(answers)
-}
-
-/// Whether it works and does not report failing logins. A replica with failing logins still counts as serving, so that it is not replaced
-/// together with others.
-fn is_healthy(observed: &HostFacts) -> bool {
-    works(observed) && observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login != Some(false))
-}
-
-/// Whether users can log in at the replica.
-pub(crate) fn serves(observed: &HostFacts) -> bool {
-    runs(observed) && is_healthy(observed)
-}
-
 /// Whether its host can connect to every etcd member.
 fn reaches_etcd(observed: &HostFacts) -> bool {
     observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.etcd.values().all(|open| *open))
-}
-
-/// Whether this container has passed its check.
-fn has_passed_check(observed: &HostFacts) -> bool {
-    observed.manifest.get(SERVED).is_some_and(|value| value != REPLACED)
-}
-
-/// Whether a working replica uses other ports than the inventory.
-pub fn serves_on_other_ports(inventory: &Inventory, observed: &HostFacts) -> bool {
-    runs(observed) && has_passed_check(observed) && has_other_ports(inventory, observed)
-}
-
-/// Whether the container has other ports than the inventory. The probe asked only the ports of the inventory.
-fn has_other_ports(inventory: &Inventory, observed: &HostFacts) -> bool {
-    let docker = observed.docker.known().and_then(Option::as_ref);
-    let mut ports = docker
-        .into_iter()
-        .flat_map(|docker| &docker.published)
-        .filter(|published| published.container == CONTAINER)
-        .map(|published| published.port)
-        .peekable();
-    let wanted = [inventory.kuboard.http_port, inventory.kuboard.agent_port];
-    ports.peek().is_some() && ports.any(|port| !wanted.contains(&port))
 }
 
 /// The settings that all replicas share.
@@ -154,7 +92,7 @@ pub fn deploy(
         Some(serving) => drop(job.after(serving)),
         None => drop(job.after_milestone(Milestone::StoreReady)),
     };
-    let mut job = builder.job("kuboard.run", STAGE, host);
+    let mut job = builder.job(RUN_JOB, STAGE, host);
     job.after(std::iter::once(&prepared).chain(started));
     if etcd_is_starting {
         job.after_milestone(Milestone::StoreStarting);
@@ -165,7 +103,7 @@ pub fn deploy(
         job.after_milestone(Milestone::AuditReady);
     }
     let working = !start_container(&mut job, created, docker_was_stopped, creates_table, Risk::None)
-        && job.host().is_some_and(is_healthy);
+        && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
     let mut started = job.done();
     let is_external = inventory.external_etcd.is_some();
     if first && !working && !is_external {
@@ -175,7 +113,7 @@ pub fn deploy(
         job.wait(ResourceId::new("kuboard", "keys"), keys(inventory, host, &shared.members), reason, READY);
         started = job.done();
     }
-    let mut job = builder.job("kuboard.ready", STAGE, host);
+    let mut job = builder.job(READY_JOB, STAGE, host);
     job.after([&started]).after_milestone(Milestone::AuditReady);
     if serving.is_some() {
         // A replica that works connects to every member.
@@ -202,20 +140,20 @@ pub fn replace(
     builder: &mut PlanBuilder<'_>,
     host: &HostName,
     shared: &SharedSettings,
-    before: &[JobId],
+    turn: &Turn,
     creates_table: bool,
 ) -> JobId {
     let docker_was_stopped = docker::was_stopped(builder, host);
-    let mut job = builder.job("kuboard.run", STAGE, host);
-    job.after(before).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
+    let mut job = builder.job(RUN_JOB, STAGE, host);
+    job.after(&turn.after);
     write_files(&mut job, shared);
-    let restarted = super::docker_archive::restart(&mut job);
+    let restarted = super::docker_archive::restart(&mut job, turn.risk);
     let replaced =
-        start_container(&mut job, false, docker_was_stopped, creates_table, Risk::Restart) || restarted;
+        start_container(&mut job, false, docker_was_stopped, creates_table, turn.risk) || restarted;
     if replaced {
         audit_log::guard(&mut job);
     }
-    let working = !replaced && job.host().is_some_and(is_healthy);
+    let working = !replaced && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
     await_ready(&mut job, shared, working, true);
     job.done()
 }
@@ -352,7 +290,7 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
         return Some(Reason::Differs(format!("image {} -> {}", found.image, wanted.image)));
     }
     let works_without_overrides =
-        works(observed) && label == container(inventory, host, &observed.system).label(&env);
+        is_in_use(inventory, observed) && label == container(inventory, host, &observed.system).label(&env);
     if label != wanted.label(&env) && !works_without_overrides {
         let what = if label.starts_with(&format!("{}-", wanted.digest())) {
             "its environment"
@@ -361,7 +299,7 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
         };
         return Some(Reason::Differs(format!("{what} changed")));
     }
-    if is_importing(observed) && !works(observed) {
+    if is_importing(observed) && !is_in_use(inventory, observed) {
         return Some(Reason::Differs("it does not work since it got an import file".to_owned()));
     }
     (!found.running).then(|| match found.exit_code {

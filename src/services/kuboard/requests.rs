@@ -46,7 +46,6 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     docker.containers.insert(CONTAINER.to_owned());
     docker.images.extend([kuboard.image.clone(), crate::catalog::local_image(&kuboard.image)]);
     let mut args = arguments(inventory, host, &inventory.etcd.hosts);
-    args.remove("login");
     args.insert("folder_key", folder_key(inventory));
     args.insert("image_port", IMAGE_AGENT_PORT.to_string());
     args.insert("processes", PROCESSES.to_owned());

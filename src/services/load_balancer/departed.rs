@@ -118,7 +118,7 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
 }
 
 /// Names and addresses of the replicas in our HAProxy configuration.
-fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
+pub(super) fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
     let text = observed.own_text(HAPROXY_CFG).unwrap_or_default();
     let section = text.split("\nbackend replicas\n").nth(1).unwrap_or_default();
     section

@@ -1,5 +1,6 @@
 //! Lets the balancers do without a host for a while: its replica gets no new requests, and another host holds the floating address. Each
-//! balancer records a drain in its manifest, so that `status` shows it and `up` ends it.
+//! balancer records a drain in its manifest, so that `status` shows it. A drain ends with the run at the latest; `up` ends one whose shell
+//! was killed.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use super::{ALONE, HAPROXY, HEALTH_PORT, KEEPALIVED, address, files};
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::{Inventory, Service};
-use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
+use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::HAPROXY_JOB;
@@ -40,79 +41,99 @@ fn haproxy_answers(observed: &HostFacts) -> bool {
     observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy == Observed::Known(true))
 }
 
-/// Adds the jobs that drain the replica on `host` for the request `id`.
-pub(crate) fn drain(builder: &mut PlanBuilder<'_>, host: &HostName, id: &str) {
-    builder.stage(STAGE, "Load balancer");
-    for balancer in answering(builder) {
-        let mut job = builder.job(DRAIN, STAGE, &balancer);
-        begin(&mut job, host, id, false);
-        job.done();
+/// The drain of a replica on all balancers.
+pub(crate) struct Drain<'a> {
+    pub replica: &'a HostName,
+    /// The end of the names of its jobs.
+    pub suffix: String,
+    /// The request of `exec`; `None` for `up`, which skips a HAProxy that does not know the replica yet.
+    pub request: Option<&'a str>,
+    /// Whether the plan counts on another replica. The drain then fails if HAProxy has none.
+    pub needs_spare: bool,
+}
+
+impl Drain<'_> {
+    /// Adds the jobs that end the drains of earlier runs and begin this one.
+    pub fn begin(&self, builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobId> {
+        let mut jobs = Vec::new();
+        for balancer in Self::balancers(builder) {
+            builder.stage(STAGE, "Load balancer");
+            let mut job = builder.job(&format!("{DRAIN}{}", self.suffix), STAGE, &balancer);
+            job.after(after);
+            if !knows_all_replicas(&job) {
+                job.after([&JobId::new(HAPROXY_JOB, &balancer)]);
+            }
+
+            for other in
+                job.host().map(drained).unwrap_or_default().iter().filter(|other| *other != self.replica)
+            {
+                end(&mut job, other, left_behind(other));
+            }
+            self.step(&mut job);
+            jobs.push(job.done());
+        }
+        jobs
+    }
+
+    /// Adds the jobs that end it, after the job that shows that the replica works.
+    pub fn end(&self, builder: &mut PlanBuilder<'_>, works: &JobId) -> Vec<JobId> {
+        let mut jobs = Vec::new();
+        for balancer in Self::balancers(builder) {
+            let mut job = builder.job(&format!("{END}{}", self.suffix), STAGE, &balancer);
+            end(job.after([works]), self.replica, Reason::Needed("the replica works".to_owned()));
+            jobs.push(job.done());
+        }
+        jobs
+    }
+
+    /// The hosts on which a HAProxy of this cluster answers.
+    fn balancers(builder: &PlanBuilder<'_>) -> Vec<HostName> {
+        let mut hosts = Service::LoadBalancer.hosts(builder.inventory).to_vec();
+        hosts.retain(|host| {
+            builder
+                .observed
+                .host(host)
+                .is_some_and(|observed| haproxy_answers(observed) && observed.has_written(files::HAPROXY_CFG))
+        });
+        hosts
+    }
+
+    fn step(&self, job: &mut JobBuilder<'_, '_>) {
+        let replica = self.replica;
+        let entry = format!("{DRAINED}{replica}");
+        let recorded = job.host().and_then(|observed| observed.manifest.get(&entry));
+        // HAProxy may have forgotten the drain of an earlier `up`, so only a request can be done.
+        let is_done = recorded.is_some_and(|id| self.request == Some(id));
+        if is_done || !job.inventory().kuboard.hosts.contains(replica) {
+            return;
+        }
+
+        let args = [
+            ("replica", replica.to_string()),
+            ("entry", entry),
+            ("id", self.request.unwrap_or("up").to_owned()),
+            ("is_optional", self.request.is_none().to_string()),
+            ("needs_spare", self.needs_spare.to_string()),
+            ("abandon", ending(replica, false).script()),
+            (TITLE, format!("drain the replica on {replica}")),
+        ];
+        let procedure =
+            Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
+        let reason = Reason::Needed("the others get its requests".to_owned());
+        job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * LIMIT);
     }
 }
 
-/// Drains the replica on `host`, replaces it, and ends the drain. `replace` adds its job after the jobs that it is given. Returns that
-/// job first, then those that end the drain.
-///
-/// While Docker starts a container, it drops connections to its ports. If a check fails at that moment, HAProxy closes these
-/// requests without trying another replica.
-pub(crate) fn drain_during(
-    builder: &mut PlanBuilder<'_>,
-    host: &HostName,
-    before: &[JobId],
-    replace: impl FnOnce(&mut PlanBuilder<'_>, &[JobId]) -> JobId,
-) -> Vec<JobId> {
-    let is_ours = |balancer: &HostName| {
-        builder.observed.host(balancer).is_some_and(|observed| observed.has_written(files::HAPROXY_CFG))
-    };
-    let has_others = builder.inventory.kuboard.hosts.len() > 1;
-    let balancers: Vec<HostName> =
-        answering(builder).into_iter().filter(|balancer| has_others && is_ours(balancer)).collect();
-    let mut drains = before.to_vec();
-    for balancer in &balancers {
-        builder.stage(STAGE, "Load balancer");
-        let mut job = builder.job(&format!("{DRAIN}.{host}"), STAGE, balancer);
-        job.after(before).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
-        begin(&mut job, host, "up", true);
-        drains.push(job.done());
-    }
-    let mut jobs = vec![replace(builder, &drains)];
-    for balancer in &balancers {
-        let mut job = builder.job(&format!("{END}.{host}"), STAGE, balancer);
-        end(job.after(&jobs[..1]), host, Reason::Needed("the replica works".to_owned()));
-        jobs.push(job.done());
-    }
-    jobs
-}
+/// Whether HAProxy could use each of the other replicas without a new configuration.
+fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
+    let inventory = job.inventory();
+    let servers = job.host().map(super::departed::servers).unwrap_or_default();
 
-/// The balancer hosts whose HAProxy answers.
-fn answering(builder: &PlanBuilder<'_>) -> Vec<HostName> {
-    let hosts = Service::LoadBalancer.hosts(builder.inventory).iter();
-    hosts.filter(|host| builder.observed.host(host).is_some_and(haproxy_answers)).cloned().collect()
-}
-
-/// Adds the steps that end the drains of earlier runs and drain the replica on `host`. If this `is_optional`, a HAProxy that does not
-/// know the replica is skipped.
-fn begin(job: &mut JobBuilder<'_, '_>, host: &HostName, id: &str, is_optional: bool) {
-    for other in job.host().map(drained).unwrap_or_default().iter().filter(|other| *other != host) {
-        end(job, other, left_behind(other));
-    }
-    let entry = format!("{DRAINED}{host}");
-    // HAProxy may have forgotten the drain of an earlier `up`, whose id is the same.
-    let is_done =
-        !is_optional && job.host().is_some_and(|own| own.manifest.get(&entry).is_some_and(|own| own == id));
-    if is_done || !job.inventory().kuboard.hosts.contains(host) {
-        return;
-    }
-    let args = [
-        ("replica", host.to_string()),
-        ("entry", entry),
-        ("id", id.to_owned()),
-        ("optional", if is_optional { "yes" } else { "" }.to_owned()),
-        (TITLE, format!("drain the replica on {host}")),
-    ];
-    let procedure = Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
-    let reason = Reason::Needed("the others get its requests".to_owned());
-    job.call(ResourceId::new("drain", host), procedure, reason, Risk::None, LIMIT);
+    inventory
+        .kuboard
+        .hosts
+        .iter()
+        .all(|host| servers.iter().any(|(_, address)| *address == inventory.address(host)))
 }
 
 /// Adds the jobs that end all drains that the jobs so far leave.
@@ -134,14 +155,18 @@ fn left_behind(replica: &HostName) -> Reason {
 }
 
 fn end(job: &mut JobBuilder<'_, '_>, replica: &HostName, reason: Reason) {
+    job.call(ResourceId::new("drain", replica), ending(replica, true), reason, Risk::None, LIMIT);
+}
+
+/// The end of a drain. Unless it is `at_once`, the replica must first pass HAProxy's checks.
+fn ending(replica: &HostName, at_once: bool) -> Procedure {
     let args = [
         ("replica", replica.to_string()),
         ("entry", format!("{DRAINED}{replica}")),
+        ("at_once", at_once.to_string()),
         (TITLE, format!("end the drain of {replica}")),
     ];
-    let procedure =
-        Procedure::new(END, concat!(include_str!("admin.sh"), include_str!("end_drain.sh")), args);
-    job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, LIMIT);
+    Procedure::new(END, concat!(include_str!("admin.sh"), include_str!("end_drain.sh")), args)
 }
 
 /// Adds the jobs that move the floating address to another host, if `host` holds it. Keepalived announces its stop, so a standby takes the
@@ -150,6 +175,7 @@ pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, 
     let inventory = builder.inventory;
     let balancer = inventory.load_balancer.as_ref().filter(|balancer| balancer.hosts.len() > 1);
     let Some(balancer) = balancer.filter(|_| holds_address(builder.observed, host)) else { return };
+    builder.stage(STAGE, "Load balancer");
     let mut job = builder.job("balancer.hand-over", STAGE, host);
     job.after(after);
     let stamp = files::keepalived_stamp(inventory);
@@ -189,20 +215,19 @@ pub(crate) fn stands_by(inventory: &Inventory) -> Vec<Procedure> {
 }
 
 /// Adds the jobs that send requests to the replica on `host` again, and wait until users get an answer.
-pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName, after: &JobId) {
+pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let inventory = builder.inventory;
     let Some(wanted) = &inventory.load_balancer else { return };
     builder.stage(STAGE, "Load balancer");
-    let mut resumed = vec![after.clone()];
+    let mut resumed = Vec::new();
     for balancer in wanted.hosts.iter().filter(|_| inventory.kuboard.hosts.contains(host)) {
         let Some(observed) = builder.observed.host(balancer) else { continue };
         let mut job = builder.job("balancer.resume", STAGE, balancer);
-        job.after([after]);
         if haproxy_answers(observed) || balancer == host {
             let reason = Reason::Needed("its checks must pass".to_owned());
             job.wait(
                 ResourceId::new("drain", host),
-                uses_replica("balancer.uses-replica", host),
+                uses_replica("balancer.uses-replica", inventory, host),
                 reason,
                 LIMIT,
             );

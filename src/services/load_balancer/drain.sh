@@ -1,16 +1,22 @@
-# Sends new requests to the other replicas. Arguments: replica, optional, and entry and id for the manifest. If optional is set, a HAProxy
-# that does not know the replica is skipped.
+# Sends new requests to the other replicas. Arguments: replica; entry and id for the manifest; is_optional (skips a HAProxy that does not
+# know the replica); needs_spare; abandon (the script that ends the drain if the run does not).
 #
 # HAProxy uses the servers of `logins` while they are fewer than `replicas`, so the replica leaves only that backend. Its open connections
 # stay, and it gets requests again if all other replicas fail. The state `drain` would still accept browsers with its cookie.
-if [ -n "$optional" ] && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 0; fi
+if $is_optional && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 0; fi
 
-# Without another server there, the drain would have no effect. One that has failed returns after 15 s.
-for _ in $(seq 40); do
-	admin 'show stat' | awk -F , -v replica="$replica" '$1 == "logins" && $2 != replica && $2 != "BACKEND" {
-		if ($18 ~ /^UP/) is_up = 1; else if ($18 ~ /^DOWN /) returns = 1 } END { exit is_up || !returns }' || break
+is_last() {
+	[ "$(admin 'show stat' | awk -F , '$1 == "logins" && $2 != "BACKEND" && $18 ~ /^UP/ { print $2 }')" = "$replica" ]
+}
+# After a failure, Kuboard needs up to 15 s to report that it works, and HAProxy then waits for another 12 s.
+tries=80
+while $needs_spare && is_last; do
+	tries=$((tries - 1))
+	[ "$tries" -gt 0 ] || fail "HAProxy has no other replica that accepts logins, so this one keeps running. See: kuboard-ha status"
 	sleep 0.5
 done
+
+printf '%s\n' "$abandon" >"$WORK/at-release.drain-$replica"
 record "$entry" "$id"
 answer=$(admin "set server logins/$replica state maint")
 [ -z "$answer" ] || fail "HAProxy answers: $answer"

@@ -1,4 +1,7 @@
-# Ends a drain. Arguments: replica, entry. HAProxy forgets a drain when it stops or reloads, and may no longer know the replica.
+# Ends a drain. Arguments: replica, entry, at_once. HAProxy forgets a drain when it stops or reloads, and may no longer know the replica.
 [ -n "$(recorded "$entry")" ] || exit 0
-if systemctl is-active --quiet haproxy.service; then admin "set server logins/$replica state ready" >/dev/null; fi
+commands="set server logins/$replica state ready"
+$at_once || commands="$commands; set server logins/$replica health down"
+if systemctl is-active --quiet haproxy.service; then admin "$commands" >/dev/null; fi
 forget "$entry"
+rm -f "$WORK/at-release.drain-$replica"

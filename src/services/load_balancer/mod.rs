@@ -32,8 +32,7 @@ pub(crate) use causes::no_answer;
 pub(crate) use certificate::chain_expiry;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub(crate) use drain::{
-    can_take_address, drain, drain_during, drained, end_drains, hand_over_address, holds_address, resume,
-    stands_by,
+    Drain, can_take_address, drained, end_drains, hand_over_address, holds_address, resume, stands_by,
 };
 pub use external::external_configuration;
 pub(crate) use files::FULL_HAPROXY;

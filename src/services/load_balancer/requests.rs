@@ -82,8 +82,10 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 }
 
 /// The wait until HAProxy sends requests to a replica.
-pub(crate) fn uses_replica(name: &'static str, replica: &HostName) -> Procedure {
+pub(crate) fn uses_replica(name: &'static str, inventory: &Inventory, replica: &HostName) -> Procedure {
     let args = [
+        ("address", inventory.address(replica).to_string()),
+        ("port", inventory.kuboard.http_port.to_string()),
         ("health", HEALTH_PORT.to_string()),
         ("replica", replica.to_string()),
         (TITLE, format!("HAProxy uses the replica on {replica}")),

@@ -13,7 +13,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::HAPROXY_JOB;
+use crate::services::common::jobs::{HAPROXY_JOB, KEEPALIVED_JOB};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -146,7 +146,7 @@ fn configure(
         progress.stopped.push(departed::retire(builder, &former, &before));
         progress.changed = true;
     }
-    let mut job = builder.job("balancer.keepalived", STAGE, host);
+    let mut job = builder.job(KEEPALIVED_JOB, STAGE, host);
     job.after([&id]).after(&progress.stopped);
     match place.filter(|_| !balancer.is_local()) {
         Some(place) => keepalived(&mut job, wanted, &place, change)?,
@@ -293,7 +293,8 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
         .any(|host| !left_out(host) || hosts.iter().any(|observed| answers(builder, observed, true)));
     let no_holder = holders.is_empty() && !elsewhere;
     let mut after = progress.jobs.clone();
-    if no_holder && !progress.changed {
+    // An address that answers has only moved during the observation.
+    if no_holder && !progress.changed && !hosts.iter().any(|host| answers(builder, host, true)) {
         after.extend(hosts.first().map(|host| restart_keepalived(builder, balancer, host)));
     }
     let observer = observer(builder, hosts);

@@ -1,12 +1,14 @@
 //! The single faults, and the hosts that they hit.
 
-use super::{lead_on_holder, leader};
-use crate::checks::holders;
+use super::{PATIENCE, lead_on, lead_on_holder};
+use crate::checks::{holders, login};
 use crate::lab::Lab;
 use crate::load::NODES;
+use crate::poll::until;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
+    /// A follower to which the replica on another host sends logins.
     Follower,
     /// The leader of etcd, on the host that also holds the floating address.
     Leader,
@@ -17,13 +19,35 @@ impl Role {
     pub fn host(self, lab: &Lab) -> &'static str {
         match self {
             Self::Follower => {
-                let leader = leader(lab, &NODES);
-                NODES.into_iter().rfind(|node| *node != leader).unwrap()
+                let member = until("a replica uses a member on another host", || used_member(lab));
+                lead_on(lab, &NODES, other(member));
+                member
             }
             Self::Leader => lead_on_holder(lab, &NODES),
             Self::Holder => holders(lab, &NODES)[0],
         }
     }
+}
+
+fn other(host: &str) -> &'static str {
+    NODES.into_iter().find(|node| *node != host).unwrap()
+}
+
+/// Behind the proxy, a replica stays with one member. A fault of a member that nobody uses would show nothing.
+fn used_member(lab: &Lab) -> Result<&'static str, String> {
+    let count =
+        r#"curl -s http://127.0.0.1:2379/metrics | awk '/^grpc_server_started_total.*"Put"/ { print $2 }'"#;
+    let writes = |member| lab.exec(member, count).trim().parse::<u32>().unwrap();
+    for member in NODES.into_iter().rev() {
+        let before = writes(member);
+        (0..15).try_for_each(|_| login(lab.address(other(member)), PATIENCE).map(drop))?;
+        if writes(member) >= before + 4 {
+            return Ok(member);
+        }
+    }
+
+    lab.exec_all(lab.hosts.keys(), "systemctl try-restart kuboard-etcd-proxy; true");
+    Err("no such member".to_owned())
 }
 
 /// How a fault begins and ends.
@@ -55,11 +79,10 @@ impl Cause {
 }
 
 fn filter(lab: &Lab, host: &str, change: &str, rules: &[&str]) {
-    let other = NODES.into_iter().find(|node| *node != host).unwrap();
     let commands: Vec<String> =
         rules.iter().map(|rule| format!("iptables {change} {rule} -j DROP")).collect();
 
-    lab.exec(host, &commands.join(" && ").replace("OTHER", lab.address(other)));
+    lab.exec(host, &commands.join(" && ").replace("OTHER", lab.address(other(host))));
 }
 
 pub struct Fault {
@@ -84,6 +107,9 @@ pub const WITHOUT_PEERS: Cause = Cause::Drops(&[FROM_PEERS, TO_PEERS]);
 const FILL: &str = "fallocate -l $(df -B1 --output=avail /disk | tail -n 1) /disk/full; cat /dev/zero >/disk/fuller
     for key in $(seq 20); do head -c 700000 /dev/urandom | base64 | etcdctl --command-timeout 1s put /filler/$key || break; done >/dev/null 2>&1 &";
 
+const DROP_ALL: &str = "arptables -A INPUT -i eth0 -j DROP && arptables -A OUTPUT -o eth0 -j DROP &&
+    iptables -t mangle -A PREROUTING -i eth0 -j DROP && iptables -t mangle -A POSTROUTING -o eth0 -j DROP";
+
 pub const FAULTS: [Fault; 14] = [
     fault("the host is silent", MEMBERS, UNPLUGGED),
     Fault { flaps: true, ..fault("its link goes down and up", MEMBERS, UNPLUGGED) },
@@ -92,7 +118,7 @@ pub const FAULTS: [Fault; 14] = [
         ..fault(
             "the same, and it keeps its carrier",
             &[Role::Follower],
-            Cause::Drops(&["PREROUTING -t mangle -i eth0", "POSTROUTING -t mangle -o eth0"]),
+            Cause::Scripts(DROP_ALL, "arptables -F && iptables -t mangle -F"),
         )
     },
     fault(

@@ -11,7 +11,7 @@ use crate::load::NODES;
 use crate::poll::until;
 
 /// Removes all that takes a member, a replica or a balancer out of use because it is slow or fails a login.
-const WITHOUT_FAILOVER: &str = "sed -i -e /observe/d -e '/monitor fail/d' -e 's/rise 30/rise 2/' -e 's/1500ms/5s/' /etc/haproxy/haproxy.cfg
+const WITHOUT_FAILOVER: &str = "sed -i -e /observe/d -e '/monitor fail/d' -e 's/rise 24/rise 2/' -e 's/1500ms/5s/' /etc/haproxy/haproxy.cfg
     systemctl reload haproxy
     systemctl stop kuboard-etcd-watch || {
         sed -i -E 's/on-marked-(up|down) [a-z-]+//' /etc/kuboard-etcd-proxy/haproxy.cfg && systemctl restart kuboard-etcd-proxy
@@ -34,6 +34,9 @@ pub fn run() {
     }
 
     let row = |name: &str, event: fn(&Lab) -> String| {
+        if !super::chosen().is_match(name) {
+            return eprintln!("| {name} | left out |");
+        }
         let cells = thread::scope(|scope| {
             labs.each_ref().map(|lab| scope.spawn(move || event(lab))).map(|run| run.join().unwrap())
         });

@@ -33,6 +33,27 @@ fn benchmark_of_harm() {
     harm::run();
 }
 
+/// Prints the time without a login, for each place of the leader.
+#[test]
+#[ignore = "needs root and Docker; a benchmark"]
+fn benchmark_of_restores() {
+    let lab = &cluster("failover/restores", "10.99.77", MODES[0]);
+    for host in NODES.into_iter().cycle().take(7) {
+        lead_on(lab, &NODES, host);
+        let failed = users::failed_logins(lab, || {
+            lab.run(&["up", "--restore", NODES[0], "--again", "--yes"]).exits(0);
+            lab.until_status("healthy", is_healthy);
+        });
+
+        eprintln!("| leader on {host} | {:.1} |", (failed[failed.len() - 1] - failed[0]).as_secs_f64());
+    }
+}
+
+/// The rows to measure: those that match `KUBOARD_HA_FAULTS`, or all.
+fn chosen() -> regex::Regex {
+    regex::Regex::new(&std::env::var("KUBOARD_HA_FAULTS").unwrap_or_default()).unwrap()
+}
+
 /// Three hosts that run everything, each with its own disk.
 fn cluster(name: &'static str, network: &'static str, tls: &str) -> Lab {
     let with_tls = |text: String| text.replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"));
@@ -130,6 +151,10 @@ fn leader<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
 /// Makes the holder of the floating address the leader of etcd, and returns it.
 pub fn lead_on_holder<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
     let holder = holders(lab, nodes)[0];
-    lab.exec(leader(lab, nodes), &format!("etcdctl move-leader {}", member_status(lab, holder, 1)));
+    lead_on(lab, nodes, holder);
     holder
+}
+
+fn lead_on(lab: &Lab, nodes: &[&str], host: &str) {
+    lab.exec(leader(lab, nodes), &format!("etcdctl move-leader {}", member_status(lab, host, 1)));
 }

@@ -1,9 +1,7 @@
-//! Measures the failover times in `docs/availability.md`. `KUBOARD_HA_FAULTS` chooses faults by a regular expression.
+//! Measures the failover times in `docs/availability.md`.
 
 use std::thread;
 use std::time::{Duration, Instant};
-
-use regex::Regex;
 
 use super::faults::{FAULTS, Fault, Role};
 use super::users::failed_logins;
@@ -15,7 +13,7 @@ const PHASE: Duration = Duration::from_secs(10);
 const PHASES: u32 = 5;
 
 pub fn run() {
-    let chosen = Regex::new(&std::env::var("KUBOARD_HA_FAULTS").unwrap_or_default()).unwrap();
+    let chosen = super::chosen();
     let faults = FAULTS.iter().filter(|fault| chosen.is_match(fault.name));
     let rows: Vec<_> = faults.flat_map(|fault| fault.roles.iter().map(move |role| (fault, *role))).collect();
     assert!(!rows.is_empty(), "no fault matches {chosen}");
@@ -28,13 +26,17 @@ pub fn run() {
     });
 
     eprintln!("| fault | of | `none` | `all` |\n|---|---|---|---|");
-    for (((fault, role), none), all) in rows.iter().zip(none).zip(all) {
+    for (((fault, role), (none, _)), (all, _)) in rows.iter().zip(&none).zip(&all) {
         eprintln!("| {} | {role:?} | {none:.1} | {all:.1} |", fault.name);
     }
+    assert!(
+        none.iter().chain(&all).all(|(_, is_named)| *is_named),
+        "status must be degraded and name the host"
+    );
 }
 
-/// Returns the seconds from the fault to the last login that failed, until the redundancy is back. `status` must name the host.
-fn measure(lab: &Lab, fault: &Fault, role: Role) -> f64 {
+/// Returns the seconds from the fault to the last login that failed, until the redundancy is back, and whether `status` named the host.
+fn measure(lab: &Lab, fault: &Fault, role: Role) -> (f64, bool) {
     let host = role.host(lab);
     await_redundancy(lab);
 
@@ -64,6 +66,6 @@ fn measure(lab: &Lab, fault: &Fault, role: Role) -> f64 {
         fault.name,
         status["verdict"]
     );
-    //CHECK
-    seconds.last().copied().unwrap_or_default()
+    let is_named = status["verdict"] == "degraded" && reasons.contains(host);
+    (seconds.last().copied().unwrap_or_default(), is_named)
 }

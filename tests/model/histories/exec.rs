@@ -40,6 +40,8 @@ enum Program {
     /// The connection ends before it has an exit status.
     RebootsAtOnce,
     PowersOff,
+    /// It succeeds, and cuts the replica off from other machines.
+    EndsForwarding,
 }
 
 struct Machines<'a> {
@@ -61,6 +63,10 @@ impl Machines<'_> {
         self.runs.push(host.clone());
         if self.is_rolling {
             self.check_drained(host);
+        }
+        if self.program == Program::EndsForwarding {
+            self.hosts.site.world.host_mut(host).health =
+                serde_json::from_value(json!({ "lacks_forwarding": true })).unwrap();
         }
         let state = self.states.entry(host.clone()).or_default();
         state.has_started = true;
@@ -324,6 +330,17 @@ fn a_failure_stops_only_a_rolling_command() {
     assert_eq!((runs.len(), &report.hosts[&HostName::new(&*runs[0])].end), (1, &CommandEnd::Exited(3)));
     assert_eq!(history.status().verdict, Verdict::Healthy, "the drain must end");
     assert_eq!(history.exec(Program::Fails, false, &[]).runs.len(), 3);
+}
+
+#[test]
+fn a_new_fault_stops_a_rolling_command_and_an_old_one_does_not() {
+    let mut history = built("three-machines");
+    let Executed { report, runs, .. } = history.exec(Program::EndsForwarding, true, &[]);
+
+    assert_eq!((runs.len(), report.outcome.result), (1, RunResult::Failed));
+    assert!(!report.hosts[&HostName::new(&*runs[0])].is_done());
+    assert_eq!(report.outcome.planning.findings[0].code, "docker.ip-forward");
+    assert!(history.exec(Program::Succeeds, true, &[]).report.is_success());
 }
 
 #[test]

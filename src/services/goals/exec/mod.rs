@@ -10,12 +10,12 @@ mod turn;
 use std::collections::BTreeSet;
 
 use crate::facts::Facts;
-use crate::inventory::Inventory;
+use crate::inventory::{Inventory, Service};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{Finding, JobId, Plan, Severity};
 use crate::resource::HostName;
-use crate::services::{etcd, load_balancer};
+use crate::services::{etcd, health, kuboard, load_balancer};
 
 pub use command::CommandState;
 pub(crate) use command::OUTPUT_BYTES;
@@ -30,8 +30,10 @@ pub(crate) enum ExecPart<'h> {
     Drain { host: &'h HostName, waiting: &'h [HostName] },
     /// Runs the command on these hosts at the same time.
     Run(&'h [HostName]),
-    /// Waits until the services of a host work, and sends requests to it again.
-    Resume(&'h HostName),
+    /// Waits until the services of a host work.
+    Await(&'h HostName),
+    /// Sends requests to a host again, unless the cluster has a fault that it did not have `before` the command.
+    Resume { host: &'h HostName, before: &'h Facts },
     /// Ends all drains, after a turn in which the command did not start.
     Release,
 }
@@ -55,7 +57,8 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>, request: &ExecRequest, part: E
                 job.done();
             }
         }
-        ExecPart::Resume(host) => turn::resume(builder, host),
+        ExecPart::Await(host) => turn::await_services(builder, host),
+        ExecPart::Resume { host, .. } => kuboard::turn::resume(builder, host),
         ExecPart::Release => load_balancer::end_drains(builder),
     }
 }
@@ -66,11 +69,17 @@ pub(crate) fn command_hosts(plan: &Plan) -> Option<BTreeSet<HostName>> {
     Some(jobs.map(|job| job.host.clone()).collect()).filter(|hosts: &BTreeSet<_>| !hosts.is_empty())
 }
 
-/// The hosts in the order of their turns. The leader and the holder of the floating address are last, so each role moves only once.
+/// The hosts in the order of their turns. Replicas that do not work are first. The leader and the holder of the floating address are last,
+/// so each role moves only once.
 pub(crate) fn order(inventory: &Inventory, facts: &Facts, hosts: &[HostName]) -> Vec<HostName> {
     let leader = inventory.etcd.is_present().then(|| etcd::assess(inventory, facts).leader).flatten();
+    let availability = health::availability(inventory, facts);
+
     let mut hosts = hosts.to_vec();
-    hosts.sort_by_key(|host| (load_balancer::holds_address(facts, host), Some(host) == leader.as_ref()));
+    hosts.sort_by_key(|host| {
+        let is_broken = inventory.kuboard.hosts.contains(host) && !availability.works(Service::Kuboard, host);
+        (!is_broken, load_balancer::holds_address(facts, host), Some(host) == leader.as_ref())
+    });
     hosts
 }
 
@@ -94,6 +103,27 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
         findings.push(Finding::cluster(Severity::Warning, "exec.not-drained", message));
     }
     findings
+}
+
+/// Refuses a host whose services are not yet those of the inventory. The waits after its command could not succeed.
+pub(crate) fn not_applied(inventory: &Inventory, facts: &Facts, host: &HostName) -> Option<Finding> {
+    let observed = facts.host(host)?;
+    let mut services = Service::on(inventory, host).into_iter();
+    let missing =
+        services.find(|service| !observed.has_written(service.profile(inventory, host).configuration));
+    let is_elsewhere =
+        kuboard::serves_on_other_ports(inventory, observed) || kuboard::needs_former_proxy(inventory, facts);
+
+    let why = match missing {
+        Some(service) => format!("{} is not installed", service.title()),
+        None if is_elsewhere && inventory.kuboard.hosts.contains(host) => {
+            "the replica has other addresses".to_owned()
+        }
+        None => return None,
+    };
+    let message = format!("The inventory is not applied to this host yet: {why}.");
+    let hint = "run `kuboard-ha up` first, or use the inventory that was applied last";
+    Some(Finding::on(host, Severity::Blocked, "exec.not-applied", message).hint(hint))
 }
 
 /// The finding for a host that is about to shut down, so that no other host may stop.

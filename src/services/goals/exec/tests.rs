@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::facts::service::EtcdProxyFacts;
 use crate::facts::{Facts, Observed};
-use crate::inventory::Inventory;
 use crate::inventory::model::Audit;
 use crate::inventory::sample::{external, manual, members, single};
+use crate::inventory::{Inventory, Service};
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
 use crate::plan::model::Planning;
@@ -19,6 +19,12 @@ fn well(inventory: &Inventory) -> Facts {
     let mut facts = sample::well(inventory);
     for replica in &inventory.kuboard.hosts {
         facts.host_mut(replica).unwrap().manifest.insert(SERVED.to_owned(), "yes".to_owned());
+    }
+    for service in Service::ALL {
+        for host in service.hosts(inventory) {
+            let entry = format!("file {}", service.profile(inventory, host).configuration);
+            facts.host_mut(host).unwrap().manifest.entry(entry).or_default();
+        }
     }
     facts
 }

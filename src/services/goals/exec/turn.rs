@@ -21,15 +21,15 @@ pub(super) fn drain(
     host: &HostName,
     waiting: &[HostName],
 ) {
-    load_balancer::drain(builder, host, &request.id);
+    kuboard::turn::drain(builder, host, &request.id);
     let drained = builder.job_ids();
     load_balancer::hand_over_address(builder, host, &drained);
     let before = builder.job_ids();
     etcd::hand_over_leadership(builder, host, waiting, &before);
 }
 
-/// Adds the jobs that wait for the services of a host, one after another, and then end its drain.
-pub(super) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
+/// Adds the jobs that wait for the services of a host, one after another.
+pub(super) fn await_services(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let inventory = builder.inventory;
     let services = Service::on(inventory, host);
     let units: Vec<String> =
@@ -48,12 +48,11 @@ pub(super) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
     // A proxy to etcd uses the member again within seconds.
     if inventory.etcd.hosts.contains(host) && !inventory.uses_etcd_proxy() {
         for replica in inventory.kuboard.hosts.iter().filter(|replica| *replica != host) {
-            if builder.observed.host(replica).is_some_and(kuboard::serves) {
+            if builder.availability.works(Service::Kuboard, replica) {
                 wait(builder, STAGE, replica, vec![kuboard::reconnected(inventory, host)], &[last.clone()]);
             }
         }
     }
-    load_balancer::resume(builder, host, &last);
 }
 
 /// The conditions that show that a service works.

@@ -1,0 +1,64 @@
+//! Judges every service on each of its hosts.
+
+use super::faults;
+use crate::facts::{Facts, HostFacts, Observed};
+use crate::inventory::{Inventory, Service};
+use crate::plan::availability::{Availability, Breakage, ServiceState, State};
+use crate::services::etcd::{self, MemberState};
+use crate::services::{kuboard, load_balancer};
+
+/// What works, according to the facts.
+pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability {
+    let etcd = etcd::assess(inventory, facts);
+    let mut all =
+        Availability { voters: etcd.voters.max(inventory.etcd.hosts.len()), ..Availability::default() };
+
+    for service in Service::ALL {
+        for host in service.hosts(inventory) {
+            let own = facts.host(host).map_or(State::Unreachable, |observed| match service {
+                Service::Etcd => member(&etcd.members[host]),
+                Service::Questdb => questdb(observed),
+                Service::EtcdProxy => proxy(observed),
+                Service::Kuboard => kuboard::state(inventory, observed),
+                Service::LoadBalancer => State::works_if(
+                    load_balancer::can_take_address(inventory, facts, host),
+                    Breakage::CannotHoldAddress,
+                ),
+            });
+            all.services.insert((service, host.clone()), ServiceState { own, faults: Vec::new() });
+        }
+    }
+
+    for fault in faults(inventory, facts) {
+        if let Some(broken) = fault.breaks.and_then(|key| all.services.get_mut(&key)) {
+            broken.faults.push(fault.reason);
+        }
+    }
+    all
+}
+
+fn member(state: &MemberState) -> State {
+    match state {
+        MemberState::Healthy => State::Works,
+        MemberState::NotObserved => State::Unknown(None),
+        _ => State::Broken(Breakage::NotInQuorum),
+    }
+}
+
+fn questdb(observed: &HostFacts) -> State {
+    match observed.questdb.as_ref().map(|questdb| &questdb.login) {
+        Some(Observed::Known(works)) => State::works_if(*works, Breakage::NoAuditLogin),
+        Some(Observed::Unknown(why)) => State::Unknown(Some(why.clone())),
+        None => State::Unknown(None),
+    }
+}
+
+fn proxy(observed: &HostFacts) -> State {
+    match observed.etcd_proxy.as_ref().map(|proxy| &proxy.members) {
+        Some(Observed::Known(members)) => {
+            State::works_if(members.values().any(Option::is_none), Breakage::NoEtcd)
+        }
+        Some(Observed::Unknown(why)) => State::Unknown(Some(why.clone())),
+        None => State::Unknown(None),
+    }
+}

@@ -1,0 +1,84 @@
+//! The one answer to whether a replica works on its own host. `health` adds the faults on the way to it and from it.
+
+use super::names::{CONTAINER, REPLACED, SERVED};
+use crate::facts::service::KuboardFacts;
+use crate::facts::{HostFacts, Observed};
+use crate::inventory::Inventory;
+use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT};
+use crate::plan::availability::{Breakage, State};
+
+pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> State {
+    let Some(kuboard) = &observed.kuboard else { return State::Unknown(None) };
+    if serves_on_other_ports(inventory, observed) {
+        return State::Unknown(Some("it still uses other ports than those in the inventory".to_owned()));
+    }
+
+    match (&kuboard.web, &kuboard.agent) {
+        (Observed::Known(false), _) => State::Broken(Breakage::NoPages),
+        (Observed::Unknown(why), _) | (_, Observed::Unknown(why)) => State::Unknown(Some(why.clone())),
+        _ if is_cut_from_etcd(inventory, observed, kuboard) => State::Broken(Breakage::NoEtcd),
+        _ if kuboard.login == Some(false) => State::Broken(Breakage::NoLogins),
+        (_, Observed::Known(answers)) => State::works_if(*answers, Breakage::NoAgentPort),
+    }
+}
+
+/// Whether its host or its container reaches no member. Kuboard itself reports that up to 20 s later.
+fn is_cut_from_etcd(inventory: &Inventory, observed: &HostFacts, kuboard: &KuboardFacts) -> bool {
+    let unreachable = &observed.health.unreachable;
+    let is_host_cut = !kuboard.etcd.is_empty() && kuboard.etcd.values().all(|is_open| !is_open);
+
+    is_host_cut
+        || unreachable.contains(&(ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into())
+        || !unreachable.is_empty()
+            && inventory.etcd_endpoints().iter().all(|member| unreachable.contains(member))
+}
+
+/// Whether no run has to wait for it. The jobs of etcd and of `health` wait for a lost connection.
+pub(super) fn is_ready(inventory: &Inventory, observed: &HostFacts) -> bool {
+    let reports_failure = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login == Some(false));
+    let answers = matches!(state(inventory, observed), State::Works | State::Broken(Breakage::NoEtcd));
+
+    has_passed_check(observed) && answers && !reports_failure
+}
+
+/// Whether users may have sessions on it. A container that has not passed its check needs more than its static pages to count.
+pub(super) fn is_in_use(inventory: &Inventory, observed: &HostFacts) -> bool {
+    let has_logins = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login == Some(true));
+    let has_served = observed.manifest.contains_key(SERVED);
+
+    runs(observed)
+        && match state(inventory, observed) {
+            State::Broken(Breakage::NoPages) => false,
+            State::Works => has_served || has_logins,
+            _ => has_passed_check(observed),
+        }
+}
+
+/// Whether the container of the replica runs.
+pub(crate) fn runs(observed: &HostFacts) -> bool {
+    let docker = observed.docker.known().and_then(Option::as_ref);
+    docker.and_then(|docker| docker.containers.get(CONTAINER)).is_some_and(|container| container.running)
+}
+
+/// Whether this container has passed its check.
+pub(super) fn has_passed_check(observed: &HostFacts) -> bool {
+    observed.manifest.get(SERVED).is_some_and(|value| value != REPLACED)
+}
+
+/// Whether a working replica uses other ports than the inventory.
+pub fn serves_on_other_ports(inventory: &Inventory, observed: &HostFacts) -> bool {
+    runs(observed) && has_passed_check(observed) && has_other_ports(inventory, observed)
+}
+
+/// Whether the container has other ports than the inventory. The probe asked only the ports of the inventory.
+fn has_other_ports(inventory: &Inventory, observed: &HostFacts) -> bool {
+    let docker = observed.docker.known().and_then(Option::as_ref);
+    let mut ports = docker
+        .into_iter()
+        .flat_map(|docker| &docker.published)
+        .filter(|published| published.container == CONTAINER)
+        .map(|published| published.port)
+        .peekable();
+    let wanted = [inventory.kuboard.http_port, inventory.kuboard.agent_port];
+    ports.peek().is_some() && ports.any(|port| !wanted.contains(&port))
+}
