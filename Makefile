@@ -22,7 +22,7 @@ help:
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
 	@echo 'make upgrade-test  build a cluster with each released version, and continue with this one'
 	@echo 'make bench       compare with a shell script, pyinfra and Ansible (one hour; see benches/README.md)'
-	@echo 'make bench-failover  measure how long requests fail after each kind of fault, and in a restore (70 min)'
+	@echo 'make bench-failover  measure how long requests fail after each kind of fault, and in a restore (80 min)'
 	@echo 'make install     install kuboard-ha with cargo'
 	@echo 'make dist        build a static program for amd64 as an archive and a Debian package, in target/dist'
 	@echo 'make dist-test   try both on Debian 11 and on a system without glibc'

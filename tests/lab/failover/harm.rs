@@ -16,36 +16,41 @@ const WITHOUT_FAILOVER: &str = "sed -i -e /observe/d -e '/monitor fail/d' -e 's/
     systemctl stop kuboard-etcd-watch || {
         sed -i -E 's/on-marked-(up|down) [a-z-]+//' /etc/kuboard-etcd-proxy/haproxy.cfg && systemctl restart kuboard-etcd-proxy
     }";
-const ELECTIONS: usize = 5;
+
+/// Returns the cell of a cluster in the table.
+type Event = fn(&Lab) -> String;
+
+const EVENTS: [(&str, Event); 3] = [
+    ("5 elections", |lab| outages(lab, 5, crash_leader)),
+    ("2 losses of quorum", |lab| outages(lab, 2, lose_quorum)),
+    ("full CPU load", load),
+];
 const WITHOUT_QUORUM: Duration = Duration::from_secs(30);
 /// Longer than a member or a replica stays out of use.
 const AFTERMATH: Duration = Duration::from_secs(25);
 
+/// Two cores cannot carry more than two clusters under load, so the modes follow each other.
 pub fn run() {
-    let labs = [
-        cluster("failover/none-with", "10.99.73", MODES[0]),
-        cluster("failover/none-without", "10.99.74", MODES[0]),
-        cluster("failover/all-with", "10.99.75", MODES[1]),
-        cluster("failover/all-without", "10.99.76", MODES[1]),
-    ];
-    labs.iter().for_each(await_redundancy);
-    for lab in [&labs[1], &labs[3]] {
-        lab.exec_all(lab.hosts.keys(), WITHOUT_FAILOVER);
-    }
-
-    let row = |name: &str, event: fn(&Lab) -> String| {
-        if !super::chosen().is_match(name) {
-            return eprintln!("| {name} | left out |");
+    for tls in MODES {
+        let mut rows = EVENTS.map(|(name, event)| (format!("{name}, tls {tls}"), event)).to_vec();
+        rows.retain(|(name, _)| super::chosen().is_match(name));
+        if rows.is_empty() {
+            eprintln!("KUBOARD_HA_FAULTS leaves out all events with tls {tls}");
+            continue;
         }
-        let cells = thread::scope(|scope| {
-            labs.each_ref().map(|lab| scope.spawn(move || event(lab))).map(|run| run.join().unwrap())
-        });
-        eprintln!("| {name} | {} |", cells.join(" | "));
-    };
-    eprintln!("| event | `none` | without | `all` | without |\n|---|---|---|---|---|");
-    row("elections", |lab| outages(lab, ELECTIONS, crash_leader));
-    row("lost quorum", |lab| outages(lab, 2, lose_quorum));
-    row("full CPU load", load);
+
+        let labs = [cluster("failover/with", "10.99.73", tls), cluster("failover/without", "10.99.74", tls)];
+        labs.iter().for_each(await_redundancy);
+        labs[1].exec_all(labs[1].hosts.keys(), WITHOUT_FAILOVER);
+
+        eprintln!("| event | with the failover | without |\n|---|---|---|");
+        for (name, event) in rows {
+            let cells = thread::scope(|scope| {
+                labs.each_ref().map(|lab| scope.spawn(move || event(lab))).map(|run| run.join().unwrap())
+            });
+            eprintln!("| {name} | {} |", cells.join(" | "));
+        }
+    }
 }
 
 /// The failed logins, and in brackets those that were sent after etcd's own client worked again. An election takes a random time.
