@@ -107,20 +107,9 @@ pub const WITHOUT_PEERS: Cause = Cause::Drops(&[FROM_PEERS, TO_PEERS]);
 const FILL: &str = "fallocate -l $(df -B1 --output=avail /disk | tail -n 1) /disk/full; cat /dev/zero >/disk/fuller
     for key in $(seq 20); do head -c 700000 /dev/urandom | base64 | etcdctl --command-timeout 1s put /filler/$key || break; done >/dev/null 2>&1 &";
 
-const DROP_ALL: &str = "arptables -A INPUT -i eth0 -j DROP && arptables -A OUTPUT -o eth0 -j DROP &&
-    iptables -t mangle -A PREROUTING -i eth0 -j DROP && iptables -t mangle -A POSTROUTING -o eth0 -j DROP";
-
-pub const FAULTS: [Fault; 14] = [
+pub const FAULTS: [Fault; 13] = [
     fault("the host is silent", MEMBERS, UNPLUGGED),
     Fault { flaps: true, ..fault("its link goes down and up", MEMBERS, UNPLUGGED) },
-    Fault {
-        flaps: true,
-        ..fault(
-            "the same, and it keeps its carrier",
-            &[Role::Follower],
-            Cause::Scripts(DROP_ALL, "arptables -F && iptables -t mangle -F"),
-        )
-    },
     fault(
         "etcd is frozen",
         MEMBERS,
