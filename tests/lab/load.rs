@@ -102,6 +102,11 @@ pub fn up_while_users_log_in(lab: &Lab) -> Outcome {
 pub fn roll_replicas(lab: &Lab) {
     lab.until_status("the balancers use all replicas", is_healthy);
     lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
+    // As just after the start of the replicas.
+    let admin = include_str!("../../src/services/load_balancer/admin.sh");
+    let rising = NODES.map(|node| format!("set server logins/{node} health down")).join("; ");
+    lab.exec_all(lab.hosts.keys(), &format!("{admin}[ ! -S /run/haproxy.sock ] || admin '{rising}'"));
+
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
     up_while_users_log_in(lab).exits(0);
     // HAProxy logs how often it connected again: the last of the five numbers after the state at the end.

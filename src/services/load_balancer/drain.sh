@@ -5,14 +5,20 @@
 # stay, and it gets requests again if all other replicas fail. The state `drain` would still accept browsers with its cookie.
 if $is_optional && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 0; fi
 
-is_last() {
-	[ "$(admin 'show stat' | awk -F , '$1 == "logins" && $2 != "BACKEND" && $18 ~ /^UP/ { print $2 }')" = "$replica" ]
-}
-# After a failure, Kuboard needs up to 15 s to report that it works, and HAProxy then waits for another 12 s.
-tries=80
-while $needs_spare && is_last; do
+# logins STATE : the replicas whose state in that backend matches.
+logins() { admin 'show stat' | awk -F , -v state="$1" '$1 == "logins" && $2 != "BACKEND" && $18 ~ state { print $2 }'; }
+
+# After a failure, Kuboard needs up to 15 s to report that it works.
+tries=40
+while $needs_spare && ! logins ^UP | grep -qvxF "$replica"; do
 	tries=$((tries - 1))
-	[ "$tries" -gt 0 ] || fail "HAProxy has no other replica that accepts logins, so this one keeps running. See: kuboard-ha status"
+	if [ "$tries" = 0 ]; then
+		[ -z "$(logins ^UP)" ] || fail "HAProxy has no other replica that accepts logins, so this one keeps running. See: kuboard-ha status"
+		break
+	fi
+
+	# These pass their checks, and would return only after 12 s. That also follows the start of a replica.
+	for other in $(logins '^DOWN [1-9]'); do admin "set server logins/$other health up" >/dev/null; done
 	sleep 0.5
 done
 
