@@ -16,13 +16,13 @@ timeout() {
 	return "$1"
 }
 
-# end_probes : waits for the probes and prints them. The section `busy` says that a limit ran out while this host needed more than 1.5 s
+# end_probes : waits for the probes and prints them. The section `busy` says that a limit ran out while this host needed more than 1 s
 # for its own reading, which usually takes 0.1 s. On a host without a manifest, nothing has to answer.
 end_probes() {
 	section wait
 	reading_took=$((${time_now%.*}${time_now#*.} - ${reading_started%.*}${reading_started#*.}))
 	wait
 	print_probes
-	if [ "$reading_took" -gt 150 ] && [ -e "$probes-late" ] && [ -n "$manifest" ]; then section busy; fi
+	if [ "$reading_took" -gt 100 ] && [ -e "$probes-late" ] && [ -n "$manifest" ]; then section busy; fi
 	section end
 }

@@ -170,6 +170,12 @@ fn every_service_stopped_on_reachable_hosts_is_down() {
     for name in ["kuboard-1", "kuboard-2"] {
         facts.host_mut(&host(name)).unwrap().kuboard.as_mut().unwrap().web = Observed::Known(false);
     }
+    let while_address_answers = status_of(&inventory, &facts).reasons;
+    assert!(!while_address_answers.contains(&"no Kuboard replica works".to_owned()));
+
+    for name in ["lb-1", "lb-2"] {
+        facts.host_mut(&host(name)).unwrap().balancer.as_mut().unwrap().answers = Observed::Known(false);
+    }
     let status = status_of(&inventory, &facts);
     assert_eq!(status.verdict, Verdict::Down);
     assert_eq!(

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
-use crate::plan::availability::{Availability, State};
+use crate::plan::availability::{Availability, Breakage, State};
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
@@ -267,10 +267,13 @@ fn replicas(
         logins.push(if is_unused { Some(false) } else { state.accepts_logins() });
     }
 
-    // The floating address only answers through a replica, so it also shows whether an unobserved one works.
+    // The floating address only answers through a replica, so it also shows whether an unobserved one works, or one that was only slow.
+    let none_answered = availability
+        .hosts(Service::Kuboard)
+        .all(|(_, state)| matches!(state.own, State::Unreachable | State::Broken(Breakage::NoPages)));
     match answers {
         _ if logins.contains(&Some(true)) => {}
-        Some(true) if logins.contains(&None) => {}
+        Some(true) if logins.contains(&None) || none_answered => {}
         None if logins.contains(&None) => {
             reasons.add(Verdict::Unknown, "it is unknown whether a Kuboard replica works");
         }

@@ -17,8 +17,7 @@ use crate::run::observe::{Gathered, gather};
 const PATIENCE: u32 = 3;
 
 impl Hosts<'_> {
-    /// Observes these hosts. Busy ones are observed once more, unless a host is missing: then it explains the limits that ran out, and
-    /// nothing may wait for it again.
+    /// Observes these hosts. Busy ones are observed once more, unless a missing host explains the limits that ran out.
     pub(super) async fn observe_hosts(
         &self,
         hosts: Vec<(HostName, Option<Session>)>,
@@ -31,11 +30,13 @@ impl Hosts<'_> {
         let mut observed: Vec<_> =
             stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
         let reached = observed.iter().filter(|(_, host)| host.session.is_some()).count();
-        if reached == self.fleet.names().count() && self.options.without.is_empty() {
-            let busy = observed.iter_mut().filter(|(_, host)| host.was_busy);
-            let second: Vec<_> = busy.map(|(name, host)| self.observe_patiently(name, host)).collect();
-            stream::iter(second).buffer_unordered(self.options.parallel).collect::<()>().await;
-        }
+        let is_complete = reached == self.fleet.names().count() && self.options.without.is_empty();
+
+        let busy = observed
+            .iter_mut()
+            .filter(|(_, host)| host.was_busy && (is_complete || host.has_silent_service()));
+        let second: Vec<_> = busy.map(|(name, host)| self.observe_patiently(name, host)).collect();
+        stream::iter(second).buffer_unordered(self.options.parallel).collect::<()>().await;
         observed
     }
 
@@ -121,6 +122,15 @@ pub(super) struct ObservedHost {
 }
 
 impl ObservedHost {
+    /// Whether a service did not answer on its own host.
+    fn has_silent_service(&self) -> bool {
+        let HostState::Reached(observed) = &self.state else { return false };
+
+        observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
+            || observed.etcd.as_ref().is_some_and(|member| member.health.known() != Some(&Ok(())))
+            || observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy.known() == Some(&false))
+    }
+
     fn nothing(error: HostError) -> Self {
         Self { session: None, state: given_up::unreachable(error), was_busy: false }
     }
