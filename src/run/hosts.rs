@@ -257,13 +257,13 @@ impl Cluster for Hosts<'_> {
 
     fn plan(&self, facts: &Facts) -> Planning {
         let mut planning = self.target.plan(facts);
+        if let Some(reviewed) = &self.reviewed {
+            reviewed.restrict(&self.target, facts, &mut planning);
+        }
         if self.record.is_some() {
             planning.findings.extend(self.undone.iter().cloned());
             planning.findings.sort();
             planning.findings.dedup();
-        }
-        if let Some(reviewed) = &self.reviewed {
-            reviewed.restrict(&self.target, facts, &mut planning);
         }
         planning
     }
