@@ -40,12 +40,16 @@ fn benchmark_of_restores() {
     let lab = &cluster("failover/restores", "10.99.77", MODES[0]);
     for host in NODES.into_iter().cycle().take(7) {
         lead_on(lab, &NODES, host);
+        lab.run(&["backup"]).exits(0);
         let failed = users::failed_logins(lab, || {
-            lab.run(&["up", "--restore", NODES[0], "--again", "--yes"]).exits(0);
+            let outcome = lab.run(&["up", "--restore", "newest", "--yes", "-o", "plain"]);
+            eprintln!("{}", outcome.exits(0).transcript());
             lab.until_status("healthy", is_healthy);
         });
 
-        eprintln!("| leader on {host} | {:.1} |", (failed[failed.len() - 1] - failed[0]).as_secs_f64());
+        let seconds: Vec<f64> = failed.iter().map(|sent| (*sent - failed[0]).as_secs_f64()).collect();
+        let without = seconds.iter().map(|_| users::INTERVAL).sum::<Duration>().as_secs_f64();
+        eprintln!("== failed at {seconds:.1?}\n| leader on {host} | {without:.1} |");
     }
 }
 

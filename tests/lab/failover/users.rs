@@ -10,7 +10,7 @@ use super::PATIENCE;
 use crate::checks::login;
 use crate::lab::Lab;
 
-const INTERVAL: Duration = Duration::from_millis(200);
+pub const INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs `event` while users log in. Returns when each failed login was sent, in order.
 pub fn failed_logins(lab: &Lab, event: impl FnOnce()) -> Vec<Instant> {
