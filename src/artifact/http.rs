@@ -1,20 +1,24 @@
 //! HTTP requests, and the classification of responses and errors.
 
 use std::error::Error as _;
+use std::io::Read as _;
 use std::time::Duration;
 use std::{env, fs, io};
 
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use reqwest::header::{CONTENT_RANGE, HeaderMap, RANGE, RETRY_AFTER};
-use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
+use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, StatusCode, Url};
 
 use super::cache::FetchLimits;
 use super::error::FetchFailure;
 
+const LARGEST_CA_FILE: u64 = 16 << 20;
+
 /// The client for all downloads; reqwest reads proxies from the environment.
+#[derive(Clone)]
 pub(super) struct Http {
-    client: Client,
+    pub client: Client,
     read: Duration,
     /// Why https does not work.
     pub tls_error: Option<String>,
@@ -22,7 +26,7 @@ pub(super) struct Http {
 
 /// The start of a response.
 pub(super) struct HttpResponse {
-    pub body: BoxStream<'static, io::Result<Vec<u8>>>,
+    pub body: BoxStream<'static, reqwest::Result<Vec<u8>>>,
     pub read: Duration,
     /// The offset of the body in the file.
     pub start: u64,
@@ -53,7 +57,15 @@ impl Http {
         if let (Some(why), "https") = (&self.tls_error, url.scheme()) {
             return Err(FetchFailure::Tls { why: why.clone() });
         }
-        let mut request = self.client.get(url.clone());
+        self.send(self.client.get(url.clone()), from).await
+    }
+
+    /// Like [`Self::get`], for a request with more headers.
+    pub(super) async fn send(
+        &self,
+        mut request: RequestBuilder,
+        from: u64,
+    ) -> Result<HttpResponse, FetchFailure> {
         if from > 0 {
             request = request.header(RANGE, format!("bytes={from}-"));
         }
@@ -66,11 +78,11 @@ impl Http {
                 .ok_or(FetchFailure::Status { status: 206, wait: None })?,
             _ => return Err(refusal(status, response.headers())),
         };
-        let body = response.bytes_stream().map_ok(Vec::from).map_err(io::Error::other).boxed();
+        let body = response.bytes_stream().map_ok(Vec::from).boxed();
         Ok(HttpResponse { body, read: self.read, start, total })
     }
 
-    fn failure(&self, error: &reqwest::Error) -> FetchFailure {
+    pub(super) fn failure(&self, error: &reqwest::Error) -> FetchFailure {
         classify(error, self.read)
     }
 }
@@ -82,8 +94,6 @@ impl HttpResponse {
             Ok(bytes) => return Ok(bytes),
             Err(error) => error,
         };
-        // The only other error is the registry client's, after the last byte of a wrong layer. The caller compares the digest too.
-        let Ok(error) = error.downcast::<reqwest::Error>() else { return Ok(None) };
         Err(match classify(&error, self.read) {
             timeout @ FetchFailure::Timeout { .. } => timeout,
             _ => FetchFailure::Truncated { got, expected: self.total },
@@ -98,7 +108,11 @@ fn client_with_certificates(builder: ClientBuilder) -> Result<Client, String> {
         return builder.build().map_err(|error| root_cause(&error));
     };
     let refuse = |why: String| format!("SSL_CERT_FILE={}: {why}", path.display());
-    let pem = fs::read(&path).map_err(|error| refuse(error.to_string()))?;
+    let mut pem = Vec::new();
+    let size = fs::File::open(&path).and_then(|file| file.take(LARGEST_CA_FILE + 1).read_to_end(&mut pem));
+    if size.map_err(|error| refuse(error.to_string()))? as u64 > LARGEST_CA_FILE {
+        return Err(refuse(format!("it has more than {LARGEST_CA_FILE} bytes")));
+    }
     let pem = crate::inventory::encoding::decode_lossy(&pem).into_bytes();
     let certificates = Certificate::from_pem_bundle(&pem).map_err(|error| refuse(root_cause(&error)))?;
     if certificates.is_empty() {
@@ -131,7 +145,7 @@ fn content_range(headers: &HeaderMap) -> Option<(u64, Option<u64>)> {
     Some((range.split_once('-')?.0.trim().parse().ok()?, total.trim().parse().ok()))
 }
 
-pub(super) fn classify(error: &reqwest::Error, read: Duration) -> FetchFailure {
+fn classify(error: &reqwest::Error, read: Duration) -> FetchFailure {
     let why = root_cause(error);
     if error.is_timeout() {
         let what = if error.is_connect() { "the connection" } else { "the next part of the response" };

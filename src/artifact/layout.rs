@@ -115,7 +115,7 @@ fn descriptions(image: &str, manifest: &[u8]) -> serde_json::Result<[(&'static s
     let config = parsed.config.map(|config| blob(&config.digest));
     let classic = json!([{ "Config": config, "RepoTags": [name], "Layers": layers }]);
     let entry = json!({
-        "mediaType": parsed.media_type.as_deref().unwrap_or(oci_client::manifest::OCI_IMAGE_MEDIA_TYPE),
+        "mediaType": parsed.media_type.as_deref().unwrap_or("application/vnd.oci.image.manifest.v1+json"),
         "digest": format!("sha256:{}", Sha256Digest::of(manifest)),
         "size": manifest.len(),
         "annotations": { "io.containerd.image.name": full_name(&name) },

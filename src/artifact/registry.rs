@@ -1,24 +1,19 @@
-//! Pulls an image from its registry into the cache, without Docker.
+//! Pulls an image from its registry into the cache, without Docker. The libraries for this read answers of any size into memory.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
 
-use futures::{StreamExt as _, TryStreamExt as _};
-use oci_client::client::{BlobResponse, ClientConfig, ClientProtocol};
-use oci_client::errors::{OciDistributionError, OciErrorCode};
-use oci_client::manifest::{
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE,
-    OCI_IMAGE_MEDIA_TYPE,
-};
-use oci_client::secrets::RegistryAuth;
-use oci_client::{Client, Reference, RegistryOperation};
+use oci_spec::distribution::Reference;
+use reqwest::header::{ACCEPT, WWW_AUTHENTICATE};
+use reqwest::{RequestBuilder, Url};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::cache::Cache;
 use super::error::{Error, FetchFailure};
 use super::fetch::remote;
-use super::http::{HttpResponse, classify};
+use super::http::{Http, HttpResponse};
 use super::layout::{ImageManifest, ImagePlatform, LARGEST_DOCUMENT, PulledImage};
 use crate::catalog::image_registry;
 use crate::event::EventSink;
@@ -26,12 +21,8 @@ use crate::inventory::sources::other_sources;
 use crate::resource::{Arch, Artifact, Sha256Digest};
 use crate::secret::Secret;
 
-const MEDIA_TYPES: [&str; 4] = [
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE,
-    OCI_IMAGE_INDEX_MEDIA_TYPE,
-    IMAGE_MANIFEST_MEDIA_TYPE,
-    OCI_IMAGE_MEDIA_TYPE,
-];
+const MEDIA_TYPES: &str = "application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.oci.image.index.v1+json, \
+    application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";
 
 /// How to reach a registry.
 #[derive(Default)]
@@ -51,6 +42,12 @@ pub(crate) enum PullError {
     Invalid(String),
     #[error(transparent)]
     Layer(Error),
+}
+
+impl From<FetchFailure> for PullError {
+    fn from(failure: FetchFailure) -> Self {
+        Self::Registry(failure)
+    }
 }
 
 fn reason(failure: &FetchFailure) -> String {
@@ -96,58 +93,136 @@ impl PullError {
 
 /// An image in a registry. Its name is resolved once, so all architectures have the same release although a tag may move.
 pub(crate) struct RemoteImage {
-    client: Client,
-    reference: Reference,
-    auth: RegistryAuth,
-    read: Duration,
+    http: Http,
+    /// `https://REGISTRY/v2/`.
+    base: String,
+    repository: String,
+    login: Option<(String, Secret<String>)>,
+    proof: Mutex<Proof>,
     root: Vec<u8>,
+}
+
+/// What the registry wants with each request.
+enum Proof {
+    Nothing,
+    Password,
+    Token(Secret<String>),
+}
+
+#[derive(Deserialize)]
+struct TokenAnswer {
+    token: Option<String>,
+    access_token: Option<String>,
 }
 
 impl RemoteImage {
     /// Logs in and resolves the name. Like Docker, it falls back to HTTP for a registry on this machine.
     pub(crate) async fn open(name: &str, access: &RegistryAccess, cache: &Cache) -> Result<Self, PullError> {
         if access.plain_http {
-            return Self::open_with(ClientProtocol::Http, name, access, cache).await;
+            return Self::open_with("http", name, access, cache).await;
         }
-        match Self::open_with(ClientProtocol::Https, name, access, cache).await {
+        match Self::open_with("https", name, access, cache).await {
             Err(PullError::Registry(FetchFailure::Tls { .. } | FetchFailure::Connect { .. }))
                 if is_loopback(image_registry(name)) =>
             {
-                Self::open_with(ClientProtocol::Http, name, access, cache).await
+                Self::open_with("http", name, access, cache).await
             }
             opened => opened,
         }
     }
 
     async fn open_with(
-        protocol: ClientProtocol,
+        scheme: &str,
         name: &str,
         access: &RegistryAccess,
         cache: &Cache,
     ) -> Result<Self, PullError> {
-        // This also installs the provider for TLS, without which the client panics.
-        if let Some(why) = cache.http().map_err(PullError::Registry)?.tls_error.clone() {
-            return Err(PullError::Registry(FetchFailure::Tls { why }));
+        let http = cache.http()?.clone();
+        if let (Some(why), "https") = (http.tls_error.clone(), scheme) {
+            return Err(FetchFailure::Tls { why }.into());
         }
-        let read = cache.limits().read;
-        let config = ClientConfig {
-            protocol,
-            read_timeout: Some(read),
-            connect_timeout: Some(cache.limits().connect),
-            user_agent: concat!("kuboard-ha/", env!("CARGO_PKG_VERSION")),
-            ..ClientConfig::default()
+        let reference: Reference = name.parse().map_err(|error| PullError::Invalid(format!("{error}")))?;
+        let mut image = Self {
+            http,
+            base: format!("{scheme}://{}/v2/", reference.resolve_registry()),
+            repository: reference.repository().to_owned(),
+            login: access.login.clone(),
+            proof: Mutex::new(Proof::Nothing),
+            root: Vec::new(),
         };
-        let client = Client::try_from(config).map_err(|error| PullError::Registry(failure(&error, read)))?;
-        let reference = name.parse().map_err(|error| PullError::Invalid(format!("{error}")))?;
-        let auth = access.login.as_ref().map_or(RegistryAuth::Anonymous, |(user, password)| {
-            RegistryAuth::Basic(user.clone(), password.reveal().clone())
-        });
-        let mut image = Self { client, reference, auth, read, root: Vec::new() };
-        // Requests for manifests log in too, but ignore a login that fails.
-        let login = image.client.auth(&image.reference, &image.auth, RegistryOperation::Pull).await;
-        login.map_err(|error| PullError::Registry(failure(&error, read)))?;
-        image.root = image.manifest(&image.reference).await?;
+
+        image.log_in().await?;
+        image.root = image.manifest(reference.digest().or(reference.tag()).unwrap_or("latest")).await?;
         Ok(image)
+    }
+
+    /// See <https://distribution.github.io/distribution/spec/auth/token/>.
+    async fn log_in(&self) -> Result<(), PullError> {
+        let answer =
+            self.http.client.get(&self.base).send().await.map_err(|error| self.http.failure(&error))?;
+        let headers = answer.headers().get_all(WWW_AUTHENTICATE).iter();
+        let challenges: Vec<_> = headers
+            .filter_map(|header| http_auth::parse_challenges(header.to_str().ok()?).ok())
+            .flatten()
+            .collect();
+
+        let proof = match challenges.iter().find(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"))
+        {
+            Some(bearer) => Proof::Token(self.token(bearer).await?),
+            None if challenges.is_empty() => Proof::Nothing,
+            None => Proof::Password,
+        };
+        *self.proof.lock().unwrap_or_else(PoisonError::into_inner) = proof;
+        Ok(())
+    }
+
+    async fn token(&self, challenge: &http_auth::ChallengeRef<'_>) -> Result<Secret<String>, PullError> {
+        let value = |key: &str| {
+            challenge
+                .params
+                .iter()
+                .find(|(name, _)| name.eq_ignore_ascii_case(key))
+                .map(|(_, value)| value.to_unescaped())
+        };
+        let mut query = vec![("scope", format!("repository:{}:pull", self.repository))];
+        query.extend(value("service").map(|service| ("service", service)));
+        let url = Url::parse_with_params(&value("realm").unwrap_or_default(), query);
+        let url = url.map_err(|_| PullError::Invalid("it names no server for logins".into()))?;
+
+        let answer = self.http.send(self.with_password(self.http.client.get(url)), 0).await?;
+        let answer: Option<TokenAnswer> = parse(&whole(answer, "answer to the login").await?).ok();
+        let token = answer.and_then(|answer| answer.token.or(answer.access_token));
+        token
+            .map(Secret::new)
+            .ok_or_else(|| PullError::Invalid("the answer to the login has no token".into()))
+    }
+
+    fn with_password(&self, request: RequestBuilder) -> RequestBuilder {
+        self.login
+            .iter()
+            .fold(request, |request, (user, password)| request.basic_auth(user, Some(password.reveal())))
+    }
+
+    fn request(&self, path: &str) -> RequestBuilder {
+        let mut request = self.http.client.get(format!("{}{}/{path}", self.base, self.repository));
+        if path.starts_with("manifests/") {
+            request = request.header(ACCEPT, MEDIA_TYPES);
+        }
+
+        match &*self.proof.lock().unwrap_or_else(PoisonError::into_inner) {
+            Proof::Nothing => request,
+            Proof::Password => self.with_password(request),
+            Proof::Token(token) => request.bearer_auth(token.reveal()),
+        }
+    }
+
+    /// A token can expire during a long download.
+    async fn get(&self, path: &str, from: u64) -> Result<HttpResponse, FetchFailure> {
+        let answer = self.http.send(self.request(path), from).await;
+        if matches!(answer, Err(FetchFailure::Status { status: 401, .. })) && self.log_in().await.is_ok() {
+            return self.http.send(self.request(path), from).await;
+        }
+        answer
     }
 
     /// The digest that the name has in the registry.
@@ -165,9 +240,7 @@ impl RemoteImage {
     ) -> Result<Option<PulledImage>, PullError> {
         let root: ImageManifest = parse(&self.root)?;
         let manifest = match root.choose(arch) {
-            Some(digest) => {
-                self.manifest(&self.reference.clone_with_digest(format!("sha256:{digest}"))).await?
-            }
+            Some(digest) => self.manifest(&format!("sha256:{digest}")).await?,
             None if root.manifests.is_some() => return Ok(None),
             None => self.root.clone(),
         };
@@ -183,7 +256,7 @@ impl RemoteImage {
             let artifact = Artifact {
                 product: format!("layer {number} of {}", parts.layers.len()),
                 version: format!("of the image for {arch}"),
-                source: self.reference.resolve_registry().to_owned(),
+                source: self.base.split('/').nth(2).unwrap_or_default().to_owned(),
                 sha256: layer.digest.clone(),
             };
             let path = remote(&artifact, Some(self), cache, sink).await.map_err(PullError::Layer)?;
@@ -192,32 +265,18 @@ impl RemoteImage {
         Ok(Some(PulledImage { name: name.to_owned(), root: self.root.clone(), manifest, config, layers }))
     }
 
-    async fn manifest(&self, reference: &Reference) -> Result<Vec<u8>, PullError> {
-        let answer = self.client.pull_manifest_raw(reference, &self.auth, &MEDIA_TYPES).await;
-        let (bytes, _) = answer.map_err(|error| match error {
-            OciDistributionError::DigestError(error) => PullError::Invalid(error.to_string()),
-            other => PullError::Registry(failure(&other, self.read)),
-        })?;
-        match reference.digest() {
-            Some(digest) if digest != format!("sha256:{}", Sha256Digest::of(&bytes)) => {
-                Err(PullError::Invalid(format!("the manifest does not have the digest {digest}")))
-            }
-            _ => Ok(bytes.into()),
+    /// The manifest with this tag or digest.
+    async fn manifest(&self, name: &str) -> Result<Vec<u8>, PullError> {
+        let bytes = whole(self.get(&format!("manifests/{name}"), 0).await?, "manifest").await?;
+        if name.contains(':') && name != format!("sha256:{}", Sha256Digest::of(&bytes)) {
+            return Err(PullError::Invalid(format!("the manifest does not have the digest {name}")));
         }
+        Ok(bytes)
     }
 
     /// A blob that fits into memory.
     async fn document(&self, digest: &Sha256Digest) -> Result<Vec<u8>, PullError> {
-        let mut answer = self.blob(digest, 0).await.map_err(PullError::Registry)?;
-        let mut document = Vec::new();
-        while let Some(bytes) = answer.chunk(document.len() as u64).await.map_err(PullError::Registry)? {
-            document.extend(bytes);
-            if document.len() as u64 > LARGEST_DOCUMENT {
-                return Err(PullError::Invalid(format!(
-                    "the configuration has more than {LARGEST_DOCUMENT} bytes"
-                )));
-            }
-        }
+        let document = whole(self.blob(digest, 0).await?, "configuration").await?;
         if Sha256Digest::of(&document) != *digest {
             return Err(PullError::Invalid(format!("the configuration does not have the digest {digest}")));
         }
@@ -226,19 +285,19 @@ impl RemoteImage {
 
     /// Requests a blob from byte `from`. The response may start at 0 anyway.
     pub(super) async fn blob(&self, digest: &Sha256Digest, from: u64) -> Result<HttpResponse, FetchFailure> {
-        let digest = format!("sha256:{digest}");
-        let answer = if from == 0 {
-            self.client.pull_blob_stream(&self.reference, digest.as_str()).await.map(BlobResponse::Full)
-        } else {
-            self.client.pull_blob_stream_partial(&self.reference, digest.as_str(), from, None).await
-        };
-        let (start, sized) = match answer.map_err(|error| failure(&error, self.read))? {
-            BlobResponse::Full(sized) => (0, sized),
-            BlobResponse::Partial(sized) => (from, sized),
-        };
-        let total = sized.content_length.map(|length| start.saturating_add(length));
-        Ok(HttpResponse { body: sized.stream.map_ok(Vec::from).boxed(), read: self.read, start, total })
+        self.get(&format!("blobs/sha256:{digest}"), from).await
     }
+}
+
+async fn whole(mut answer: HttpResponse, what: &str) -> Result<Vec<u8>, PullError> {
+    let mut document = Vec::new();
+    while let Some(bytes) = answer.chunk(document.len() as u64).await? {
+        document.extend(bytes);
+        if document.len() as u64 > LARGEST_DOCUMENT {
+            return Err(PullError::Invalid(format!("the {what} has more than {LARGEST_DOCUMENT} bytes")));
+        }
+    }
+    Ok(document)
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PullError> {
@@ -248,31 +307,4 @@ fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PullError> {
 fn is_loopback(registry: &str) -> bool {
     let host = registry.split(':').next().unwrap_or(registry);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
-/// The texts of the client are not shown: they contain addresses with tokens, and whole pages of the server.
-fn failure(error: &OciDistributionError, read: Duration) -> FetchFailure {
-    let status = |status| FetchFailure::Status { status, wait: None };
-    match error {
-        OciDistributionError::RequestError(error) => classify(error, read),
-        OciDistributionError::AuthenticationFailure(_) | OciDistributionError::UnauthorizedError { .. } => {
-            status(401)
-        }
-        OciDistributionError::ServerError { code: 404, .. } => FetchFailure::NotFound,
-        OciDistributionError::ServerError { code, .. } => status(*code),
-        OciDistributionError::RegistryError { envelope, .. } => {
-            match envelope.errors.first().map(|error| &error.code) {
-                Some(OciErrorCode::Toomanyrequests) => status(429),
-                Some(OciErrorCode::Unauthorized | OciErrorCode::Denied) => status(403),
-                Some(
-                    OciErrorCode::ManifestUnknown
-                    | OciErrorCode::NameUnknown
-                    | OciErrorCode::BlobUnknown
-                    | OciErrorCode::NotFound,
-                ) => FetchFailure::NotFound,
-                _ => status(400),
-            }
-        }
-        _ => FetchFailure::Connect { why: "the server does not answer like a registry".to_owned() },
-    }
 }

@@ -231,3 +231,19 @@ async fn progress_fits_a_terminal_of_80_columns() {
     assert!(lines.iter().any(|line| line.contains("[==") && line.contains('%')), "{screen}");
     assert!(lines.iter().all(|line| line.chars().count() <= 80), "{screen}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn endless_answers_of_a_registry_are_refused() {
+    let endless = Server::start(|_, _| Reply::endless(&payload())).await;
+    let challenge = format!("WWW-Authenticate: Bearer realm=\"http://{}/token\"", endless.address);
+    let with_login = Server::start(move |_, _| Reply::status("401 Unauthorized").header(&challenge)).await;
+
+    for (registry, what) in [(&endless, "manifest"), (&with_login, "login")] {
+        let mut bundler = Bundler::new().await;
+        bundler.pull(&format!("{}/eipwork/kuboard:v3.5.2.9", registry.address));
+        assert_says(
+            &bundler.run("bundle --to b.tar --arch amd64 --plain-http", 8),
+            &format!("{what} has more than 4194304 bytes"),
+        );
+    }
+}
