@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{Error, ErrorKind, Read, Result};
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
+
 use crate::inventory::encoding::{NotText, decode};
 
 /// The text of a user's file, in any of the supported encodings.
@@ -27,6 +29,17 @@ pub(crate) fn hint(error: &Error) -> Option<&'static str> {
 /// The content of a file; an error if it has more than `limit` bytes.
 pub fn read(path: &Path, limit: usize) -> Result<Vec<u8>> {
     bounded(File::open(path)?, limit)
+}
+
+/// Parses JSON. An object can need a thousand times the memory of its text, so their number has a limit too.
+pub(crate) fn json<T: DeserializeOwned>(text: &[u8]) -> Result<T> {
+    for (signs, what, most) in [(&b"{"[..], "objects", 200_000), (b",[", "values", 2_000_000)] {
+        if text.iter().filter(|byte| signs.contains(byte)).nth(most).is_some() {
+            return Err(Error::new(ErrorKind::FileTooLarge, format!("it has more than {most} {what}")));
+        }
+    }
+
+    Ok(serde_json::from_slice(text)?)
 }
 
 /// Everything from `source`; an error if it is more than `limit` bytes.

@@ -231,13 +231,13 @@ fn base_exit(planned: &PlannedSite) -> Exit {
     ])
 }
 
-/// The size limit of saved facts in bytes: a hundred hosts with the largest possible observations.
-const LARGEST_FACTS: usize = 400 << 20;
+/// The size limit of saved facts in bytes. A host has about 100 KiB.
+const LARGEST_FACTS: usize = 64 << 20;
 
 fn load_facts(path: &Path) -> Result<Facts, CliError> {
     let failed = || CliError::new(Exit::Usage, format!("cannot read the facts in {}", path.display()));
     let text = files::read_text(path, LARGEST_FACTS).map_err(|error| failed().because(&error))?;
-    serde_json::from_str(&text).map_err(|error| failed().because(&error))
+    files::json(text.as_bytes()).map_err(|error| failed().because(&error))
 }
 
 fn save_facts(path: &Path, facts: &Facts) -> Result<(), CliError> {

@@ -31,7 +31,7 @@ use crate::services::kuboard::agent_addresses;
 /// Far more than etcd can store.
 const LIMITS: Limits = Limits { entries: 1000, bytes: 64 << 30, ratio: u64::MAX };
 /// The size limit of the imported clusters, in bytes.
-const LARGEST_CLUSTERS: u64 = 256 << 20;
+const LARGEST_CLUSTERS: usize = 64 << 20;
 /// The first line of an encrypted file.
 const ENCRYPTED: &str = "age-encryption.org/v1";
 /// A snapshot ends with the SHA-256 digest of all bytes before.
@@ -234,10 +234,11 @@ fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
 
 /// The clusters without a kubeconfig or token, from etcd's answer with all clusters.
 fn with_agents(content: &mut dyn Read) -> Vec<String> {
-    let answer: Value = serde_json::from_reader(content.take(LARGEST_CLUSTERS)).unwrap_or_default();
+    let answer: Value =
+        files::bounded(content, LARGEST_CLUSTERS).and_then(|text| files::json(&text)).unwrap_or_default();
     let decoded = |text: &Value| STANDARD.decode(text.as_str().unwrap_or_default()).unwrap_or_default();
     let entries = answer["kvs"].as_array().into_iter().flatten().filter_map(|entry| {
-        let cluster: Value = serde_json::from_slice(&decoded(&entry["value"])).unwrap_or_default();
+        let cluster: Value = files::json(&decoded(&entry["value"])).unwrap_or_default();
         let connection = cluster["spec"]["connectionType"].as_str();
         let key = String::from_utf8(decoded(&entry["key"])).ok()?;
         let name = key.rsplit('/').next().filter(|_| !matches!(connection, Some("kubeconfig" | "token")))?;
