@@ -6,6 +6,29 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::digest::Sha256Digest;
 
+/// A name that contains one of these words has a secret as its value. All masking uses this list. Common misspellings are included.
+pub(crate) const SECRET_WORDS: [&str; 9] =
+    ["passw", "pasw", "secret", "token", "credential", "agent_key", "access_key", "api_key", "apikey"];
+
+/// Whether a name contains one of [`SECRET_WORDS`].
+pub(crate) fn names_secret(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    SECRET_WORDS.iter().any(|word| name.contains(word))
+}
+
+/// The lines of an environment file, with `***` for each value whose name says that it is a secret.
+pub(crate) fn mask_variables(text: &str) -> String {
+    let is_secret = |name: &str| {
+        names_secret(name) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    };
+    let mask = |line: &str| match line.split_once('=') {
+        Some((name, value)) if !value.is_empty() && is_secret(name) => format!("{name}=***"),
+        _ => line.to_owned(),
+    };
+
+    text.split('\n').map(mask).collect::<Vec<_>>().join("\n")
+}
+
 /// A value that must not be shown; only [`Secret::reveal`] returns it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret<T>(T);

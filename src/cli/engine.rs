@@ -12,6 +12,8 @@ use crate::plan::model::{Action, Planning};
 use crate::plan::script::script as job_script;
 use crate::plan::title::step_title;
 use crate::resource::HostName;
+use crate::secret::mask_variables;
+use crate::services::common::names::ENV_FILE;
 use crate::shell::{Procedure, RUNTIME};
 
 /// Reads an inventory; relative paths in it start at `folder`.
@@ -24,6 +26,11 @@ pub fn load(text: &str, folder: &Path) -> Result<Loaded, Vec<Problem>> {
         })
     };
     inventory::load(text, &Context { folder, home: home.as_deref(), read: &read })
+}
+
+/// Masks the secrets that `kuboard.env` has as plain text. A line that ends with `='` precedes a stored secret.
+fn mask_written(script: &str) -> String {
+    script.split("='\n").map(mask_variables).collect::<Vec<_>>().join("='\n")
 }
 
 /// The script of a host's jobs: the shared functions, then its preconditions and steps.
@@ -45,6 +52,7 @@ pub fn script(site: &Site, planning: &Planning, host: &HostName) -> String {
             let sent_text = match &step.action {
                 // The address may contain a token.
                 Action::Stage { artifact } => sent.text.replace(&artifact.source, &artifact.shown_source()),
+                Action::WriteFile { path, .. } if path == ENV_FILE => mask_written(&sent.text),
                 _ => sent.text.clone(),
             };
             let repeated = if sent.waits { "repeated, " } else { "" };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Profile;
 use crate::facts;
 use crate::facts::requests::{DockerRequest, FactRequests, Probe};
+use crate::secret::SECRET_WORDS;
 use crate::shell::Procedure;
 
 /// How long each probe may take.
@@ -24,7 +25,7 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
     let needs: Vec<String> =
         profile.needs.iter().map(|need| format!("{}={}={}", need.host, need.address, need.port)).collect();
     let probe = |name, text, args: &[(&'static str, String)]| {
-        let args = args.iter().cloned().collect();
+        let args = args.iter().cloned().chain([("secret_words", SECRET_WORDS.join("|"))]).collect();
         Probe {
             procedure: Procedure { name, text, args, reader: None },
             limit: Some(LIMIT),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::facts::model::HostFacts;
 use crate::resource::Content;
+use crate::secret::mask_variables;
 use crate::shell::Procedure;
 
 /// Everything to observe on one host.
@@ -106,7 +107,7 @@ pub enum FileRequest {
 impl FileRequest {
     /// For a file with this content: only the values that are not secret.
     pub fn clear(content: &Content) -> Self {
-        let text = content.masked();
+        let text = mask_variables(&content.masked());
         let clear = text.lines().filter(|line| !line.starts_with('#') && !line.contains("***"));
         Self::Only(clear.filter_map(|line| Some(line.split_once('=')?.0.to_owned())).collect())
     }

@@ -4,9 +4,8 @@ use std::ops::Range;
 
 use super::problem::Problem;
 use super::scalar;
+use crate::secret::SECRET_WORDS;
 
-/// A key that contains one of these words has a secret as its value. Common misspellings are included.
-const SECRET_WORDS: [&str; 5] = ["passw", "pasw", "secret", "token", "credential"];
 /// What separates a key from its value. Chinese input methods write the full-width colon.
 const SIGNS: [&str; 3] = [":", "=", "："];
 

@@ -9,6 +9,7 @@ use crate::facts::Facts;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::{Content, HostName};
+use crate::secret::mask_variables;
 
 /// Unified differences of all files that the jobs write. Hosts with the same difference share one.
 pub fn diff_view(facts: &Facts, plan: &Plan, jobs: &[&Job], canvas: &Canvas) -> String {
@@ -49,7 +50,8 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
         Some(content) => (clean(&content.masked()), " (written again)"),
         None => before(fact),
     };
-    let after = alike_masked(&before, &clean(&content.masked()));
+    let before = mask_variables(&before);
+    let after = alike_masked(&before, &mask_variables(&clean(&content.masked())));
     let mut text = String::new();
     let diff = TextDiff::from_lines(before.as_str(), after.as_str());
     if diff.ratio() >= 1.0 {

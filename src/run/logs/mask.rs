@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use regex::{Regex, RegexBuilder};
 
 use crate::run::Secrets;
+use crate::secret::SECRET_WORDS;
 
 /// Longer lines are cut, in bytes. Docker splits lines at 16 KiB, and puts a time between the parts.
 const MAX_LINE: usize = 8 * 1024;
@@ -18,14 +19,18 @@ const CONTROLS: &str = concat!(
     r"[\x00-\x08\x0a-\x1f\x7f-\x{9f}\x{61c}\x{200e}\x{200f}\x{2028}-\x{202e}\x{2066}-\x{2069}]",
 );
 
-/// Places of secrets whose values nobody knows any more, such as those before a rotation. The first group stays.
-const PLACES: [&str; 7] = [
+/// Places of secrets whose values nobody knows any more, such as those before a rotation. The first group stays. WORDS stands for
+/// [`SECRET_WORDS`].
+const PLACES: [&str; 10] = [
     // Kuboard's entrypoint prints the SSO secret, the first password of admin, and QuestDB's URI.
-    r#"((?i-u:password|passwd|secret|token|agent_key)[A-Za-z_-]*\\?"? ?[=:] ?\\?"?)[^\\", }][^", }]*"#,
+    r#"((?i-u:WORDS)[A-Za-z0-9_-]*\\?"?[ \t]*[=:][ \t]*\\?")(?:[^"\\]|\\.)+"#,
+    r"((?i-u:WORDS)[A-Za-z0-9_-]*'?[ \t]*[=:][ \t]*')[^']+",
+    r#"((?i-u:WORDS)[A-Za-z0-9_-]*\\?"?[ \t]*[=:][ \t]*)[^\\"', \t}][^", }]*"#,
+    r#"((?i-u:authorization)\\?"?[ \t]*[=:][ \t\[\\"']*(?:[A-Za-z]+ +)?)[A-Za-z0-9+/=_.-]+"#,
     r"(的默认密码[^ ]* ).+",
     r"(://[^:/@ ]*:)[^/ ]+(@)",
     // etcd prints its environment.
-    r#"((?:PASSWORD|SECRET|TOKEN)[A-Z_]*","variable-value":")[^"]+"#,
+    r#"((?i-u:WORDS)[A-Z_]*","variable-value":")[^"]+"#,
     r"(Bearer )[A-Za-z0-9+/=_.-]{8,}",
     r"(KuboardAccessKey=)[^; ]+",
     // Keys and tokens of Kubernetes clusters.
@@ -34,7 +39,7 @@ const PLACES: [&str; 7] = [
 
 /// The secrets in a kubeconfig, a configuration of rclone or a private key. Their other words occur in ordinary lines.
 const IN_FILES: &str =
-    r#"(?im)(?:pass|secret|token|key)[a-z_-]*"? ?[=:] ?["']?([^\s"',]+)|^([A-Za-z0-9+/=]{16,})\r?$"#;
+    r#"(?im)(?:WORDS|pass|key)[a-z_-]*"? ?[=:] ?["']?([^\s"',]+)|^([A-Za-z0-9+/=]{16,})\r?$"#;
 
 /// Removes control characters and secrets.
 pub(super) struct LogMask {
@@ -57,8 +62,8 @@ impl LogMask {
         Ok(Self {
             controls: Regex::new(CONTROLS)?,
             values: (!patterns.is_empty()).then_some(values),
-            places: PLACES.into_iter().map(Regex::new).collect::<Result<_, _>>()?,
-            any_place: Regex::new(&PLACES.join("|"))?,
+            places: PLACES.into_iter().map(with_words).collect::<Result<_, _>>()?,
+            any_place: with_words(&PLACES.join("|"))?,
         })
     }
 
@@ -80,6 +85,10 @@ impl LogMask {
     }
 }
 
+fn with_words(pattern: &str) -> Result<Regex, regex::Error> {
+    Regex::new(&pattern.replace("WORDS", &SECRET_WORDS.join("|")))
+}
+
 fn replace(text: &mut String, pattern: &Regex, replacement: &str) {
     if let Cow::Owned(replaced) = pattern.replace_all(text, replacement) {
         *text = replaced;
@@ -88,7 +97,7 @@ fn replace(text: &mut String, pattern: &Regex, replacement: &str) {
 
 /// The values of all secrets that the inventory names.
 fn values(secrets: &Secrets) -> Result<BTreeSet<&str>, regex::Error> {
-    let in_files = Regex::new(IN_FILES)?;
+    let in_files = with_words(IN_FILES)?;
     let logins = secrets.logins.values().flat_map(|login| [&login.password, &login.sudo_password]).flatten();
     let mut values = BTreeSet::new();
     for secret in secrets.supplied.values().chain(logins) {
@@ -153,6 +162,17 @@ mod tests {
         assert_eq!(masked("p@ss\"w\u{f6}rd-2 p@ss\\\"w\u{f6}rd p%40ss%22w%C3%B6rd"), "*** *** ***");
         assert_eq!(masked("kind: Config abc.\x1b[1mdef MIIEvQIBADANBgkq"), "kind: Config *** ***");
         assert_eq!(masked("ops stops"), "*** stops");
+    }
+
+    #[test]
+    fn whole_value_is_masked_after_each_word() {
+        for word in SECRET_WORDS {
+            for form in [r#"_X="one two" end"#, "='one two' end", "   : one end", r#"": "one \" two", end"#] {
+                let line = masked(&format!("{}{form}", word.to_uppercase()));
+                assert!(!line.contains("one") && !line.contains("two") && line.ends_with("end"), "{line}");
+            }
+        }
+        assert_eq!(masked("Authorization: Basic b25lOnR3bw== end"), "Authorization: Basic *** end");
     }
 
     #[test]
