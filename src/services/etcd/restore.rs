@@ -101,26 +101,12 @@ pub fn restore(
     job.done()
 }
 
-/// Adds the jobs that set the data of the members aside, except that of `source`. The leader stops last: it would choose a successor
-/// that is stopping too, and wait 15 s for it (`TransferLeadership` in etcd's `server/etcdserver/server.go`).
+/// Adds the jobs that set the data of the members aside, except that of `source`.
 fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId]) -> Vec<JobId> {
-    let leader = super::assess(builder.inventory, builder.observed).leader.filter(|leader| leader != source);
-
     let mut stopped = after.to_vec();
-    for host in builder.inventory.etcd.hosts.iter().filter(|host| Some(*host) != leader.as_ref()) {
+    for host in builder.inventory.etcd.hosts.iter().filter(|host| *host != source) {
         let mut job = builder.job("etcd.stop", "etcd", host);
-        job.after(after);
-        if host != source {
-            set_aside(&mut job);
-        } else if leader.is_some() {
-            stop(&mut job);
-        }
-        stopped.push(job.done());
-    }
-
-    if let Some(leader) = leader {
-        let mut job = builder.job("etcd.stop", "etcd", &leader);
-        set_aside(job.after(&stopped));
+        set_aside(job.after(after));
         stopped.push(job.done());
     }
     stopped
@@ -131,6 +117,11 @@ fn reason() -> Reason {
 }
 
 fn stop(job: &mut JobBuilder<'_, '_>) {
+    if job.host().is_some_and(|observed| observed.runs(UNIT)) {
+        let args = [("unit", UNIT.to_owned()), (TITLE, "end the process of etcd".to_owned())];
+        let end = Procedure::new("etcd.end", include_str!("sh/end.sh"), args);
+        job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, FORMING);
+    }
     if job.host().is_some_and(|observed| matches!(observed.units.get(UNIT), Some(Some(_)))) {
         job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, FORMING);
     }

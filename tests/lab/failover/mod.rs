@@ -42,8 +42,7 @@ fn benchmark_of_restores() {
         lead_on(lab, &NODES, host);
         lab.run(&["backup"]).exits(0);
         let failed = users::failed_logins(lab, || {
-            let outcome = lab.run(&["up", "--restore", "newest", "--yes", "-o", "plain"]);
-            eprintln!("{}", outcome.exits(0).transcript());
+            lab.run(&["up", "--restore", "newest", "--yes"]).exits(0);
             lab.until_status("healthy", is_healthy);
         });
 
