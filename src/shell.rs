@@ -9,7 +9,12 @@ use serde::Serialize;
 use crate::secret::SecretId;
 
 /// The functions that every step, precondition and probe may call.
-pub const RUNTIME: &str = concat!(include_str!("shell/steps.sh"), include_str!("shell/pgwire.sh"));
+pub const RUNTIME: &str = concat!(
+    include_str!("shell/steps.sh"),
+    include_str!("shell/ours.sh"),
+    include_str!("shell/way_in.sh"),
+    include_str!("shell/pgwire.sh")
+);
 /// The function that asks QuestDB, for scripts on hosts.
 pub const PGWIRE: &str = include_str!("shell/pgwire.sh");
 

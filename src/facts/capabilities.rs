@@ -1,7 +1,8 @@
 //! What a host can run: versions of its programs, installed or offered, and the state of SELinux.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,29 @@ pub struct Capabilities {
     /// The processor that the host's copy of Kuboard's image is built for, if the host has another one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) other_image_architecture: Option<String>,
+    pub(crate) ownership: super::ownership::Ownership,
+    /// How the container of the replica was created, if it exists.
+    pub(crate) replica: Option<super::probe::docker::ReplicaSetup>,
+    /// The address from which the host sees this login come.
+    pub(crate) ssh_client: Option<IpAddr>,
+    /// Whether the kernel has the present rules for outgoing connections.
+    pub(crate) filters_outgoing: bool,
+    /// Connections of containers and of users other than root. They are observed only before those rules change.
+    pub(crate) local_clients: Vec<LocalClient>,
+    /// Whether the user `admin` has the password from Kuboard's manual.
+    pub(crate) has_public_password: bool,
+    /// Files that stay as they are, because the saved plan of an earlier version does not write them.
+    #[serde(skip)]
+    pub(crate) postponed: BTreeSet<String>,
+}
+
+/// A connection from this host that the server cannot tell from one of kuboard-ha.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LocalClient {
+    pub from: IpAddr,
+    pub to: SocketAddr,
+    /// The first process of a container, or a user.
+    pub who: String,
 }
 
 /// What the package manager would do to install a package.
@@ -43,6 +67,8 @@ pub(crate) enum Offer {
     Version(String),
     /// It would remove or replace these packages.
     Conflicts(Vec<String>),
+    /// It would upgrade OpenSSL to a release that the installed sshd may refuse.
+    BreaksSshd,
     /// No source that answers has the package.
     Missing,
     /// The package manager was not asked, or gave no clear answer.

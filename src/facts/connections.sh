@@ -54,7 +54,8 @@ connect_from_container() {
 	bridge=$1 gateway=$2 container=$3 own=$4
 	shift 4
 	ip netns add "$namespace" 2>/dev/null || return 0
-	trap 'ip netns del "$namespace" 2>/dev/null' EXIT
+	# The kernel would remove the link later, and the next test needs its name.
+	trap 'ip link del "$link" 2>/dev/null || :; ip netns del "$namespace" 2>/dev/null' EXIT
 	{
 		ip link add "$link" type veth peer name eth0 netns "$namespace" &&
 			if [ -d "/sys/class/net/$bridge" ]; then

@@ -14,6 +14,8 @@
 //! | `moving container` | the former name and restart policy of a migrated container |
 //! | `drained HOST` | on a balancer: who has drained the replica on that host. It is `up`, or the id of an `exec --rolling` |
 //! | `selinux haproxy_connect_any` | the value of this boolean before the first `up` |
+//! | `docker root` | Docker's data directory, if it was empty when `up` installed the archive |
+//! | `kuboard network` | `works` or `refused`: whether the replica's own network reaches etcd and QuestDB |
 //! | `stopped by` | the id of the last shutdown, its time, and who started it |
 //! | `backup before-stop` | the id of the shutdown that has its backup |
 //! | `shown CODE` | the digest of a finding that `up` has shown |
@@ -32,6 +34,8 @@ pub(crate) const MIGRATED_CONTAINER: &str = "moving container";
 pub(crate) const IMPORTED: &str = "imported ";
 pub(crate) const DRAINED: &str = "drained ";
 pub(crate) const SELINUX_BOOLEAN: &str = "selinux haproxy_connect_any";
+pub(crate) const DOCKER_ROOT: &str = "docker root";
+pub(crate) const REPLICA_NETWORK: &str = "kuboard network";
 pub(crate) const STOPPED_BY: &str = "stopped by";
 pub(crate) const BACKUP_BEFORE_STOP: &str = "backup before-stop";
 pub(super) const FORMAT_2_RESTORE: &str = "backup restore";

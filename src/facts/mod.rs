@@ -13,6 +13,7 @@ pub(crate) mod manifest;
 pub mod model;
 pub(crate) mod offers;
 pub(crate) mod operations;
+pub(crate) mod ownership;
 pub mod probe;
 pub mod read;
 pub mod requests;

@@ -247,11 +247,12 @@ only $1"
 # read_texts : prints the requested texts. One process reads them all, because the shell reads byte by byte.
 read_texts() {
 	section texts
-	awk -v mark="$mark" '
+	# HAProxy and Keepalived have shorter words too.
+	awk -v mark="$mark" -v words="($secret_words|auth|pass|pwd|key)[a-z_-]*" '
 		function guarded(line) {
 			gsub(/:\/\/[^ \/]*@/, "://***@", line)
 			# The name of a server may contain such a word.
-			if (line ~ /^[ \t]*server / || !match(tolower(line), /(auth|pass|pwd|secret|token|credential|key)[a-z_-]*/)) return line
+			if (line ~ /^[ \t]*server / || !match(tolower(line), words)) return line
 			at = RSTART + RLENGTH - 1
 			return length(line) > at ? substr(line, 1, at) " ***" : line
 		}
@@ -387,7 +388,8 @@ call_docker() {
 	done
 	# shellcheck disable=SC2086  # names contain no spaces
 	docker_or_silent inspect --type container --format \
-		'container {{.Name}} {{.State.Running}} {{.State.ExitCode}} {{.Config.Image}} {{index .Config.Labels "kuboard-ha.config"}}' \
+		'container {{.Name}} {{.State.Running}} {{.State.ExitCode}} {{.Config.Image}} {{index .Config.Labels "kuboard-ha.config"}}
+[{"Names":[{{json .Name}}],"Mounts":{{json .Mounts}},"HostConfig":{"NetworkMode":{{json .HostConfig.NetworkMode}} } }]' \
 		$1 &
 	wait
 }

@@ -54,6 +54,9 @@ fn offer(name: &str, text: &str, runtimes: &[&str]) -> Offer {
     if !replaced.is_empty() {
         return Offer::Conflicts(replaced.into_iter().map(str::to_owned).collect());
     }
+    if text.lines().any(|line| line == "breaks sshd") {
+        return Offer::BreaksSshd;
+    }
     match version(name, text) {
         Some(version) => Offer::Version(without_epoch(version).to_owned()),
         None if NOT_FOUND.iter().any(|words| text.contains(words)) => Offer::Missing,

@@ -40,6 +40,7 @@ else
 		for name in $(package_names "$package"); do
 			output=$(rpm_simulate "$name")
 			printf '@@ %s %s\n%s\n' "$package" "$name" "$output"
+			! breaks_sshd "$output" || echo 'breaks sshd'
 			case $output in *'Transaction Summary'*) break ;; esac
 		done
 	done

@@ -102,6 +102,8 @@ fn probes(requests: &FactRequests, all: &[Section<'_>], facts: &mut HostFacts) {
                     .filter(|built| facts.system.arch.is_some_and(|own| own.to_string() != *built));
                 if let (Observed::Known(Some(docker)), Some(request)) = (&mut facts.docker, &requests.docker)
                 {
+                    facts.capabilities.replica =
+                        request.containers.first().and_then(|name| docker::setup(&section.lines, name));
                     // Of other containers, only the ports matter.
                     docker.containers.retain(|name, _| request.containers.contains(name));
                 }

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::facts::requests::{FactRequests, FileRequest, HttpRequest};
+use crate::secret::SECRET_WORDS;
 use crate::shell::{UNLESS, quote, without_comments, words};
 
 const FUNCTIONS: &str = concat!(include_str!("observe.sh"), include_str!("limits.sh"));
 
 /// The script. It needs the functions of `shell/steps.sh` before it. Probes that may wait run in parallel.
 pub fn script(requests: &FactRequests) -> String {
-    let mut text = without_comments(FUNCTIONS);
+    let mut text = format!("secret_words='{}'\n{}", SECRET_WORDS.join("|"), without_comments(FUNCTIONS));
     if !requests.units.is_empty() {
         // First, because the probes use the state of the units.
         let _ = writeln!(text, "read_units{}", words(requests.units.keys()));

@@ -144,6 +144,17 @@ impl Fleet {
         Err(HostError::new(HostErrorKind::Silent, format!("{name} did not answer")))
     }
 
+    /// Logs in on a new connection, up to the root shell.
+    pub(crate) async fn test_login(&self, name: &HostName) -> Result<(), HostError> {
+        let new = self
+            .members
+            .get(name)
+            .and_then(|(host, options)| Some((host.unconnected()?.into(), options.clone())));
+        let Some(new) = new else { return Ok(()) };
+
+        Self::new([(name.clone(), new)].into(), 1).open(name, &Silent).await.map(drop)
+    }
+
     /// Starts to open a session, without events.
     pub(crate) fn start_opening(&self, name: &HostName) -> Opening {
         // A task that shared the spares would keep itself alive.

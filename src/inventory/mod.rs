@@ -1,5 +1,6 @@
 //! Reads and validates `inventory.yaml`. [`load`] reports all problems of a file at once.
 
+mod addresses;
 mod backup;
 mod changes;
 mod context;

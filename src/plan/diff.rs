@@ -9,6 +9,7 @@ use crate::plan::builder::JobBuilder;
 use crate::plan::effects::sysctl_content;
 use crate::plan::model::{Action, Check, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, Content, ResourceId, Sha256Digest};
+use crate::secret::mask_variables;
 
 const MOMENT: Duration = Duration::from_secs(30);
 const UNPACKING: Duration = Duration::from_secs(600);
@@ -49,7 +50,7 @@ impl JobBuilder<'_, '_> {
     }
 
     /// A directory with its mode and owner. A link in its place blocks, because its target is not ours to
-    /// change.
+    /// change. A directory with files of others stays as it is.
     pub fn directory(&mut self, path: &str, mode: u32, owner: &str) -> bool {
         if let Some(target) = self.link_at(path) {
             let message = format!("{path} is a link to {target}, but kuboard-ha needs a directory there.");
@@ -63,6 +64,7 @@ impl JobBuilder<'_, '_> {
         let observed = self.host().and_then(|host| host.directories.get(path)).cloned().flatten();
         let reason = match observed {
             None => Reason::Missing,
+            Some(_) if self.host().is_some_and(|host| host.foreign_in(path).is_some()) => return false,
             Some(observed) if observed.mode != mode => {
                 Reason::Differs(format!("mode {:04o} -> {mode:04o}", observed.mode))
             }
@@ -159,6 +161,11 @@ impl JobBuilder<'_, '_> {
                 }
                 FileState::PackageDefault => {
                     Reason::Differs("it is still the default configuration of the package".to_owned())
+                }
+                FileState::Ours { intact: true, .. }
+                    if host.capabilities.postponed.contains(&wanted.path) =>
+                {
+                    return false;
                 }
                 FileState::Ours { recorded, intact } => {
                     match difference(observed, recorded == &key, *intact, &wanted) {
@@ -315,6 +322,8 @@ fn difference(observed: &FileFact, same: bool, intact: bool, wanted: &FileWanted
 
 /// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
 fn changed_lines(old: &str, new: &str) -> String {
+    let old = &mask_variables(old);
+    let new = &mask_variables(new);
     let before = settings(old);
     let after = settings(new);
     let mut changes: Vec<String> = after

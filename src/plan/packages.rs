@@ -45,6 +45,13 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
             ),
             format!("use another host, or review the change and install the package yourself:\n  {install}"),
         )),
+        Offer::BreaksSshd => Some(Cause::new(
+            "package.breaks-sshd",
+            format!(
+                "Installing {name} would upgrade OpenSSL, but not sshd, which may then refuse every login."
+            ),
+            "upgrade both together on the host, then run `kuboard-ha up`:\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
+        )),
         Offer::Missing => Some(Cause::new(
             "package.unavailable",
             format!("This host cannot install {name}: its package sources do not answer, or do not have it."),

@@ -157,6 +157,8 @@ fn write_file(path: &str, mode: u32, owner: &str, content: &Content, check: &str
 }
 
 fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {
+    let starts_docker =
+        unit.starts_with("docker.") && matches!(change, UnitChange::Start | UnitChange::Restart);
     let unit = quote(unit);
     let mut text = match change {
         UnitChange::DaemonReload => format!("reload_for {unit}"),
@@ -169,6 +171,9 @@ fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {
         UnitChange::Reload => format!("systemctl reload {unit}"),
         UnitChange::Stop => format!("systemctl stop {unit}"),
     };
+    if starts_docker {
+        text = format!("keeping_route {text}");
+    }
     // systemd refuses to start a unit that was started 5 times within 10 s. This resets the counter.
     if matches!(
         change,

@@ -10,7 +10,8 @@ use crate::inventory::model::Firewall;
 use crate::inventory::ports::{Callers, ports};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::{HostName, Network};
-use crate::services::access::{AccessList, container_bridge, container_networks};
+use crate::services::access::networks::bridge_on;
+use crate::services::access::{AccessList, container_networks};
 use crate::services::{Service, kuboard};
 
 /// What each host must test. Services that run already have proven their connections.
@@ -65,7 +66,7 @@ pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, Conn
                 && address.is_ipv4()
                 && let Some(network) = container_networks(inventory, observed).into_iter().next()
             {
-                let bridge = container_bridge(inventory);
+                let bridge = bridge_on(inventory, observed);
                 let requests = own.from_container.get_or_insert_with(|| ContainerRequests {
                     own: address,
                     bridge,

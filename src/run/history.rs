@@ -17,7 +17,7 @@ use crate::shell::{JobScript, Procedure, StepScript};
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Prints the name of the last record, and the inventory that was applied with it.
-const LAST_INVENTORY: &str = r#"set -- "$STATE"/history/*.json
+const LAST_INVENTORY: &str = r#"set -- "$STATE"/history/[0-9]*.json
 while [ "$#" -gt 1 ]; do shift; done
 printf '%s\n' "${1##*/}"
 cat "$STATE/inventory.yaml""#;

@@ -15,7 +15,7 @@ use tokio::io::AsyncWrite;
 use tokio::sync::Semaphore;
 
 use super::Target;
-use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, lease};
+use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, lease, test_logins};
 use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::disk_speed::DiskSpeed;
@@ -61,6 +61,8 @@ pub struct Hosts<'a> {
     is_first_run: bool,
     /// Warnings about changes that this run has undone, which later observations no longer show.
     undone: Vec<Finding>,
+    /// What `down --delete-data` leaves. The hosts cannot tell it after their records are deleted.
+    kept: BTreeMap<HostName, Vec<String>>,
     /// Archives of the plans that have no path.
     pub(crate) files: OpenFiles,
     /// The only changes that the run may make.
@@ -115,6 +117,7 @@ impl<'a> Hosts<'a> {
             is_new_inventory: false,
             is_first_run: false,
             undone: Vec::new(),
+            kept: BTreeMap::new(),
             files: OpenFiles::new(),
             reviewed: None,
             disk_speed: DiskSpeed::default(),
@@ -234,6 +237,7 @@ impl Cluster for Hosts<'_> {
             facts.hosts.insert(name, observation.state);
         }
         self.disk_speed.complete(&mut facts);
+        self.remember_kept(&mut facts);
         let mut reached = facts.hosts.keys().filter_map(|host| facts.host(host));
         self.is_first_run = reached.all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
         if self.installs && self.is_first_run {
@@ -282,6 +286,15 @@ impl Cluster for Hosts<'_> {
 }
 
 impl Hosts<'_> {
+    fn remember_kept(&mut self, facts: &mut Facts) {
+        for (name, state) in &mut facts.hosts {
+            if let HostState::Reached(observed) = state {
+                let kept = &mut observed.leftovers.foreign;
+                *kept = self.kept.entry(name.clone()).or_insert_with(|| kept.clone()).clone();
+            }
+        }
+    }
+
     async fn lock_and_apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let options = self.options.clone();
         let events = options.events.as_ref();
@@ -306,7 +319,11 @@ impl Hosts<'_> {
             sink: events,
             cancel: &options.cancel,
         };
-        Ok(apply(plan, &mut self.sessions, &context).await)
+        let mut outcome = apply(plan, &mut self.sessions, &context).await;
+        if outcome.changed > 0 && !outcome.interrupted && self.target.goal.applies_inventory() {
+            outcome.failed.extend(test_logins(plan, &mut self.sessions, &context).await);
+        }
+        Ok(outcome)
     }
 }
 

@@ -11,7 +11,5 @@ sync "$folder/new.record" "$folder/new.inventory" 2>/dev/null || sync
 mv -f "$folder/new.record" "$folder/$name"
 [ -z "$inventory" ] || trap - EXIT
 set -- "$folder"/*.json
-while [ "$#" -gt 100 ]; do
-	rm -f "$1"
-	shift
-done
+[ "$#" -gt 100 ] || exit 0
+entries own history "$folder" | grep 'json$' | sort -r | tail -n +101 | while IFS= read -r old; do rm -f "$old"; done

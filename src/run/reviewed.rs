@@ -5,15 +5,12 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
-use crate::facts::model::FileState;
-use crate::plan::model::{
-    Action, BEFORE_CHANGE, Finding, Job, Planning, Reason, Risk, Severity, Step, UnitChange,
-};
+use crate::plan::model::{Action, BEFORE_CHANGE, Finding, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
-use crate::resource::Sha256Digest;
+use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
-use crate::services::common::jobs::{HAPROXY_JOB, KEEPALIVED_JOB, PROXY_START_JOB, WATCH_JOB};
-use crate::services::{backup, effects};
+use crate::services::backup;
+use crate::services::common::units;
 
 const SCHEMA: &str = "kuboard-ha.saved-plan/1";
 const STALE: &str = "plan.stale";
@@ -21,8 +18,25 @@ const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff 
 /// How many new changes a refusal lists.
 const LISTED: usize = 20;
 
-/// For each revision of the files that kuboard-ha writes, the jobs whose files it has changed. The cluster also works with the earlier files.
-const REVISIONS: [&[&str]; 1] = [&[WATCH_JOB, PROXY_START_JOB, HAPROXY_JOB, KEEPALIVED_JOB]];
+/// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
+const REVISIONS: [&[&str]; 1] = [&[
+    "/etc/haproxy/haproxy.cfg",
+    "/etc/keepalived/keepalived.conf",
+    "/etc/kuboard-etcd-proxy/haproxy.cfg",
+    "/opt/kuboard-ha/etcd/backup",
+    "/opt/kuboard-ha/etcd/copy-backup",
+    "/opt/kuboard-ha/filter-ports",
+    "/opt/kuboard-ha/questdb/backup",
+    "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
+    "/usr/local/libexec/kuboard-etcd-watch",
+    units::AUDIT_BACKUP.file,
+    units::BACKUP.file,
+    units::BOOT.file,
+    units::DISKS.file,
+    units::ETCD_WATCH.file,
+    units::OUTGOING.file,
+    units::PORTS.file,
+]];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -63,24 +77,32 @@ impl SavedPlan {
 
     /// Reads the text of a file; the error says why it is not a saved plan.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let value: serde_json::Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
-        if value["schema"] != SCHEMA {
+        #[derive(Deserialize)]
+        struct Header {
+            schema: Option<String>,
+        }
+
+        let header: Header = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        if header.schema.as_deref() != Some(SCHEMA) {
             return Err(format!("its schema is not {SCHEMA}"));
         }
-        serde_json::from_value(value).map_err(|error| error.to_string())
+        serde_json::from_str(text).map_err(|error| error.to_string())
     }
 
     /// Restricts the plan for these facts to what was reviewed. New files of a later version are left to the next `up`.
     pub(crate) fn restrict(&self, target: &Target<'_>, facts: &Facts, planning: &mut Planning) {
-        let updates: Vec<_> = planning.plan.steps().filter(|(job, _)| self.is_update(job, facts)).collect();
-        if !updates.is_empty() {
-            let mut updated = facts.clone();
-            for (job, step) in updates {
-                effects(step, &job.host, target.inventory, &mut updated);
+        if self.revised().next().is_some() {
+            let mut facts = facts.clone();
+            for host in target.inventory.hosts.keys() {
+                if let Some(observed) = facts.host_mut(host) {
+                    observed.capabilities.postponed =
+                        self.revised().filter(|path| !self.writes(host, path)).map(str::to_owned).collect();
+                }
             }
-            *planning = target.plan(&updated);
+            *planning = target.plan(&facts);
 
-            let message = "An earlier version of kuboard-ha saved this plan. The files that have changed since then are not updated.";
+            let message =
+                "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version.";
             planning
                 .findings
                 .push(Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(NEXT));
@@ -89,38 +111,30 @@ impl SavedPlan {
         self.check(target.text, planning);
     }
 
-    /// Whether nobody has reviewed a job, and it only replaces intact files of an earlier revision.
-    fn is_update(&self, job: &Job, facts: &Facts) -> bool {
-        let is_revised = REVISIONS.iter().skip(self.revision).any(|jobs| jobs.contains(&job.id.name()));
-        let writes = job.steps.iter().any(|step| matches!(step.action, Action::WriteFile { .. }));
+    /// The files that have another form since this plan was saved.
+    fn revised(&self) -> impl Iterator<Item = &'static str> {
+        REVISIONS.into_iter().skip(self.revision).flatten().copied()
+    }
 
-        is_revised
-            && writes
-            && job.steps.iter().all(|step| {
-                let is_routine = match &step.action {
-                    Action::WriteFile { path, .. } => {
-                        let file = facts
-                            .host(&job.host)
-                            .and_then(|observed| observed.files.get(path)?.known()?.as_ref());
-                        file.is_some_and(|file| matches!(file.state, FileState::Ours { intact: true, .. }))
-                    }
-                    Action::Unit { unit, change, .. } => {
-                        *change == UnitChange::DaemonReload
-                            || matches!(step.reason, Reason::Needed(_))
-                                && facts.host(&job.host).is_some_and(|observed| observed.runs(unit))
-                    }
-                    _ => step.is_minor(),
-                };
-                let digest = digest(job, step);
-                is_routine && self.changes.iter().all(|change| change.digest != digest)
-            })
+    fn writes(&self, host: &HostName, path: &str) -> bool {
+        self.changes
+            .iter()
+            .any(|change| change.host == host.as_str() && change.title.strip_prefix("write ") == Some(path))
+    }
+
+    /// Whether a step writes the present form of a file that this plan has in an earlier one.
+    fn has_earlier_form(&self, job: &Job, step: &Step) -> bool {
+        let Action::WriteFile { path, .. } = &step.action else { return false };
+        step.risk == Risk::None
+            && self.revised().any(|revised| revised == path)
+            && self.writes(&job.host, path)
     }
 
     /// Blocks a plan that would do something else. One that does less passes, so that a killed run can be repeated.
     fn check(&self, inventory: &str, planning: &mut Planning) {
         let saved: BTreeSet<&Sha256Digest> = self.changes.iter().map(|change| &change.digest).collect();
         let mut new: Vec<String> = changes(planning)
-            .filter(|(job, step)| !saved.contains(&digest(job, step)))
+            .filter(|(job, step)| !saved.contains(&digest(job, step)) && !self.has_earlier_form(job, step))
             .map(|(job, step)| format!("  {}: {} ({})\n", job.host, step_title(step), step.reason))
             .collect();
         let message = if self.inventory != inventory_digest(inventory) {

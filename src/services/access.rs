@@ -2,7 +2,10 @@
 //! it and applies changes at a daemon-reload, without a restart.
 
 pub(crate) mod filter;
+pub(crate) mod forward;
 mod list;
+pub(crate) mod networks;
+pub(crate) mod outgoing;
 mod plan;
 
 use std::collections::BTreeSet;
@@ -16,7 +19,8 @@ use crate::resource::{HostName, Network};
 use crate::services::Service;
 use crate::services::common::units;
 
-pub use list::{AccessList, container_bridge, container_networks};
+pub use list::AccessList;
+pub use networks::{container_bridge, container_networks};
 pub use plan::{admit, restrict};
 
 /// nftables rules that users create, with [`PORTS_UNIT`], if systemd cannot filter although the host has cgroup v2.
@@ -67,6 +71,12 @@ impl Service {
         let Some(host) = self.hosts(inventory).first() else { return Vec::new() };
         let ports = ports_of(self, inventory, host).into_iter();
         ports.filter(|port| matches!(port.callers, Callers::Services(_))).map(|port| port.number).collect()
+    }
+
+    /// The client hosts and the further clients, by the inventory alone.
+    fn named_clients(self, inventory: &Inventory) -> BTreeSet<Network> {
+        let hosts = self.client_hosts(inventory).into_iter().map(|host| inventory.address(host).into());
+        hosts.chain(self.further_clients(inventory).iter().copied()).collect()
     }
 
     /// Additional clients from the inventory.
@@ -126,6 +136,10 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     if filter::hosts(inventory).contains(host) {
         filter::requests(requests);
     }
+    if Service::LoadBalancer.hosts(inventory).contains(host) {
+        requests.ports.extend(forward::lists(inventory).iter().map(|list| list.socket.port()));
+    }
+    outgoing::requests(inventory, host, requests);
 }
 
 #[cfg(test)]

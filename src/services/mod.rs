@@ -53,6 +53,7 @@ pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     backup::requests(inventory, host, &mut requests);
     clusters::requests(inventory, host, &mut requests);
     health::requests(inventory, host, &mut requests);
+    common::directories::requests(inventory, host, &mut requests);
     recovery::requests(inventory, host, &profiles, &mut requests);
     requests
 }
@@ -62,6 +63,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     crate::plan::effects::effects(step, host, facts);
     system::effects(step, host, facts);
     access::filter::effects(step, host, facts);
+    access::outgoing::effects(step, host, facts);
     etcd::effects(step, host, inventory, facts);
     questdb::effects(step, host, inventory, facts);
     etcd_proxy::effects(step, host, inventory, facts);

@@ -51,7 +51,8 @@ recorded() {
 	done <"$STATE/manifest"
 }
 
-# ---- $STATE/created: lines of "KIND NAME" for the directories and images that steps have created. Only `down` reads them.
+# ---- $STATE/created: lines of "KIND NAME" for each directory, image, container and backup that a step has created. The kind `taken` has a
+# directory that existed, with its owner and mode at that time. The kind `left` has what an adoption has copied.
 
 # note_created KIND NAME : a failure only means that `down` leaves it there.
 note_created() { { printf '%s %s\n' "$1" "$2" >>"$STATE/created"; } 2>/dev/null || true; }
@@ -189,6 +190,7 @@ adopt_file() {
 }
 
 make_dir() {
+	[ ! -d "$1" ] || note_created taken "$1 $(stat -c '%u:%g %a' "$1")"
 	with_parents "$1"
 	chown "$3" "$1"
 	chmod "$2" "$1"
@@ -232,19 +234,27 @@ as_owner() {
 	) 9>&-
 }
 
-# set_aside DIRECTORY : moves its content to aside-RUN in it, which is on the same file system and also works
-# on a mount point.
+# set_aside DIRECTORY : moves the service's data to aside-RUN in it, which is on the same file system and also works on a mount point.
 set_aside() {
+	aside_owner=$(stat -c %U "$1")
+	case $aside_owner in questdb) set -- "$1" questdb db ;; *) set -- "$1" etcd member ;; esac
 	# shellcheck disable=SC2016  # the owner's shell fills in its own variables
-	as_owner "$1" '
+	entries own "$2" "$1" "$aside_owner" | as_owner "$1" '
 		umask 077
 		mkdir -p "aside-$1" || exit
-		for entry in * .[!.]*; do
-			case $entry in aside-* | lost+found) continue ;; esac
-			if [ -e "$entry" ] || [ -L "$entry" ]; then mv -- "$entry" "aside-$1/" || exit; fi
-		done' "$RUN" ||
+		while IFS= read -r path; do
+			case ${path##*/} in aside-*) ;; *) mv -- "${path##*/}" "aside-$1/" || exit ;; esac
+		done
+		[ ! -e "$2" ]' "$RUN" "$3" ||
 		fail "the owner of $1 cannot move everything in it; check the owners: ls -la $1"
 	sync
+}
+
+# clear_work SERVICE DIRECTORY NAME : deletes what an interrupted step has left under this name, or ends the step if it is not ours.
+clear_work() {
+	[ -e "$2/$3" ] || return 0
+	if entries own "$1" "$2" | grep -qxF "$2/$3"; then delete_tree "$2/$3"; fi
+	[ ! -e "$2/$3" ] || fail "$2/$3 is in the way, and has files of other users. Move it, then run the same command again"
 }
 
 # sysctl_apply FILE NAME VALUE... : sets values in the running kernel. FILE sets them at boot.
@@ -279,6 +289,8 @@ package_names() {
 	fi
 	case $1 in
 	docker.io) printf '%s\n' docker-ce moby-engine docker-engine docker ;;
+	# RHEL 9 has no package iptables, and EPEL's legacy tools provide that name.
+	iptables) printf '%s\n' iptables-nft iptables ;;
 	default-jre-headless) printf 'java-%s-openjdk-headless\n' 17 21 25 11 ;;
 	*) printf '%s\n' "$1" ;;
 	esac
@@ -301,7 +313,7 @@ add_packages() {
 	(
 		umask 022 # files of packages are for everyone
 		flock 8
-		if command -v apt-get >/dev/null 2>&1; then apt_add "$@" 8>&-; else rpm_add "$@" 8>&-; fi
+		if command -v apt-get >/dev/null 2>&1; then keeping_route apt_add "$@" 8>&-; else rpm_add "$@" 8>&-; fi
 	) 8>>"$STATE/packages.lock"
 }
 
@@ -357,9 +369,11 @@ rpm_add() {
 	for package in "$@"; do
 		package_added=
 		for candidate in $(package_names "$package"); do
-			! rpm_simulate "$candidate" | sed '/^Upgrading/,/^[A-Z]/{/^ /d;}' | grep -E '^ +replacing |^Removing|^Downgrading|to be REMOVED' ||
+			package_plan=$(rpm_simulate "$candidate")
+			! breaks_sshd "$package_plan" || fail "installing $candidate would upgrade OpenSSL without sshd. See: kuboard-ha explain package.breaks-sshd"
+			! printf '%s\n' "$package_plan" | sed '/^Upgrading/,/^[A-Z]/{/^ /d;}' | grep -E '^ +replacing |^Removing|^Downgrading|to be REMOVED' ||
 				fail "installing $candidate would remove or replace other packages"
-			rpm_install "$candidate" -y && package_added=yes && break
+			keeping_sshd rpm_install "$candidate" -y && package_added=yes && break
 		done
 		[ -n "$package_added" ] ||
 			fail "could not install any of these packages: $(package_names "$package" | tr '\n' ' ')- install the right one yourself"
@@ -490,7 +504,8 @@ unpack() {
 	unpack_version=$4
 	shift 4
 	is_unchanged "$unpack_sha"
-	rm -rf "$unpack_dir.new"
+	if created directory | grep -qxF "$unpack_dir.new"; then delete_tree "$unpack_dir.new"; fi
+	[ ! -e "$unpack_dir.new" ] || fail "$unpack_dir.new is in the way, and kuboard-ha has no record of it. Move it, then run kuboard-ha up again"
 	with_parents "$unpack_dir.new"
 	# Syncs in the background, so that little is left to wait for at the end.
 	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
@@ -519,7 +534,7 @@ unpack() {
 	sync_tree "$unpack_dir.new" || sync
 	if [ -e "$unpack_dir" ]; then mv "$unpack_dir" "$unpack_dir.replaced-$RUN"; fi
 	mv -T "$unpack_dir.new" "$unpack_dir"
-	rm -rf "$unpack_dir.replaced-$RUN"
+	delete_tree "$unpack_dir.replaced-$RUN"
 	record "install $unpack_dir" "$unpack_sha $(tree_stamp "$unpack_dir")"
 	rm -f "$STATE/stage/$unpack_sha"
 }
@@ -655,7 +670,11 @@ container_create() {
 container_run() {
 	container_named "$1" "$2" "$3"
 	shift 3
-	docker rm -f "$container-replaced" >/dev/null 2>&1 || true
+	if container_left=$(docker inspect --type container -f '{{.Id}} {{index .Config.Labels "kuboard-ha.config"}}' "$container-replaced" 2>/dev/null); then
+		[ -n "${container_left#* }" ] || created container | grep -qxF "${container_left% }" ||
+			fail "kuboard-ha needs the name $container-replaced, but did not create that container. Rename it, then run kuboard-ha up again"
+		docker rm -f "$container-replaced" >/dev/null
+	fi
 	if docker inspect --type container "$container" >/dev/null 2>&1; then
 		docker stop -t 1 "$container" >/dev/null
 		docker rename "$container" "$container-replaced"

@@ -116,3 +116,15 @@ fn exploding_saved_facts_are_refused() {
         run(&["plan", "--facts", file.path().to_str().unwrap(), "inventories/manual.yaml"], 2);
     }
 }
+
+#[test]
+fn json_with_many_small_objects_is_refused() {
+    let inventory = "tests/released/fixtures/format-3/inventory.yaml";
+    let hosts: String = (0..600_000).map(|number| format!(r#""h{number}":{{"reached":{{}}}},"#)).collect();
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    write!(file, r#"{{"hosts":{{{hosts}"h":{{}}}}}}"#).unwrap();
+    let path = file.path().to_str().unwrap();
+
+    assert!(run(&["up", inventory, "--plan", path], 2).contains("its schema is not"));
+    assert!(run(&["plan", inventory, "--facts", path], 2).contains("more than 200000 objects"));
+}

@@ -260,7 +260,8 @@ fn names_of_off_site_copies_are_recognised() {
         let output =
             Command::new("sh").args(["-c", &script]).env("NAME", name).current_dir(&state).output().unwrap();
         assert!(output.status.success(), "{name}: {output:?}");
-        let newest = fs::read_to_string(state.path().join("backups/copy-newest")).unwrap_or_default();
+        let newest =
+            fs::read_to_string(state.path().join("backup-state/backups/copy-newest")).unwrap_or_default();
         assert_eq!(newest.contains(name), !name.contains(".audit-log."), "{name}: {newest}");
     }
 }

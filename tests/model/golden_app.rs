@@ -273,6 +273,7 @@ fn kuboard_container_differs_from_the_manual_only_as_listed() {
             "--cap-drop=SETPCAP",
             "--cap-drop=SYS_CHROOT",
             "--sysctl=net.ipv4.tcp_retries2=5",
+            "--network=kuboard-etcd",
             "--mount=type=bind,source=/var/lib/kuboard-ha/kuboard/secrets/agent-key,target=/data/kuboard_agent_key,readonly",
             "--mount=type=bind,source=/etc/kuboard-admin.yaml,target=/root/.kuboard/conf.yaml,readonly",
         ]

@@ -167,7 +167,7 @@ mod tests {
     fn host_has_all_its_logs_and_a_service_only_its_own() {
         assert_eq!(
             chosen(&["etcd2", "etcd"]),
-            "etcd1: etcd, etcd2: backup disks etcd metrics ports, etcd3: etcd"
+            "etcd1: etcd, etcd2: backup disks etcd metrics outgoing ports, etcd3: etcd"
         );
         assert_eq!(chosen(&["backup"]), "etcd1: backup, etcd2: backup, etcd3: backup, questdb: backup");
     }

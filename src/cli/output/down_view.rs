@@ -1,12 +1,17 @@
 //! The question and the summary of `down`.
 
+use std::collections::BTreeMap;
+
 use crate::cli::language::{counted, tr};
 use crate::cli::output::outcome_view::hang;
-use crate::cli::output::text::{Canvas, Tone, names};
+use crate::cli::output::text::{Canvas, Tone, clean_line, names};
 use crate::cli::site::Site;
 use crate::facts::Facts;
+use crate::facts::ownership::may_hold_secrets;
 use crate::facts::shutdown::Shutdown;
+use crate::inventory::Inventory;
 use crate::plan::goal::DownExtent;
+use crate::plan::manual;
 use crate::resource::HostName;
 use crate::run::Outcome;
 use crate::services::backup::was_taken_before_stop;
@@ -79,6 +84,24 @@ pub(super) fn down_view(
             ),
         );
     }
+    if extent == DownExtent::DeleteData {
+        for (label, is_secret) in [(tr!("secrets", "敏感文件"), true), (tr!("kept", "已保留"), false)]
+        {
+            for (paths, hosts) in kept(facts, is_secret) {
+                row(&label, &tr!("still on {}: {paths}", "仍在 {} 上：{paths}", names(hosts)));
+            }
+        }
+    } else if extent == DownExtent::Uninstall && shutdown.is_some() {
+        let state = manual::state(&site.inventory);
+        row(
+            &tr!("secrets", "敏感文件"),
+            &tr!("still in {state}, with the backups", "连同备份仍在 {state} 中"),
+        );
+        let data = data_directories(&site.inventory);
+        if !data.is_empty() {
+            row(&tr!("data", "数据"), &tr!("still in {data}", "仍在 {data} 中"));
+        }
+    }
     if let Some(shutdown) = shutdown {
         if let Some(backup) = last_backup(site, facts, &shutdown) {
             row(&tr!("backup", "备份"), &backup);
@@ -86,6 +109,29 @@ pub(super) fn down_view(
         row(&tr!("start again", "重新启动"), &site.command("up"));
     }
     text
+}
+
+/// The lists of files that a deletion has left, each with its hosts.
+fn kept(facts: &Facts, is_secret: bool) -> BTreeMap<String, Vec<&HostName>> {
+    let mut lists: BTreeMap<String, Vec<&HostName>> = BTreeMap::new();
+    for host in facts.hosts.keys() {
+        let paths = facts.host(host).into_iter().flat_map(|observed| &observed.leftovers.foreign);
+        let paths: Vec<&str> =
+            paths.map(String::as_str).filter(|path| may_hold_secrets(path) == is_secret).collect();
+        if !paths.is_empty() {
+            lists.entry(clean_line(&paths.join(", "))).or_default().push(host);
+        }
+    }
+    lists
+}
+
+fn data_directories(inventory: &Inventory) -> String {
+    let all = [
+        inventory.etcd.is_present().then_some(inventory.etcd.data_dir.as_str()),
+        inventory.questdb.as_ref().map(|questdb| questdb.data_dir.as_str()),
+        inventory.kuboard.is_present().then_some(inventory.kuboard.data_dir.as_str()),
+    ];
+    all.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 fn last_backup(site: &Site, facts: &Facts, shutdown: &Shutdown) -> Option<String> {

@@ -43,8 +43,8 @@ impl Moved {
         row(
             &tr!("people", "用户"),
             &tr!(
-                "{address}Everyone logs in again, with the same password",
-                "{address}所有人都需要重新登录，密码不变"
+                "{address}Everyone logs in again, with the same password. If admin still has the one from Kuboard's manual, change it",
+                "{address}所有人都需要重新登录，密码不变。如果 admin 仍在使用 Kuboard 手册中的默认密码，请修改"
             ),
             &[],
         );

@@ -14,6 +14,7 @@ use crate::cli::output::text::{
 use crate::cli::site::Site;
 use crate::facts::Facts;
 use crate::inventory::model::EnvValue;
+use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::Finding;
 use crate::plan::title::step_title;
@@ -296,6 +297,12 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
         return tr!(
             "as {user}, with the password of the {kind} login",
             "用户 {user}，使用 {kind} 的登录密码"
+        );
+    }
+    if site.goal == Goal::Adopt {
+        return tr!(
+            "as {user}, with the same password. If it is the one from Kuboard's manual, change it",
+            "用户 {user}，密码不变。如果仍是 Kuboard 手册中的默认密码，请修改"
         );
     }
     if site.goal.restore().is_some() {

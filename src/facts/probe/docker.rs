@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::catalog::{image_repository, original_image};
@@ -79,6 +80,33 @@ pub(crate) fn image_architecture(lines: &[&str]) -> Option<String> {
         None => None,
     });
     found.filter(|architecture| !architecture.is_empty())
+}
+
+/// How a container was created.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReplicaSetup {
+    pub network: String,
+    /// The directory of the host that it has as `/data`.
+    pub data_dir: String,
+}
+
+/// That of the container with this name, from the same output.
+pub(crate) fn setup(lines: &[&str], name: &str) -> Option<ReplicaSetup> {
+    let name = format!("/{name}");
+    lines.iter().find_map(|line| {
+        let containers: Vec<Value> = serde_json::from_str(line).ok()?;
+        let container = containers.iter().find(|container| container["Names"][0] == name)?;
+        let data = container["Mounts"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .find(|mount| mount["Destination"] == "/data");
+
+        Some(ReplicaSetup {
+            network: container["HostConfig"]["NetworkMode"].as_str()?.to_owned(),
+            data_dir: data.and_then(|mount| mount["Source"].as_str()).unwrap_or_default().to_owned(),
+        })
+    })
 }
 
 /// Parses an answer of the engine: the list of containers, or an image.

@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::facts::model::HostFacts;
 use crate::facts::requests::Probe;
+use crate::resource::Network;
 use crate::shell::Procedure;
 
 /// The default place of the daemon's settings.
@@ -31,8 +32,8 @@ pub(crate) struct DockerSettings {
     pub flags: BTreeSet<String>,
     /// The soft limits of `default-ulimits`; -1 is no limit.
     pub ulimits: BTreeMap<String, i64>,
-    /// Whether `default-address-pools` is set.
-    pub has_pools: bool,
+    /// The first network of `default-address-pools`.
+    pub pool: Option<String>,
     /// Its `data-root`.
     pub data_root: Option<String>,
     /// Networks with a MASQUERADE rule. Only read if the settings mention Docker's rules.
@@ -49,10 +50,24 @@ impl DockerSettings {
         self.values.get(key).map(String::as_str).filter(|value| !value.is_empty())
     }
 
+    /// Whether a rule of the user masquerades this network.
+    pub(crate) fn masquerades(&self, network: &Network) -> bool {
+        self.masqueraded.iter().filter_map(|rule| Network::parse(rule)).any(|rule| rule.contains(network))
+    }
+
+    fn add_pool(&mut self, base: Option<&str>, size: &str) {
+        if let Some((address, _)) = base.and_then(|base| base.split_once('/')) {
+            self.pool.get_or_insert_with(|| format!("{address}/{size}"));
+        }
+    }
+
     fn read_flag(&mut self, flag: &str) {
         let (name, value) = flag.trim_start_matches('-').split_once('=').unwrap_or((flag, "true"));
         match name.trim_start_matches('-') {
-            "default-address-pool" => self.has_pools = true,
+            "default-address-pool" => {
+                let field = |key| value.split(',').find_map(|field| field.strip_prefix(key));
+                self.add_pool(field("base="), field("size=").unwrap_or_default());
+            }
             // NAME=SOFT:HARD
             "default-ulimit" => {
                 let mut words = value.split(['=', ':']);
@@ -81,7 +96,9 @@ impl DockerSettings {
             self.values
                 .insert(key.to_owned(), value.as_str().map_or_else(|| value.to_string(), str::to_owned));
         }
-        self.has_pools |= file.get("default-address-pools").is_some_and(|pools| pools.get(0).is_some());
+        if let Some(pools) = file.get("default-address-pools") {
+            self.add_pool(pools[0]["base"].as_str(), &pools[0]["size"].to_string());
+        }
         for (name, limit) in file.get("default-ulimits").and_then(Value::as_object).into_iter().flatten() {
             let soft = limit["Soft"].as_i64().or_else(|| limit["soft"].as_i64());
             self.ulimits.extend(soft.map(|soft| (name.clone(), soft)));

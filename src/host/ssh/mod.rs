@@ -116,6 +116,11 @@ impl Transport for SshTransport {
         &self.name
     }
 
+    fn unconnected(&self) -> Option<Box<dyn Transport>> {
+        let settings = model::Ssh { persist: None, ..self.settings.clone() };
+        Some(Box::new(Self::new(self.name.clone(), settings, self.password.clone(), &self.client)))
+    }
+
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
         let (cmd, deadlines) = (cmd.clone(), *deadlines);
         async move {

@@ -5,6 +5,7 @@ use crate::inventory::model::{EnvValue, Inventory, Kuboard};
 use crate::inventory::problem::Report;
 use crate::inventory::read::key_of;
 use crate::inventory::{UrlError, WebUrl, scalar};
+use crate::secret::names_secret;
 
 /// Environment variables that kuboard-ha sets, with what to do instead.
 const OWNED: &[(&str, &str)] = &[
@@ -200,6 +201,15 @@ fn env(kuboard: &Kuboard, report: &Report) {
                 report.problem_with_secret(
                     path,
                     format!("{name} is a secret, which must not be in the inventory"),
+                    format!(
+                        "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`"
+                    ),
+                );
+            } else if names_secret(name) && text != "quest" {
+                report.advise(
+                    &path,
+                    "kuboard.plain-secret",
+                    format!("{name} looks like a secret, and everyone who reads the inventory sees it"),
                     format!(
                         "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`"
                     ),

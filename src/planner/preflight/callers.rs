@@ -7,10 +7,14 @@ use std::net::IpAddr;
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
 use crate::services::Service;
-use crate::services::access::{filter, unlisted_clients};
+use crate::services::access::{filter, forward, outgoing, unlisted_clients};
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
+    for host in inventory.hosts.keys() {
+        findings.extend(through_host(inventory, facts, host));
+    }
     for service in Service::RESTRICTED {
         let mut connected: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
         for host in service.hosts(inventory) {
@@ -38,6 +42,29 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
     }
 }
 
+/// Clients whose own address the service does not see: containers and users of a host, and those of a forwarded port.
+fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Finding> {
+    let local = outgoing::strangers(inventory, facts, host)
+        .into_iter()
+        .map(|(service, client)| (Some(service), client.from, client.who.as_str()));
+    let forwarded =
+        facts.host(host).map(|observed| forward::strangers(inventory, observed)).unwrap_or_default();
+    let forwarded = forwarded.into_iter().map(|(service, ip)| (service, ip, "through a forwarded port"));
+
+    let finding = |(service, ip, who): (Option<Service>, IpAddr, &str)| {
+        let title = service.map_or("the metrics", Service::title);
+        let message = format!(
+            "{ip} ({who}) is connected to {title}, but the inventory does not list it as a client. `kuboard-ha up` will refuse its connections."
+        );
+        let hint = service.map_or_else(
+            || "if it needs them, add it to monitoring.from".to_owned(),
+            |service| hint(service, ip),
+        );
+        Finding::on(host, Severity::Warning, "host.unknown-caller", message).hint(hint)
+    };
+    local.chain(forwarded).map(finding).collect()
+}
+
 /// `kuboard-2 (10.99.16.22)`, or only the address if the machine is not in the inventory.
 fn name(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> String {
     let observed =
@@ -48,6 +75,7 @@ fn name(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> String {
 
 fn hint(service: Service, ip: IpAddr) -> String {
     let (title, section) = (service.title(), service.section());
+    let ip = if ip.is_loopback() { "127.0.0.0/8".to_owned() } else { ip.to_string() };
     format!(
         "if it needs {title}, add it to the inventory before you run `kuboard-ha up`:\n  {section}: {{ clients: [{ip}] }}"
     )

@@ -1,12 +1,17 @@
 //! What the user should know before anything is built, and ports that kuboard-ha cannot close. Advice about
 //! the inventory itself is given with its line in the file.
 
+use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
+use crate::planner::network::allow_port;
 use crate::resource::{HostName, Network};
 use crate::services::Service;
-use crate::services::access::{AccessList, PORTS_RULES, PORTS_UNIT, filter};
+use crate::services::access::networks::{Obstacle, why_default_bridge};
+use crate::services::access::{AccessList, PORTS_RULES, PORTS_UNIT, filter, outgoing};
+use crate::services::common::names::proxy_network;
 use crate::shell::quote;
 
 /// The code of the finding about ports that are open to everyone.
@@ -22,6 +27,44 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
     for host in inventory.hosts.keys() {
         findings.extend(facts.host(host).and_then(|observed| exposed(inventory, facts, host, observed)));
     }
+    for host in &inventory.kuboard.hosts {
+        findings.extend(facts.host(host).and_then(|observed| shared_bridge(inventory, host, observed)));
+    }
+}
+
+/// A replica that cannot have its own network.
+fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
+    let own = proxy_network();
+    let (why, hint) = match why_default_bridge(inventory, observed)? {
+        Obstacle::SavedPlan => return None,
+        Obstacle::Ipv6 => ("has no IPv6", "put other containers on another network".to_owned()),
+        Obstacle::NoMasquerading => (
+            "is not masqueraded",
+            format!("add a rule of yours that masquerades {own}, then run `kuboard-ha up`"),
+        ),
+        Obstacle::Firewall => {
+            let firewall = observed.system.firewall.as_deref();
+            let services =
+                Service::RESTRICTED.into_iter().filter(|service| service.hosts(inventory).contains(host));
+            let allow = services.filter_map(|service| {
+                Some(allow_port(firewall?, service.client_port(inventory), [own.to_string()].into()))
+            });
+            let commands: Vec<String> =
+                allow.flatten().chain([manual::forget(inventory, &[REPLICA_NETWORK])]).collect();
+            (
+                "is blocked by a firewall",
+                format!(
+                    "allow {own} wherever that bridge is allowed. Run this on the host, then `kuboard-ha up`:\n  {}",
+                    commands.join("\n  ")
+                ),
+            )
+        }
+    };
+
+    let message = format!(
+        "All containers on Docker's default bridge can reach etcd. The replica stays there, because its own network {why}."
+    );
+    Some(Finding::on(host, Severity::Warning, outgoing::OPEN, message).hint(hint))
 }
 
 /// Ports that are open to everyone because systemd cannot filter addresses on this host.
@@ -34,7 +77,14 @@ fn exposed(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &Hos
          priority -5;\niifname lo accept\n{}\n}}\n}}\n",
         rules.join("\n")
     );
-    if open.is_empty() || is_closed(observed, &rules) {
+    let own = format!(
+        "{} daddr {} ",
+        if inventory.address(host).is_ipv4() { "ip" } else { "ip6" },
+        inventory.address(host)
+    );
+    let is_closed_on_all_addresses = is_closed(observed, &rules);
+    let rules = rules.replace("tcp dport", &format!("{own}tcp dport"));
+    if open.is_empty() || is_closed_on_all_addresses || is_closed(observed, &rules) {
         return None;
     }
     let ports: Vec<String> = open

@@ -329,7 +329,7 @@ fn firewall_hint_has_the_commands_of_that_firewall() {
     assert!(nftables.contains("ip saddr '{ 10.99.16.19 }' meta l4proto 112 accept"), "{nftables}");
     assert!(opening(&manual(), "etcd1", None, &etcd).contains("between the hosts"));
     let container = opening(&manual(), "kuboard-1", Some("ufw"), &[("kuboard-1", Channel::Container(2379))]);
-    assert!(container.contains("from 172.17.0.0/16 to any port 2379"), "{container}");
+    assert!(container.contains("from 169.254.79.0/29 to any port 2379"), "{container}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod conditions;
 mod diagnose;
 mod events;
 mod lease;
+mod login;
 mod run;
 mod scheduler;
 mod stage;
@@ -18,6 +19,7 @@ use std::path::PathBuf;
 use futures::future::BoxFuture;
 
 pub use self::lease::{LeaseError, lease};
+pub(crate) use self::login::test_logins;
 pub use self::run::{ApplyContext, apply};
 use super::outcome::ReplanReason;
 use crate::artifact;

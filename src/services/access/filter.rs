@@ -66,7 +66,7 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     job.packages(&[PACKAGE], "systemd cannot filter addresses without cgroup v2");
     // Users may have created this unit from the hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
-    match files(job.inventory()) {
+    match files(job.inventory(), job.host_name()) {
         Ok(files) => {
             for file in files {
                 job.file(file);
@@ -77,11 +77,13 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     job.reloaded_units(PORTS_UNIT);
 }
 
-fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
+fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], RenderError> {
     let services = Service::RESTRICTED.into_iter().filter(|service| !service.hosts(inventory).is_empty());
     let lists: Vec<_> =
         services.map(|service| (service.access_file(), service.restricted_ports(inventory))).collect();
-    let script = render(template!("access/filter-ports"), &context! { lists => Serde(lists) })?;
+    let address = inventory.address(host);
+    let own = format!("{} daddr {address}", if address.is_ipv4() { "ip" } else { "ip6" });
+    let script = render(template!("access/filter-ports"), &context! { own, lists => Serde(lists) })?;
     let unit = render(units::PORTS.template, &context! { script => SCRIPT })?;
     Ok([FileWanted::new(SCRIPT, 0o755, script), FileWanted::new(UNIT_FILE, 0o644, unit)])
 }

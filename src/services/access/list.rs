@@ -1,18 +1,19 @@
 //! The addresses that may connect to one service on one host.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use minijinja::context;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use crate::facts::model::{Address, Facts, HostFacts};
+use super::networks::{admitted, has_bridge};
+use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
 use crate::services::Service;
-use crate::services::common::names::{PROXY_BRIDGE, proxy_network};
+use crate::services::common::names::PROXY_BRIDGE;
 use crate::template;
 
 /// Names of entries that are not hosts. Host names contain no spaces.
@@ -59,14 +60,10 @@ impl AccessList {
             list.add(FLOATING, [balancer.address.into()]);
         }
         if inventory.kuboard.hosts.contains(host) {
-            let known = observed.is_some_and(|observed| has_bridge(inventory, observed));
-            let before = present.0.get(CONTAINERS).filter(|_| !known).cloned();
-            list.add(
-                CONTAINERS,
-                before
-                    .or_else(|| observed.map(|observed| container_networks(inventory, observed)))
-                    .unwrap_or_default(),
-            );
+            let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
+            let known = observed
+                .filter(|observed| has_bridge(inventory, observed) || !present.0.contains_key(CONTAINERS));
+            list.add(CONTAINERS, known.map_or_else(before, |observed| admitted(inventory, observed)));
         }
         for networks in list.0.values_mut() {
             networks.retain(|network| network.base().is_ipv4() == listens_on.is_ipv4());
@@ -155,38 +152,4 @@ fn is_virtual(interface: &str) -> bool {
     let of_docker = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     VIRTUAL.iter().any(|kind| interface.starts_with(kind))
         || interface.strip_prefix("br-").is_some_and(of_docker)
-}
-
-/// Whether the network of the replica is known.
-fn has_bridge(inventory: &Inventory, observed: &HostFacts) -> bool {
-    inventory.uses_etcd_proxy() || observed.addresses.iter().any(|own| own.interface == BRIDGE)
-}
-
-/// Docker's default bridge.
-const BRIDGE: &str = "docker0";
-
-/// The network interface of the replica's containers.
-pub fn container_bridge(inventory: &Inventory) -> &'static str {
-    if inventory.uses_etcd_proxy() { PROXY_BRIDGE } else { BRIDGE }
-}
-
-/// The networks of the replica's container, which is on Docker's default bridge if it needs no proxy to etcd. Without a bridge: the network that Docker will choose, which is the first
-/// from 172.17.0.0/16 to 172.31.0.0/16 in which the host has no address.
-pub fn container_networks(inventory: &Inventory, observed: &HostFacts) -> BTreeSet<Network> {
-    if inventory.uses_etcd_proxy() {
-        return BTreeSet::from([proxy_network()]);
-    }
-    if has_bridge(inventory, observed) {
-        return observed
-            .addresses
-            .iter()
-            .filter(|own| own.interface == BRIDGE)
-            .map(Address::network)
-            .collect();
-    }
-    let free = |network: &Network| {
-        !observed.addresses.iter().any(|own| network.contains(&own.ip.into()) || own.holds(network.base()))
-    };
-    let pool = (17..32).map(|second| Network::of(Ipv4Addr::new(172, second, 0, 0).into(), 16));
-    pool.into_iter().find(free).into_iter().collect()
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{AccessList, filter, unlisted_clients};
+use super::{AccessList, filter, outgoing, unlisted_clients};
 use crate::facts::model::HostFacts;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -70,6 +70,7 @@ pub fn restrict(builder: &mut PlanBuilder<'_>) {
             job.done();
         }
     }
+    outgoing::plan(builder);
 }
 
 /// The manifest entry which says whether all clients were checked after the last change of the list. If a run ends before that, the next
@@ -83,9 +84,12 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     let unit_file = format!("/etc/systemd/system/{}", service.unit());
     // If kuboard-ha did not write the unit, the service reports it.
     observed.own_text(&unit_file)?;
-    let wanted = AccessList::wanted(service, builder.inventory, builder.observed, host);
+    let wanted = AccessList::wanted(service, builder.inventory, &builder.facts, host);
     let undo = undo(service, observed);
-    let is_in_use = !unlisted_clients(service, builder.inventory, builder.observed, host).is_empty();
+    let is_in_use = !unlisted_clients(service, builder.inventory, builder.observed, host).is_empty()
+        || outgoing::strangers(builder.inventory, builder.observed, host)
+            .iter()
+            .any(|(other, _)| *other == service);
     let mut job = builder.job(&format!("{}.restrict", service.section()), service.section(), host);
     for milestone in
         [Milestone::StoreReady, Milestone::AuditReady, Milestone::ReplicaReady, Milestone::Retired]

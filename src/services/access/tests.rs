@@ -105,13 +105,19 @@ fn unreachable_client_keeps_its_addresses() {
 }
 
 #[test]
-fn containers_on_the_same_host_may_connect() {
+fn default_bridge_is_admitted_only_if_the_replica_needs_it() {
     let (mut inventory, mut facts) = observed();
     inventory.kuboard.hosts.push(name("etcd1"));
     let container = |facts: &Facts, address: &str| {
         let list = AccessList::wanted(Service::Etcd, &inventory, facts, &name("etcd1"));
         list.admits(ip(address))
     };
+    assert!(container(&facts, "169.254.79.2") && !container(&facts, "172.17.0.2"));
+    facts
+        .host_mut(&name("etcd1"))
+        .unwrap()
+        .manifest
+        .insert("kuboard network".to_owned(), "refused".to_owned());
     assert!(container(&facts, "172.17.0.2"), "Docker's first choice for a new bridge");
     add_address(&mut facts, "etcd1", "eth1", "172.17.3.4", 16);
     assert!(

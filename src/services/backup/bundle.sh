@@ -23,7 +23,8 @@ begin() {
 	scheduled | manual | before-change | before-restore | migration) ;;
 	*) fail "'$reason' is not a reason for a backup" ;;
 	esac
-	if [ -n "$2" ]; then set_name "$2"; else failed=$backups/failed; fi
+	find_places
+	if [ -n "$2" ]; then set_name "$2"; else failed=$notes/failed; fi
 	open_store
 	read_manifest
 	# Before the data is read, so that replaced data never gets the generation of the restore that replaced it.

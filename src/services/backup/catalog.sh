@@ -21,8 +21,10 @@ read_manifest() {
 read_catalog() {
 	read_manifest
 	latest=
-	if [ -f "$backups/latest" ]; then read -r latest <"$backups/latest" || :; fi
-	catalog=$(cd "$backups" && printf '%s\n' [0-9]*Z-*/* | awk -F / -v installation="$installation" '
+	if [ -f "$notes/latest" ]; then read -r latest <"$notes/latest" || :; fi
+	without_id=unknown
+	if has_private_backups; then without_id=$installation; fi
+	catalog=$(cd "$backups" && printf '%s\n' [0-9]*Z-*/* | awk -F / -v installation="$installation" -v without_id="${installation:+$without_id}" '
 		BEGIN { format["etcd.db"] = "snapshot"; format["objects"] = "objects"; format["questdb.tar.gz"] = "audit-log" }
 		function value(key, otherwise) { return info[key] == "" ? otherwise : info[key] }
 		$1 ~ /^[0-9T]*Z-[a-z0-9.-]*$/ && ($2 in format) {
@@ -31,7 +33,7 @@ read_catalog() {
 			while ((getline line <path) > 0) if (split(line, words, " ") == 2) info[words[1]] = words[2]
 			close(path)
 			# An id such as 12e45678 must not be compared as a number.
-			if (info["taken"] !~ /^[0-9]+$/ || "id" value("installation", installation) != "id" installation) next
+			if (info["taken"] !~ /^[0-9]+$/ || "id" value("installation", without_id) != "id" installation) next
 			content = (info["users"] + info["keys"] + info["rows"] > 0) ? "data" : "empty"
 			print info["taken"], value("generation", -1), value("lineage", 0), value("revision", 0), format[$2], content,
 				value("reason", "unknown"), $1, $1

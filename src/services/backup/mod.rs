@@ -53,6 +53,10 @@ const TIMER: &str = units::BACKUP_TIMER.name;
 
 /// Functions that all scripts on the hosts share.
 const FUNCTIONS: &str = concat!(
+    include_str!("../../shell/ours.sh"),
+    "\n",
+    include_str!("places.sh"),
+    "\n",
     include_str!("failure.sh"),
     "\n",
     include_str!("space.sh"),

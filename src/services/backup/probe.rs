@@ -29,6 +29,7 @@ fn read(output: &str, facts: &mut HostFacts) {
         if let Some((file, (key, value))) =
             line.split_once(':').and_then(|(file, text)| Some((file, text.split_once(' ')?)))
         {
+            let file = file.rsplit("/backup-state/").next().unwrap_or(file).trim_start_matches("backups/");
             files.entry(file).or_default().insert(key, value);
         } else if let Some(time) = line.strip_prefix("now ") {
             now = time.parse().unwrap_or_default();

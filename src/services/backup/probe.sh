@@ -1,8 +1,15 @@
 # Prints the time, and each line of the files that describe the backups of the cluster as `FILE:KEY VALUE`. One process reads them all.
 printf 'now %s\n' "$now"
+set -- /dev/null
+for backup_kind in backups audit-log; do
+	backup_notes=$STATE/backup-state/$backup_kind/
+	# The scripts of formats 2 and 3 write these files beside the backups.
+	[ -d "$backup_notes" ] || backup_notes=${backup_kind#backups}/
+	[ "$backup_notes" != / ] || backup_notes=
+	for backup_note in failed copy-failed copy-newest copy-dates copy-foreign; do set -- "$@" "$backup_notes$backup_note"; done
+done
 if cd "$STATE/backups" 2>/dev/null; then
-	grep -s -- '' /dev/null *Z-*/info audit-log/*Z-*/info failed copy-failed audit-log/failed copy-newest copy-dates copy-foreign \
-		audit-log/copy-dates audit-log/copy-foreign
+	grep -s -m 100 -- '' "$@" *Z-*/info audit-log/*Z-*/info
 	for backup_data in *Z-*/etcd.db *Z-*/objects; do
 		if [ -f "$backup_data" ]; then printf '%s/info:file %s\n' "${backup_data%/*}" "${backup_data#*/}"; fi
 	done

@@ -3,17 +3,25 @@ info() { sed -n "s/^$1 //p" "$backups/$2/info"; }
 
 # Takes the lock, and cleans up after a run that was killed.
 open_store() {
-	lock "$backups/lock" 600
-	for backup in "$backups"/replaced/*; do
-		if [ -d "$backup" ] && [ ! -e "$backups/${backup##*/}" ]; then mv "$backup" "$backups/"; fi
+	lock "$notes/lock" 600
+	mkdir -p "$work"
+	# Formats 2 and 3 had no work directory.
+	for backup in "$work"/replaced/* "$backups"/replaced/*; do
+		if is_own_backup "$backup" && [ ! -e "$backups/${backup##*/}" ]; then mv "$backup" "$backups/"; fi
 	done
-	rm -rf "$new" "$backups/replaced" "$backups/deleted"
+	rm -rf "$new" "$work/replaced" "$work/deleted"
 }
 
 # delete NAME: renames the backup first, so that an interruption leaves no partial backup.
 delete() {
-	mv -T "$backups/$1" "$backups/deleted"
-	rm -r "$backups/deleted"
+	is_own_backup "$backups/$1" || return 0
+	if [ -n "$(entries foreign backup "$backups/$1")$(others_in "$backups/$1")" ]; then
+		delete_backup "$backups/$1"
+		return
+	fi
+
+	mv -T "$backups/$1" "$work/deleted"
+	rm -r "$work/deleted"
 }
 
 # least_room KIB: the free space that a backup of this size needs. It may use the reserve if it takes at most a quarter of the free space.
@@ -44,15 +52,17 @@ publish() {
 	if [ -n "$name" ]; then publish_as_named; else publish_as_latest; fi
 	# `status` also reads the result of the unit.
 	systemctl reset-failed "$unit" 2>/dev/null || :
-	rm -f "$backups/failed"
+	rm -f "$notes/failed"
 }
 
 publish_as_named() {
-	mkdir "$backups/replaced"
-	if [ -e "$backups/$name" ]; then mv "$backups/$name" "$backups/replaced/"; fi
+	[ ! -e "$backups/$name" ] || is_own_backup "$backups/$name" || fail "$backups/$name exists, and is no backup of this installation"
+	[ -n "$installation" ] || echo "backup $name" >>"$state/created"
+	mkdir "$work/replaced"
+	if [ -e "$backups/$name" ]; then mv "$backups/$name" "$work/replaced/"; fi
 	mv -T "$new" "$backups/$name"
 	sync "$backups"
-	rm -r "$backups/replaced"
+	rm -r "$work/replaced"
 }
 
 publish_as_latest() {
@@ -62,11 +72,11 @@ publish_as_latest() {
 		taken=$((taken + 1))
 	done
 	mv -T "$new" "$backups/$latest"
-	echo "$latest" >"$backups/latest"
+	echo "$latest" >"$notes/latest"
 	sync "$backups"
 	read_catalog
 	for backup in $(expired "$catalog" "$latest"); do delete "$backup"; done
-	if ! "$is_copied"; then rm -f "$backups"/copy-*; fi
+	if ! "$is_copied"; then rm -f "$notes"/copy-*; fi
 	# After a manual backup, only one host lists the storage again. The others must not report copies that the user has deleted.
-	if [ "$reason" = manual ]; then rm -f "$backups/copy-dates" "$backups/copy-foreign"; fi
+	if [ "$reason" = manual ]; then rm -f "$notes/copy-dates" "$notes/copy-foreign"; fi
 }

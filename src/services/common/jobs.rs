@@ -12,9 +12,6 @@ pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
-pub(crate) const PROXY_START_JOB: &str = "etcd-proxy.start";
-pub(crate) const WATCH_JOB: &str = "kuboard.watch";
-pub(crate) const KEEPALIVED_JOB: &str = "balancer.keepalived";
 
 /// Others wait for these, although they are planned later or not at all.
 const OPTIONAL: [&str; 7] = [

@@ -1,5 +1,6 @@
 //! The lowest floor: what several services must agree on. It imports no service.
 
+pub(crate) mod directories;
 pub(crate) mod jobs;
 pub(crate) mod names;
 pub(crate) mod units;

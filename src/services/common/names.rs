@@ -19,8 +19,10 @@ pub const BOOT_UNIT: &str = units::BOOT.name;
 pub const SERVED: &str = "kuboard served";
 /// Value of [`SERVED`] after a working container was replaced, until the new one passes its check.
 pub const REPLACED: &str = "before";
-/// The network interface between a replica and its proxy to etcd. Kubernetes' network plugins ignore interfaces with this prefix.
+/// The network interface of a replica, where its proxy to etcd listens. Kubernetes' network plugins ignore interfaces with this prefix.
 pub const PROXY_BRIDGE: &str = "br-kuboard";
+/// The Docker network of the replica.
+pub const NETWORK: &str = "kuboard-etcd";
 /// Room for the host and five containers; Docker needs at least two addresses.
 pub(crate) const PROXY_PREFIX: u8 = 29;
 

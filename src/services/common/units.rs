@@ -108,11 +108,16 @@ units! {
 
     PORTS = "kuboard-ha-ports.service" from "access", Owner::Access, Some("ports"),
         Down::Stays, Restart::WithUnit;
+    OUTGOING = "kuboard-ha-outgoing.service" from "access", Owner::Host, Some("outgoing"),
+        Down::Stays, Restart::Itself;
     DISKS = "kuboard-ha-disks.service" from "recovery", Owner::Host, Some("disks"),
         Down::Stays, Restart::Itself;
     METRICS = "kuboard-ha-metrics.service" from "monitoring", Owner::Host, Some("metrics"),
         Down::At(4, "the services behind it stop"), Restart::Itself;
 }
+
+/// The units that change routes or the packet filter.
+pub(crate) const ROUTING: [Unit; 4] = [DOCKER, KEEPALIVED, PORTS, OUTGOING];
 
 impl Owner {
     /// Whether the roles of a host may need the units of this owner.

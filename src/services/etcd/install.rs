@@ -6,10 +6,12 @@ use super::HOME;
 use super::cluster_view::assess;
 use super::jobs::EtcdPlanner;
 use crate::facts::service::EtcdFacts;
+use crate::inventory::Service;
 use crate::inventory::release::{self, NoDigest};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::{Artifact, HostName};
+use crate::services::common::directories::DataDirectory;
 
 /// The versioned directory that a release is unpacked into.
 pub fn directory(artifact: &Artifact) -> String {
@@ -107,6 +109,17 @@ fn mislabelled<'e>(etcd: &'e EtcdFacts, artifact: &Artifact) -> Option<&'e str> 
 pub(super) fn no_digest(host: &HostName, error: &NoDigest) -> Finding {
     let message = format!("Cannot install etcd on {host}: {error}.");
     Finding::on(host, Severity::Blocked, "etcd.no-digest", message).hint(error.hint.clone())
+}
+
+/// Reports a data directory that another program uses.
+pub(super) fn check_directory(builder: &mut PlanBuilder<'_>, host: &HostName) {
+    let (service, path) = (Service::Etcd, &builder.inventory.etcd.data_dir);
+    let is_in_use = builder.observed.host(host).is_some_and(|observed| {
+        observed.runs(super::UNIT) && !observed.manifest.contains_key(&service.adopted())
+    });
+
+    DataDirectory { service, path, mode: 0o700, owner: "etcd:etcd", code: "etcd.foreign-folder", is_in_use }
+        .check(builder, host);
 }
 
 #[cfg(test)]

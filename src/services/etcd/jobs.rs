@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::adoption;
 use super::assessment::{Assessment, ClusterState, MemberState};
 use super::config::{self, InitialState};
+use super::install::check_directory;
 use super::install::directory;
 use super::member_files::{files, links};
 use super::member_view::MemberView;
@@ -134,6 +135,7 @@ impl EtcdPlanner<'_, '_> {
             }
             let staged = stage.done();
             let data_dir = self.builder.inventory.etcd.data_dir.clone();
+            check_directory(self.builder, host);
             let mut job = self.builder.installation("etcd.install", "etcd", host);
             job.after([&staged]);
             job.user(USER, &data_dir);

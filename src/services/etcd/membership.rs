@@ -14,8 +14,10 @@ use super::tls::Listeners;
 use super::{CLUSTER_ID, UNIT};
 use crate::facts::service::Member;
 use crate::plan::builder::JobBuilder;
-use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
+use crate::plan::manual;
+use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
+use crate::secret::SecretId;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -35,6 +37,23 @@ impl EtcdPlanner<'_, '_> {
     pub(super) fn remove(&mut self, member: &Member, quorum: &VotingMembers, after: &[JobId]) -> JobId {
         let before = self.builder.before_risky_change(after);
         let host = &quorum.healthy[0];
+        if self
+            .builder
+            .observed
+            .host(host)
+            .is_some_and(|observed| observed.secrets.contains_key(&SecretId::new(SecretId::ETCD_CA)))
+        {
+            let message = format!(
+                "{} keeps the key of etcd's CA in its backups. That key can issue certificates for this cluster.",
+                display_name(member)
+            );
+            let hint = format!(
+                "delete its backups and secrets in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
+                manual::state(self.builder.inventory)
+            );
+            self.builder.find(Finding::cluster(Severity::Warning, "etcd.ca-left", message).hint(hint));
+        }
+
         let (listed, safe) = (self.listed_guard(quorum), healthy_guard(self.builder, &quorum.healthy));
         let call = self.removal(member, quorum);
         let mut job = self.builder.job(&format!("etcd.remove-{}", member.id), "etcd", host);

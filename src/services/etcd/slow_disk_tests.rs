@@ -107,7 +107,7 @@ fn test_uses_the_nearest_directory_and_leaves_no_file() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     std::fs::create_dir(&data).unwrap();
-    std::fs::write(data.join("aside-fsync-test"), "left by a kill").unwrap();
+    std::fs::write(data.join("aside-fsync-test"), "").unwrap();
     let procedure = test_procedure(data.join("missing/etcd").to_str().unwrap());
     // The disk of this machine may be slow.
     let no_limit = stub("timeout", "shift; exec \"$@\"");

@@ -27,10 +27,8 @@ pub(crate) use requests::ready;
 pub use requests::requests;
 pub(crate) use schemes::{await_member, is_for_managed_etcd, reconfigure};
 
-pub use crate::services::common::names::{PROXY_BRIDGE as BRIDGE, proxy_network as network};
+pub use crate::services::common::names::{NETWORK, PROXY_BRIDGE as BRIDGE, proxy_network as network};
 
-/// The Docker network of the replica.
-pub const NETWORK: &str = "kuboard-etcd";
 /// The address of the proxy for `KUBOARD_ETCD_ENDPOINTS`.
 pub fn endpoint() -> String {
     format!("{ETCD_PROXY_ADDRESS}:{ETCD_PROXY_PORT}")

@@ -18,7 +18,8 @@ use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::{PROXY_INSTALL_JOB, PROXY_START_JOB};
+use crate::services::access::networks::why_default_bridge;
+use crate::services::common::jobs::PROXY_INSTALL_JOB;
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
 
@@ -29,11 +30,16 @@ const START: Duration = Duration::from_mins(1);
 /// HAProxy's first checks take 11 s at most.
 pub(super) const READY: Duration = Duration::from_secs(30);
 
-/// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` without a proxy.
+/// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
-    builder.inventory.uses_etcd_proxy().then_some(())?;
-    builder.stage(STAGE, "Proxy to etcd");
-    let mut job = builder.job("etcd-proxy.network", STAGE, host);
+    let mut job = if builder.inventory.uses_etcd_proxy() {
+        builder.stage(STAGE, "Proxy to etcd");
+        builder.job(CREATE, STAGE, host)
+    } else if why_default_bridge(builder.inventory, builder.observed.host(host)?).is_none() {
+        builder.job("kuboard.network", Service::Kuboard.stage(), host)
+    } else {
+        return None;
+    };
     job.after([docker]);
     if !job.host().is_some_and(has_network) {
         let args = [
@@ -86,7 +92,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         job.directory(FOLDER, 0o755, "root:root");
         let installed = job.done();
         let is_new = !builder.observed.host(host).is_some_and(has_network);
-        let mut job = builder.job(PROXY_START_JOB, STAGE, host);
+        let mut job = builder.job("etcd-proxy.start", STAGE, host);
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
         job.after(&members_ready);
         configure(&mut job, &files);

@@ -6,6 +6,7 @@ mod availability;
 mod drains;
 mod links;
 mod probe;
+mod public_password;
 mod replica;
 
 use std::time::Duration;
@@ -93,6 +94,7 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
 
 /// Adds the findings and jobs. Call it after all services are planned.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
+    public_password::report(builder);
     let faults = faults(builder.inventory, builder.observed);
     // A change may end a fault, and the next observation shows whether it did.
     let is_idle = builder.busy().is_empty();

@@ -22,6 +22,7 @@ const WATCHED: [(Service, &str); 3] = [
 ];
 
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    super::public_password::requests(inventory, host, requests);
     let has = |service: Service| service.hosts(inventory).contains(host);
     let watched: Vec<&str> =
         WATCHED.iter().filter(|(service, _)| has(*service)).map(|(_, unit)| *unit).collect();

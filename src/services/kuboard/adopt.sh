@@ -8,6 +8,8 @@ rm -f "$copy.new"
 mv -f "$copy.new" "$copy"
 mkdir -p "$STATE/secrets"
 folder=$(docker inspect --type container --format '{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}' "$container")
+note_created container "$(docker inspect --type container --format '{{.Id}}' "$container")"
+note_created left "$folder/kuboard_agent_key"
 manual_key "$folder" >"$STATE/secrets/.$key.new"
 [ -s "$STATE/secrets/.$key.new" ] || fail "the container $container has no agent key of 32 letters and digits"
 secret_store "$key"

@@ -12,6 +12,7 @@ use crate::plan::retire::Role;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
+use crate::services::common::directories::DataDirectory;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
@@ -95,24 +96,27 @@ fn short(id: &str) -> &str {
     digits.get(..12).unwrap_or(digits)
 }
 
-/// Reports a data directory that another program uses, because only root can read a replica's directory.
+/// Reports a data directory that another program uses.
 pub fn folder(builder: &mut PlanBuilder<'_>, host: &HostName) {
-    let dir = &builder.inventory.kuboard.data_dir;
+    let path = &builder.inventory.kuboard.data_dir;
     let Some(observed) = builder.observed.host(host) else { return };
-    let Some(found) = observed.directories.get(dir).and_then(Option::as_ref) else { return };
-    if found.empty || found.owner == FOLDER_OWNER || observed.manifest.contains_key(SERVED) {
-        return;
+    let found = observed.directories.get(path).and_then(Option::as_ref);
+    let is_private = found.is_some_and(|found| found.mode == 0o700 && found.owner == FOLDER_OWNER);
+    let replica = observed.capabilities.replica.as_ref();
+
+    // Kuboard writes files as root, and their names are not public. So they also stay after `down --delete-data`.
+    let is_in_use = replica.is_some_and(|replica| replica.data_dir == *path)
+        || observed.capabilities.ownership.was_mounted && (is_private || replica.is_none())
+        || is_private && path.ends_with("/kuboard");
+    DataDirectory {
+        service: Service::Kuboard,
+        path,
+        mode: 0o700,
+        owner: FOLDER_OWNER,
+        code: "kuboard.foreign-folder",
+        is_in_use,
     }
-    let message = format!(
-        "{dir} belongs to {} and contains files that kuboard-ha did not create. As Kuboard's data directory, only root could \
-         read it.",
-        found.owner
-    );
-    let hint = format!(
-        "set kuboard.data_dir to another directory. If these files are Kuboard's, run this on the host, then `kuboard-ha \
-         up`:\n  chown {FOLDER_OWNER} {dir}"
-    );
-    builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-folder", message).hint(hint));
+    .check(builder, host);
 }
 
 /// Reports an agent key in the data directory that kuboard-ha did not write. Earlier versions of kuboard-ha wrote their key there.

@@ -9,7 +9,9 @@ use super::docker::MIN_VERSION;
 use super::names::{DOCKER_PACKAGE, DOCKER_UNIT};
 use crate::catalog::outdated_docker;
 use crate::facts::capabilities::{Offer, ProgramVersion};
+use crate::facts::manifest::DOCKER_ROOT;
 use crate::facts::model::{Active, HostFacts, Observed};
+use crate::facts::probe::docker_settings::DEFAULT_ROOT;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::model::Packages;
@@ -42,6 +44,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     requests.units.insert(DOCKER_UNIT.to_owned(), STAMP.map(str::to_owned).to_vec());
     requests.units.insert(CONTAINERD_UNIT.to_owned(), Vec::new());
     requests.links.insert(CLIENT.to_owned());
+    requests.directories.insert(DEFAULT_ROOT.to_owned());
     requests.paths.insert(HOME.to_owned());
     let artifacts = [Arch::Amd64, Arch::Arm64].map(|arch| docker_artifact(inventory, arch));
     requests.installs.extend(artifacts.iter().flatten().map(directory));
@@ -74,7 +77,9 @@ fn unusable_package(observed: &HostFacts) -> Option<String> {
         Offer::Version(text) => ProgramVersion::parse(&text)
             .filter(|version| *version < MIN_VERSION)
             .map(|_| old(text.split(['-', '+']).next().unwrap_or(&text))),
-        Offer::Unknown => outdated_docker(&observed.system.os, &observed.system.os_version).map(old),
+        Offer::Unknown | Offer::BreaksSshd => {
+            outdated_docker(&observed.system.os, &observed.system.os_version).map(old)
+        }
     }
 }
 
@@ -95,6 +100,8 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     // The preflight reports an unknown architecture.
     let Some(arch) = observed.system.arch else { return };
     let why = unusable_package(observed).filter(|_| !is_installed(observed));
+    let has_new_root = !is_installed(observed)
+        && observed.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
     let artifact = match docker_artifact(job.inventory(), arch) {
         Ok(artifact) => artifact,
         Err(error) => {
@@ -106,6 +113,9 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
         let message = format!("{why}, so `up` installs Docker {} from its static archive.", artifact.version);
         let hint = "the distribution does not update it: to upgrade, set kuboard.docker_archive.version";
         job.find(Severity::Note, "docker.archive", message, hint.to_owned());
+    }
+    if has_new_root {
+        job.record(DOCKER_ROOT, DEFAULT_ROOT);
     }
     job.packages(&["iptables"], "Docker publishes ports with it");
     let directory = directory(&artifact);

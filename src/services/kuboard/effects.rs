@@ -1,13 +1,14 @@
 //! The effects of steps on Kuboard's facts.
 
 use crate::facts::model::{Docker, Facts, Observed};
+use crate::facts::probe::docker::ReplicaSetup;
 use crate::inventory::Inventory;
 use crate::plan::model::{Action, Step, UnitChange};
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::kuboard::adoption::ADOPT;
 use crate::services::kuboard::docker_archive::CLIENT;
-use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT};
+use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, NETWORK_OPTION};
 use crate::services::kuboard::replica::STOP;
 use crate::services::kuboard::requests::READY;
 
@@ -46,7 +47,16 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
         Action::Call(call) => super::shutdown::effects(call, observed),
-        Action::Container { .. } => {
+        Action::Container { spec, .. } => {
+            let network = spec
+                .options
+                .iter()
+                .find_map(|option| option.strip_prefix(NETWORK_OPTION))
+                .unwrap_or("bridge");
+            observed.capabilities.replica = Some(ReplicaSetup {
+                network: network.to_owned(),
+                data_dir: inventory.kuboard.data_dir.clone(),
+            });
             if let Observed::Known(Some(docker)) = &mut observed.docker {
                 let wanted = [inventory.kuboard.http_port, inventory.kuboard.agent_port];
                 docker

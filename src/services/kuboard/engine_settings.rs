@@ -1,19 +1,18 @@
 //! Settings of Docker that change what the replica gets. The container overrides those that it can, and the others are reported.
 
-use std::net::{IpAddr, Ipv4Addr};
-
-use super::names::SERVED;
+use super::names::{DOCKER_UNIT, SERVED};
 use super::profile;
 use crate::event::Cause;
 use crate::facts::model::HostFacts;
 use crate::facts::probe::docker_settings::{DAEMON_FILE, DockerSettings};
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
-use crate::profile::Endpoint;
-use crate::resource::{HostName, Network};
+use crate::resource::HostName;
+use crate::services::access::container_networks;
+use crate::services::access::networks::why_default_bridge;
 use crate::shell::quote;
 
-const NETWORK: &str = "docker.network";
+pub(super) const NETWORK: &str = "docker.network";
 const IGNORED: &str = "docker.setting-ignored";
 /// The least that the replica gets of each limit; -1 is no limit.
 const ULIMITS: [(&str, i64); 5] =
@@ -48,9 +47,8 @@ pub(super) fn findings(inventory: &Inventory, host: &HostName, observed: &HostFa
     let lacks_ipv6 =
         needs.iter().any(|need| need.address.is_ipv6()) && settings.value("ipv6") != Some("true");
     needs.retain(|need| need.host != *host);
-    let engine = DockerSetup { settings, observed, needs: &needs };
-    // With a proxy to etcd, the replica has a network of its own.
-    let uses_bridge = !inventory.uses_etcd_proxy();
+    let engine = DockerSetup { settings, observed };
+    let uses_bridge = why_default_bridge(inventory, observed).is_some();
     let lacks_bridge = settings.value("bridge") == Some("none");
     let is_running =
         observed.docker.known().and_then(Option::as_ref).is_some_and(|docker| docker.version.is_some());
@@ -60,8 +58,13 @@ pub(super) fn findings(inventory: &Inventory, host: &HostName, observed: &HostFa
         (engine.syntax_error(), !is_running),
         ((uses_bridge && lacks_bridge).then(|| engine.no_bridge()), is_new),
         ((uses_bridge && lacks_ipv6).then(|| engine.no_ipv6()), is_new),
-        (engine.overlap().filter(|_| uses_bridge && !lacks_bridge), is_new),
-        (engine.no_masquerading(), is_cut_off && !engine.has_own_rule()),
+        (
+            engine.no_masquerading(uses_bridge),
+            is_cut_off
+                && !container_networks(inventory, observed)
+                    .iter()
+                    .any(|network| settings.masquerades(network)),
+        ),
         (engine.no_forwarding(), is_cut_off),
     ];
     let finding = |(cause, blocks): (Option<Cause>, bool)| {
@@ -98,11 +101,10 @@ fn ignored(
     notes
 }
 
-/// Docker on a host, and the ports on other hosts that the replica needs.
+/// Docker on a host.
 struct DockerSetup<'f> {
     settings: &'f DockerSettings,
     observed: &'f HostFacts,
-    needs: &'f [Endpoint],
 }
 
 impl DockerSetup<'_> {
@@ -130,24 +132,22 @@ impl DockerSetup<'_> {
         Cause::new(
             NETWORK,
             "Docker's bridge has no IPv6, so the replica cannot reach the hosts.",
-            self.add(keys),
+            add_settings(self.observed, keys),
         )
     }
 
-    fn no_masquerading(&self) -> Option<Cause> {
-        let key =
-            ["iptables", "ip-masq"].into_iter().find(|key| self.settings.value(key) == Some("false"))?;
+    /// `ip-masq` concerns only the default bridge.
+    fn no_masquerading(&self, uses_bridge: bool) -> Option<Cause> {
+        let key = ["iptables", "ip-masq"]
+            .into_iter()
+            .find(|key| self.settings.value(key) == Some("false"))
+            .filter(|key| uses_bridge || *key == "iptables")?;
         let message = format!(
             "Docker runs with {key}: false ({}). The replica reaches other hosts only while a rule of yours masquerades its \
              address.",
             self.source(key)
         );
         Some(Cause::new(NETWORK, message, self.reset(key, "false", "true")))
-    }
-
-    fn has_own_rule(&self) -> bool {
-        let mut rules = self.settings.masqueraded.iter().filter_map(|rule| Network::parse(rule));
-        self.bridge().is_some_and(|bridge| rules.any(|rule| rule.contains(&bridge)))
     }
 
     fn no_forwarding(&self) -> Option<Cause> {
@@ -158,39 +158,6 @@ impl DockerSetup<'_> {
             );
             Cause::new(NETWORK, message, self.reset("ip-forward", "false", "true"))
         })
-    }
-
-    /// A host with an address in the bridge's network. Packets to it never leave the bridge.
-    fn overlap(&self) -> Option<Cause> {
-        let bridge = self.bridge()?;
-        let need = self.needs.iter().find(|need| bridge.contains(&need.address.into()))?;
-        let is_free = |network: &Network| {
-            let own = self.observed.addresses.iter().map(|own| own.ip);
-            own.chain(self.needs.iter().map(|need| need.address)).all(|ip| !network.contains(&ip.into()))
-        };
-        let candidates = (200..=254).map(|third| IpAddr::from([192, 168, third, 1]));
-        let free = candidates.into_iter().find(|ip| is_free(&Network::of(*ip, 24)))?;
-        let message = format!(
-            "Docker's bridge has the network {bridge}, which contains {} ({}). The replica cannot reach that host.",
-            need.host, need.address
-        );
-        Some(Cause::new(NETWORK, message, self.add(&format!("\"bip\": \"{free}/24\""))))
-    }
-
-    /// The network of the default bridge, if it is known. Docker avoids only the networks of its own host.
-    fn bridge(&self) -> Option<Network> {
-        if let Some((ip, prefix)) = self.settings.value("bip").and_then(|bip| bip.split_once('/')) {
-            return Some(Network::of(ip.parse().ok()?, prefix.parse().ok().filter(|prefix| *prefix <= 32)?));
-        }
-        let name = self.settings.value("bridge").unwrap_or("docker0");
-        let addresses = &self.observed.addresses;
-        if let Some(own) = addresses.iter().find(|own| own.interface == name && own.ip.is_ipv4()) {
-            return Some(own.network());
-        }
-        let default = Network::of(Ipv4Addr::new(172, 17, 0, 0).into(), 16);
-        let is_avoided =
-            addresses.iter().any(|own| default.contains(&own.network()) || own.network().contains(&default));
-        (!is_avoided && !self.settings.has_pools).then_some(default)
     }
 
     fn source(&self, key: &str) -> &str {
@@ -211,27 +178,27 @@ impl DockerSetup<'_> {
             quote(self.file())
         )
     }
+}
 
-    /// The commands that add settings.
-    fn add(&self, keys: &str) -> String {
-        let file = quote(self.file());
-        if self.settings.file.is_some() {
-            return format!(
-                "set these keys in {} on the host:\n  {keys}\nthen restart Docker and its containers:\n  systemctl try-restart docker",
-                self.file()
-            );
-        }
-        format!(
-            "run this on the host, which restarts Docker and its containers:\n  mkdir -p /etc/docker && echo '{{ {keys} }}' >{file}; \
-             systemctl try-restart docker"
-        )
+/// The commands that add settings.
+pub(super) fn add_settings(observed: &HostFacts, keys: &str) -> String {
+    let restart = if observed.runs(DOCKER_UNIT) {
+        "\nthen restart Docker and its containers:\n  systemctl restart docker"
+    } else {
+        ""
+    };
+
+    match observed.capabilities.docker_settings.as_ref().and_then(|settings| settings.file.as_ref()) {
+        Some(file) => format!("set these keys in {file} on the host:\n  {keys}{restart}"),
+        None => format!(
+            "run this on the host:\n  mkdir -p /etc/docker && echo '{{ {keys} }}' >{DAEMON_FILE}{restart}"
+        ),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::model::Address;
     use crate::facts::probe::docker_settings::read;
     use crate::inventory::sample::{manual, single};
     use crate::planner::lint::wrappable;
@@ -253,11 +220,8 @@ mod tests {
     #[test]
     fn settings_that_cut_the_replica_off_block_until_it_has_worked() {
         for (json, more) in [
-            (r#"{"bridge":"none"}"#, ""),
             (r#"{"iptables":false}"#, "masquerades 10.233.0.0/16"),
-            (r#"{"ip-masq":false}"#, ""),
             (r#"{"ip-forward":false}"#, "forwards 0"),
-            (r#"{"bip":"10.99.0.1/16"}"#, ""),
             ("", "flag --iptables=false"),
         ] {
             let mut observed = host(json, more);
@@ -284,24 +248,9 @@ mod tests {
 
     #[test]
     fn harmless_settings_change_nothing() {
-        let json = r#"{"log-driver":"journald","live-restore":true,"icc":false,"ip-forward":false,"default-runtime":"nvidia",
+        let json = r#"{"log-driver":"journald","live-restore":true,"icc":false,"bridge":"none","ip-masq":false,"ip-forward":false,"default-runtime":"nvidia",
             "bip":"172.30.0.1/24","userns-remap":"","default-ulimits":{"nofile":{"Soft":65536},"cpu":{"Soft":-1}}}"#;
         assert_eq!(found(&manual(), &host(&json.replace('\n', ""), "forwards 1")), []);
-    }
-
-    #[test]
-    fn default_bridge_must_not_hide_another_host() {
-        let mut inventory = manual();
-        let member = inventory.etcd.hosts[0].clone();
-        inventory.hosts.get_mut(&member).unwrap().address = "172.17.3.4".parse().unwrap();
-        let mut observed = host("{}", "");
-        assert_eq!(found(&inventory, &observed), [(Severity::Blocked, NETWORK.to_owned())]);
-        observed.addresses.push(Address {
-            interface: "eth0".into(),
-            ip: "172.17.3.9".parse().unwrap(),
-            prefix: 24,
-        });
-        assert_eq!(found(&inventory, &observed), [], "Docker chooses another network");
     }
 
     #[test]

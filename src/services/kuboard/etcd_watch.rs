@@ -14,7 +14,6 @@ use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
-use crate::services::common::jobs::WATCH_JOB;
 use crate::services::common::units;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE, KEY_IN_CONTAINER};
 use crate::services::kuboard::plan::STAGE;
@@ -35,7 +34,7 @@ pub(super) fn requests(requests: &mut FactRequests) {
 /// Adds a job for each replica, after a job that has written its environment file.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>, replicas: &[(HostName, JobId)]) {
     for (host, before) in replicas {
-        let mut job = builder.job(WATCH_JOB, STAGE, host);
+        let mut job = builder.job("kuboard.watch", STAGE, host);
         // The unit would act on members that have not started yet.
         job.after([before]).after_milestone(Milestone::StoreReady);
         if is_needed(job.inventory()) {

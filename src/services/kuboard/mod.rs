@@ -15,6 +15,8 @@ mod engine_settings;
 mod etcd_watch;
 mod missing_agents;
 mod names;
+mod network;
+mod overlap;
 mod plan;
 mod profile;
 mod read;

@@ -42,6 +42,8 @@ const STOP_LIMIT: &str = "--stop-timeout=1";
 /// Ends a connection 13 s after its peer has stopped acknowledging data. The kernel's default is 15 min.
 const TCP_RETRIES: &str = "--sysctl=net.ipv4.tcp_retries2=5";
 
+pub(super) const NETWORK_OPTION: &str = "--network=";
+
 /// `10.0.0.1:80`, `[fd00::1]:80`.
 pub fn socket(ip: IpAddr, port: u16) -> String {
     std::net::SocketAddr::new(ip, port).to_string()
@@ -76,9 +78,7 @@ pub fn container(inventory: &Inventory, host: &HostName, system: &System) -> Con
     if has_tcp_settings_per_container(&system.kernel) {
         options.push(TCP_RETRIES.to_owned());
     }
-    if inventory.uses_etcd_proxy() {
-        options.push(format!("--network={}", etcd_proxy::NETWORK));
-    }
+    options.push(format!("{NETWORK_OPTION}{}", etcd_proxy::NETWORK));
     let mut volumes = vec![format!("{}:/data{label}", kuboard.data_dir)];
     let key = format!("{}/secrets/{}", manual::state(inventory), SecretId::AGENT_KEY);
     for (source, target) in [(key.as_str(), KEY_IN_CONTAINER), (ADMIN_FILE, ADMIN_FILE_IN_CONTAINER)] {

@@ -15,7 +15,7 @@ use crate::services::kuboard::state::is_in_use;
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
-    missing_agents,
+    missing_agents, network, overlap,
 };
 use crate::services::{Service, etcd, etcd_proxy};
 
@@ -55,6 +55,9 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         for finding in observed.flat_map(|observed| engine_settings::findings(inventory, host, observed)) {
             builder.find(finding);
         }
+        if let Some(finding) = overlap::find(inventory, builder.observed, host) {
+            builder.find(finding);
+        }
         if docker::check(builder, host) {
             deployable.push(host.clone());
         }
@@ -75,7 +78,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let mut prepared = BTreeMap::new();
     for host in &deployable {
         let engine = docker::engine(builder, host);
-        let network = etcd_proxy::create_network(builder, host, &engine);
+        let network = etcd_proxy::create_network(builder, host, &engine)
+            .map(|created| network::test(builder, host, created));
         // The image takes longest to download, so the only secret that it waits for is the registry's password.
         let before: Vec<JobId> = secrets.registry.get(host).cloned().into_iter().chain([engine]).collect();
         let image = docker::image(builder, host, &before);

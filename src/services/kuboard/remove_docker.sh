@@ -1,11 +1,12 @@
-# Stops the Docker from the archive. Its data is deleted unless it has images or volumes of the user. Arguments: units, unit_file, client.
+# Stops the Docker from the archive. Its data is deleted unless it has images or volumes of the user. Arguments: units, unit_file, client,
+# entry (of the manifest, with the data directory if that was empty at the installation).
 root=$(docker info --format '{{.DockerRootDir}}')
 content=$(docker image ls -q && docker volume ls -q)
 for unit in $units; do systemctl disable --quiet --now "$unit"; done
-# A directory that the user has configured may contain other files.
-if [ -z "$content" ] && [ "$root" = /var/lib/docker ]; then
-	find "$root" -xdev -mindepth 1 ! -name lost+found -delete
+if [ -z "$content" ] && [ "$root" = "$(recorded "$entry")" ]; then
+	delete_own docker "$root"
 	rmdir "$root" 2>/dev/null || true
 fi
+forget "$entry"
 case $(readlink "$client") in /opt/kuboard-ha/*) rm -f "$client" ;; esac
 remove_file "$unit_file"

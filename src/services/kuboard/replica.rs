@@ -7,18 +7,20 @@ use crate::inventory::Inventory;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::recorded_key;
-use crate::plan::model::{Action, ContainerChange, JobId, Reason, Risk};
+use crate::plan::model::{Action, ContainerChange, ContainerSpec, JobId, Reason, Risk};
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
+use crate::services::access::networks::why_default_bridge;
 use crate::services::common::names::is_importing;
 use crate::services::kuboard::names::{
-    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, REPLACED, SERVED, container,
+    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, REPLACED, SERVED,
+    container,
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
 use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
 use crate::services::kuboard::turn::Turn;
-use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch};
+use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch, network};
 use crate::shell::{Procedure, TITLE};
 
 pub(super) const RUN_JOB: &str = "kuboard.run";
@@ -259,14 +261,18 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     job.enabled(BOOT_UNIT);
 }
 
-fn spec(
-    inventory: &Inventory,
-    host: &HostName,
-    observed: Option<&HostFacts>,
-) -> crate::plan::model::ContainerSpec {
+fn spec(inventory: &Inventory, host: &HostName, observed: Option<&HostFacts>) -> ContainerSpec {
+    let mut spec = without_overrides(inventory, host, observed);
+    spec.options.extend(observed.into_iter().flat_map(engine_settings::overrides).map(|(_, option)| option));
+    spec
+}
+
+fn without_overrides(inventory: &Inventory, host: &HostName, observed: Option<&HostFacts>) -> ContainerSpec {
     let mut spec =
         container(inventory, host, observed.map_or(&System::default(), |observed| &observed.system));
-    spec.options.extend(observed.into_iter().flat_map(engine_settings::overrides).map(|(_, option)| option));
+    if observed.is_some_and(|observed| why_default_bridge(inventory, observed).is_some()) {
+        spec.options.retain(|option| !option.starts_with(NETWORK_OPTION));
+    }
     spec
 }
 
@@ -289,11 +295,13 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
     if found.image != wanted.image {
         return Some(Reason::Differs(format!("image {} -> {}", found.image, wanted.image)));
     }
-    let works_without_overrides =
-        is_in_use(inventory, observed) && label == container(inventory, host, &observed.system).label(&env);
+    let works_without_overrides = is_in_use(inventory, observed)
+        && label == without_overrides(inventory, host, Some(observed)).label(&env);
     if label != wanted.label(&env) && !works_without_overrides {
         let what = if label.starts_with(&format!("{}-", wanted.digest())) {
             "its environment"
+        } else if network::moves(inventory, observed) {
+            "its network"
         } else {
             "its options"
         };

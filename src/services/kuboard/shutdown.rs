@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::docker_archive::{self, CLIENT, CONTAINERD_UNIT, HOME, STAMP, UNIT_FILE};
 use super::names::{CONTAINER, DOCKER_UNIT, ENV_FILE};
 use super::replica::STOP;
-use crate::facts::manifest::file_entry;
+use crate::facts::manifest::{DOCKER_ROOT, file_entry};
 use crate::facts::model::{ContainerFact, Docker, HostFacts, Observed};
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
@@ -116,11 +116,16 @@ pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
     let is_unused =
         Procedure::new("kuboard.no-containers", r#"found=$(docker ps -aq) && [ -z "$found" ]"#, []);
     job.guard("Docker has no other containers", is_unused);
+    let root = job.host().and_then(|observed| observed.manifest.get(DOCKER_ROOT));
+    let data = root
+        .map(|root| format!(", and its files in {root} unless you have images or volumes"))
+        .unwrap_or_default();
     let args = [
         ("units", format!("{DOCKER_UNIT} {CONTAINERD_UNIT}")),
         ("unit_file", UNIT_FILE.to_owned()),
         ("client", CLIENT.to_owned()),
-        (TITLE, "remove the Docker that kuboard-ha installed".to_owned()),
+        ("entry", DOCKER_ROOT.to_owned()),
+        (TITLE, format!("remove the Docker that kuboard-ha installed{data}")),
     ];
     let procedure = Procedure::new(REMOVE_DOCKER, include_str!("remove_docker.sh"), args);
     job.call(ResourceId::new("unit", DOCKER_UNIT), procedure, reason(), Risk::Replace, LIMIT);
@@ -131,6 +136,7 @@ pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {
         (REMOVE, Observed::Known(Some(docker))) => {
             docker.containers.retain(|_, container| container.config.is_none());
             docker.published.retain(|port| port.container != CONTAINER);
+            observed.capabilities.replica = None;
             docker.images.clear();
             docker.digests.clear();
             observed.addresses.retain(|address| address.interface != etcd_proxy::BRIDGE);
@@ -140,6 +146,7 @@ pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {
             observed.units.extend([DOCKER_UNIT, CONTAINERD_UNIT].map(|unit| (unit.to_owned(), None)));
             observed.files.insert(UNIT_FILE.to_owned(), Observed::Known(None));
             observed.manifest.remove(&file_entry(UNIT_FILE));
+            observed.manifest.remove(DOCKER_ROOT);
             observed.links.insert(CLIENT.to_owned(), None);
         }
         _ => {}

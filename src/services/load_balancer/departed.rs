@@ -101,12 +101,14 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
             }
         }
     }
+    let has_certificate = builder.inventory.uses_etcd_proxy();
+    let certificate = if has_certificate { " Its certificate from etcd's CA stays valid." } else { "" };
     found
         .into_iter()
         .map(|(name, ip)| {
             let message = format!(
                 "{name} ({ip}) had a replica of Kuboard and is no longer in the inventory. The replica may still run and use this \
-                 cluster's secrets and etcd."
+                 cluster's secrets and etcd.{certificate}"
             );
             let hint = format!(
                 "to remove the replica and the secrets, run on {name}:\n{}",

@@ -1,5 +1,6 @@
 //! The balancer's files and their contents.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use minijinja::context;
@@ -14,8 +15,9 @@ use crate::inventory::{Inventory, Service};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
 use crate::render::{RenderError, render};
-use crate::resource::{Content, HostName, Part, SecretForm, Sha256Digest};
+use crate::resource::{Content, HostName, Network, Part, SecretForm, Sha256Digest};
 use crate::secret::SecretId;
+use crate::services::access::forward;
 use crate::template;
 
 use super::place::Placement;
@@ -73,10 +75,13 @@ pub(super) struct ForwardedPort {
     number: u16,
     is_apiserver: bool,
     machines: Vec<Replica>,
+    /// A client must be in each of them.
+    lists: Vec<BTreeSet<Network>>,
 }
 
 /// The forwarded ports.
 pub(super) fn forwarded_ports(inventory: &Inventory) -> Vec<ForwardedPort> {
+    let lists = forward::lists(inventory);
     let machine = |machine: &Machine| Replica {
         name: machine_name(machine),
         address: bracketed(machine.address),
@@ -86,6 +91,11 @@ pub(super) fn forwarded_ports(inventory: &Inventory) -> Vec<ForwardedPort> {
         number,
         is_apiserver: machines.iter().all(|machine| machine.port == APISERVER_PORT),
         machines: machines.iter().map(machine).collect(),
+        lists: lists
+            .iter()
+            .filter(|list| list.socket.port() == number)
+            .map(|list| list.admitted.clone())
+            .collect(),
     };
     inventory.forwarded_ports().into_iter().map(port).collect()
 }

@@ -13,7 +13,8 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::{HAPROXY_JOB, KEEPALIVED_JOB};
+use crate::services::access::forward;
+use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -146,7 +147,7 @@ fn configure(
         progress.stopped.push(departed::retire(builder, &former, &before));
         progress.changed = true;
     }
-    let mut job = builder.job(KEEPALIVED_JOB, STAGE, host);
+    let mut job = builder.job("balancer.keepalived", STAGE, host);
     job.after([&id]).after(&progress.stopped);
     match place.filter(|_| !balancer.is_local()) {
         Some(place) => keepalived(&mut job, wanted, &place, change)?,
@@ -174,16 +175,24 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     if let Some(certificate) = wanted.certificate() {
         job.file(certificate);
     }
-    job.file(wanted.haproxy()?);
+    if job.file(wanted.haproxy()?)
+        && job.host().is_some_and(|observed| !forward::strangers(wanted.inventory, observed).is_empty())
+    {
+        job.risk(Risk::Replace);
+    }
     if wanted.balancer.tls.is_none() {
         job.no_file(files::CERTIFICATE, "the inventory has no certificate");
     }
     job.enabled(HAPROXY);
-    let digest = wanted.digest()?;
     let observed = job.host().and_then(|observed| observed.balancer.as_ref());
     let live = observed.and_then(|observed| observed.healthy.known()).copied();
-    let earlier =
-        observed.is_some_and(|observed| observed.configuration.as_ref().is_some_and(|runs| *runs != digest));
+    let is_postponed =
+        job.host().is_some_and(|observed| observed.capabilities.postponed.contains(files::HAPROXY_CFG));
+    // An empty digest matches every configuration.
+    let digest = if is_postponed { String::new() } else { wanted.digest()? };
+    let earlier = !is_postponed
+        && observed
+            .is_some_and(|observed| observed.configuration.as_ref().is_some_and(|runs| *runs != digest));
     let repair = match live {
         Some(false) => Some((UnitChange::Restart, "it runs but does not answer")),
         Some(true) if earlier => {

@@ -16,6 +16,9 @@ if [ -n "$found" ]; then
 	done
 fi
 # The directory belongs to the service, which has never run, so nobody could put links there.
+created directory | grep -qxF "$to/db.copy" || clear_work questdb "$to" db.copy
+note_created directory "$to/db.copy"
+note_created left "$from"
 rm -rf "$to/db.copy"
 cp -a "$from/db" "$to/db.copy"
 chown -hR "$owner" "$to/db.copy"

@@ -7,6 +7,7 @@ use crate::inventory::model::Questdb;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::services::Service;
+use crate::services::common::directories::DataDirectory;
 use crate::services::questdb::names::{CLAIMED, FORMATS, OWNER, SERVED, UNIT, UNIT_FILE};
 
 /// Severity, code, message and hint of a finding.
@@ -15,11 +16,23 @@ type FindingParts = (Severity, &'static str, String, String);
 /// Adds the finding about the data directory, if any; returns whether an empty audit log replaces an existing one.
 pub fn data(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> bool {
     let Some(observed) = builder.observed.host(&questdb.host) else { return false };
+    let path = &questdb.data_dir;
+    let is_in_use = observed.manifest.get(CLAIMED) == Some(path);
+    DataDirectory {
+        service: Service::Questdb,
+        path,
+        mode: 0o750,
+        owner: OWNER,
+        code: "questdb.foreign-folder",
+        is_in_use,
+    }
+    .check(builder, &questdb.host);
+
     if observed.manifest.contains_key(&Service::Questdb.adopted()) {
         return false; // the data is copied before the start
     }
     let place = DataLocation { builder, questdb, observed };
-    let found = [foreign, owner, version, moved, missing, folder].into_iter().find_map(|check| check(&place));
+    let found = [foreign, owner, version, moved, missing].into_iter().find_map(|check| check(&place));
     let empty = found.is_none().then(|| starts_empty(&place)).flatten();
     let starts_empty = empty.is_some();
     if let Some((severity, code, message, hint)) = found.or(empty) {
@@ -70,11 +83,11 @@ impl DataLocation<'_, '_> {
             .unwrap_or("an unknown user")
     }
 
-    /// The command that moves the contents of the data directory to a directory inside it, which also works on a mount point.
+    /// The command that moves the files of a QuestDB in the data directory to a directory inside it, which also works on a mount point.
     fn set_aside(&self) -> String {
         let dir = self.dir();
         format!(
-            "mkdir -p {dir}/aside-old && find {dir} -mindepth 1 -maxdepth 1 ! -name 'aside-*' -exec mv -t {dir}/aside-old {{}} +"
+            "mkdir -p {dir}/aside-old && find {dir} -mindepth 1 -maxdepth 1 -uid $(stat -c %u {dir}/db) -regex '.*/\\(db\\|conf\\|log\\|public\\|tmp\\|snapshot\\)' -exec mv -t {dir}/aside-old {{}} +"
         )
     }
 }
@@ -167,25 +180,6 @@ fn missing(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
                 `kuboard-ha explain questdb.data-missing`"
         .to_owned();
     Some((Severity::Blocked, "questdb.data-missing", message, hint))
-}
-
-/// A data directory that another program uses.
-fn folder(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
-    let dir = at.dir();
-    let found = at.observed.directories.get(dir)?.as_ref()?;
-    if found.empty || found.owner == OWNER || at.is_claimed() || at.has_data() {
-        return None;
-    }
-    let message = format!(
-        "{dir} belongs to {} and contains files that are not a database. As QuestDB's data directory, other users could not read \
-         it.",
-        found.owner
-    );
-    let hint = format!(
-        "set questdb.data_dir to another directory. If the files are not needed, run this on the host, then `kuboard-ha up`:\n  {}",
-        at.set_aside()
-    );
-    Some((Severity::Blocked, "questdb.foreign-folder", message, hint))
 }
 
 /// An audit log that exists elsewhere or was lost: QuestDB moves to another host, or its machine was replaced.

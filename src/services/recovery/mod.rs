@@ -137,7 +137,7 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
 }
 
 /// Only kuboard-ha uses these names, so a file that is not in the manifest does not block. A copy of it is kept.
-fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) {
+pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) {
     if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
         let adopt = Action::Adopt { path: path.to_owned() };
         let reason = Reason::Needed("the manifest does not list it".to_owned());

@@ -1,5 +1,6 @@
 //! What the services need of the operating system. It is set up before any other job on a host.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::facts::capabilities::ProgramVersion;
@@ -26,6 +27,12 @@ const POLICY: Duration = Duration::from_mins(5);
 
 /// Adds what to observe.
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    let procedure = Procedure::new("system.client", "ssh_client\n", []);
+    let parse = |output: &str, facts: &mut HostFacts| {
+        facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical())
+    };
+    requests.probes.push(Probe { procedure, limit: None, parse });
+
     if runs_haproxy(inventory, host) || Service::LoadBalancer.hosts(inventory).contains(host) {
         let args = [("boolean", HAPROXY_BOOLEAN.to_owned())];
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);

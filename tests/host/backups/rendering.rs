@@ -6,7 +6,7 @@ use std::fs;
 use std::process::Command;
 
 use expect_test::expect_file;
-use kuboard_ha::shell::PGWIRE;
+use kuboard_ha::shell::RUNTIME;
 use world::backup_scripts::{AUDIT_LOG, COPY, OBJECTS, SNAPSHOT};
 
 /// Each script with the name of its template.
@@ -30,7 +30,7 @@ fn scripts_have_the_values_of_the_inventory() {
     for (name, script) in scripts() {
         let template = fs::read_to_string(format!("templates/backup/{name}.j2")).unwrap();
         let literal: BTreeSet<&str> =
-            template.lines().chain(functions.lines()).chain(PGWIRE.lines()).collect();
+            template.lines().chain(functions.lines()).chain(RUNTIME.lines()).collect();
         for line in script.lines().filter(|line| !literal.contains(line)) {
             let _ = writeln!(found, "{name}: {}", line.trim());
         }

@@ -6,9 +6,11 @@ mod archives;
 mod members;
 mod observe;
 mod originals;
+mod ours;
 mod packages;
 mod retention;
 mod symlinks;
+mod way_in;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -269,7 +271,9 @@ fn secrets_in_logs_of_services_are_hidden() {
         "client-key-data: {key}\npassword=abc, login failed\npostgresql://admin:quest@10.0.0.1:8812/qdb\n"
     );
     in_every_shell(|scratch| {
-        let shown = scratch.run(&format!("{redact}\nprintf '%s' {} | redact", quote(&log))).unwrap();
+        let shown = scratch
+            .run(&format!("secret_words=passw\n{redact}\nprintf '%s' {} | redact", quote(&log)))
+            .unwrap();
         assert_eq!(
             shown,
             "client-key-data: ***\npassword=***, login failed\npostgresql://admin:***@10.0.0.1:8812/qdb\n"
@@ -400,9 +404,8 @@ fn setting_aside_deletes_nothing() {
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
         left.sort();
-        assert_eq!(left, ["aside-old", "aside-r1", "lost+found"]);
+        assert_eq!(left, [".hidden", "aside-old", "aside-r1", "lost+found"]);
         assert_eq!(fs::read_to_string(data.join("aside-r1/member/wal/0.wal")).unwrap(), "precious");
-        assert!(data.join("aside-r1/.hidden").exists());
     });
 }
 

@@ -358,8 +358,10 @@ impl History {
             for site in [&self.site, &rebooted] {
                 let units = site.world.facts.host(host).unwrap().units.keys();
                 let mut running = units.filter(|unit| site.world.is_active(host, unit));
-                let service = running
-                    .find(|unit| !["docker.service", "kuboard-ha-disks.service"].contains(&unit.as_str()));
+                let service = running.find(|unit| {
+                    !["docker.service", "kuboard-ha-disks.service", "kuboard-ha-outgoing.service"]
+                        .contains(&unit.as_str())
+                });
                 assert!(service.is_none() && !site.runs_replica(host), "{host} runs {service:?}");
             }
         }

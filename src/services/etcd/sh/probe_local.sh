@@ -1,6 +1,9 @@
 # Prints the content of the data directory and the running process. The output is only valid if its last line is `end`.
 echo 'wal no'
 if [ -d "$data_dir" ]; then
+	# etcd ignores other files, so they only matter before it gets the directory.
+	others=-false
+	if [ -e "$STATE/secrets/etcd-token" ] && [ "$(stat -c %U "$data_dir")" = etcd ]; then others=-true; fi
 	# find does not follow links, which the service could create.
 	(cd -- "$data_dir" && find . -ignore_readdir_race -mindepth 1 -maxdepth 3 \
 		-path './member/wal/*.wal' -printf 'wal yes\n' \
@@ -8,6 +11,7 @@ if [ -d "$data_dir" ]; then
 		-o -path './*/*' -prune \
 		-o -name lost+found -prune \
 		-o -name 'aside-*' -prune -type d -printf 'aside %P\n' \
+		-o "$others" ! -name member ! -name proxy -prune \
 		-o ! -name 'aside-*' -printf 'entry %P\n') || exit 1
 fi
 if grep -qsx 'ETCD_INITIAL_CLUSTER_TOKEN="\{0,1\}kuboard_etcd_cluster_token"\{0,1\}' /etc/etcd.env; then echo token manual; fi

@@ -17,7 +17,7 @@ done
 as_owner "$data_dir" 'exec timeout 1.5 sh -c "$1" - "$2"' '
 	umask 077
 	set -C
-	rm -f aside-fsync-test
+	[ -s aside-fsync-test ] || rm -f aside-fsync-test
 	exec 5>aside-fsync-test
 	rm -f aside-fsync-test
 	[ -f /proc/self/fd/5 ] || exit

@@ -5,3 +5,15 @@ remove_created_directories() {
 	done
 }
 
+# data_directories SERVICE DIRECTORY : prints it, and those that the service had before its data was moved.
+data_directories() {
+	{ created directory && created taken; } | while read -r former _; do
+		case $1 in
+		kuboard) [ -e "$former/kuboard_agent_key" ] ;;
+		*) [ "$(stat -c %U "$former" 2>/dev/null)" = "$1" ] ;;
+		esac || continue
+		[ "$former" = "$2" ] || printf '%s\n' "$former"
+	done | sort -u
+	printf '%s\n' "$2"
+}
+

@@ -21,7 +21,7 @@ const LIMIT: Duration = Duration::from_mins(30);
 
 /// The data directory of a service on one host.
 struct DataDirectory {
-    /// The name of the service in `own_entries.sh`.
+    /// The name of the service in `ours.sh`.
     service: &'static str,
     title: &'static str,
     path: String,
@@ -112,15 +112,25 @@ fn reason() -> Reason {
     Reason::Needed("--delete-data".to_owned())
 }
 
+/// What a step deletes, for the end of its title: `: conf, db`. Paths outside `directory` stay whole.
+fn named(job: &JobBuilder<'_, '_>, kind: &str, directory: &str) -> String {
+    let paths = job.host().and_then(|observed| observed.capabilities.ownership.deletable.get(kind));
+    let prefix = format!("{directory}/");
+    let names: Vec<&str> =
+        paths.into_iter().flatten().map(|path| path.strip_prefix(&prefix).unwrap_or(path)).collect();
+
+    if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) }
+}
+
 fn delete_data(job: &mut JobBuilder<'_, '_>, directory: &DataDirectory) {
     let DataDirectory { service, title, path, user } = directory;
     let args = [
         ("service", (*service).to_owned()),
         ("directory", path.clone()),
         ("user", (*user).to_owned()),
-        (TITLE, format!("delete the data of {title} in {path}")),
+        (TITLE, format!("delete the data of {title} in {path}{}", named(job, service, path))),
     ];
-    let text = concat!(include_str!("own_entries.sh"), include_str!("delete.sh"), include_str!("data.sh"));
+    let text = concat!(include_str!("created.sh"), include_str!("delete.sh"), include_str!("data.sh"));
     job.call(
         ResourceId::new("directory", path),
         Procedure::new(DATA, text, args),
@@ -138,14 +148,14 @@ fn delete_state(job: &mut JobBuilder<'_, '_>) {
     users.push((monitoring::USER, monitoring::HOME));
     users.extend(inventory.questdb.iter().map(|questdb| (questdb::USER, questdb.data_dir.as_str())));
     let users: Vec<String> = users.into_iter().map(|(name, home)| format!("{name}={home}")).collect();
-    let args =
-        [("users", users.join(" ")), (TITLE, format!("delete the backups, secrets and records in {state}"))];
-    let text = concat!(
-        include_str!("own_entries.sh"),
-        include_str!("created.sh"),
-        include_str!("delete.sh"),
-        include_str!("state.sh")
-    );
+    let args = [
+        ("users", users.join(" ")),
+        (
+            TITLE,
+            format!("delete the backups, secrets and records in {state}{}", named(job, "backups", &state)),
+        ),
+    ];
+    let text = concat!(include_str!("created.sh"), include_str!("delete.sh"), include_str!("state.sh"));
     job.call(
         ResourceId::new("directory", &state),
         Procedure::new(STATE, text, args),

@@ -1,8 +1,12 @@
-# delete_own SERVICE DIRECTORY : deletes the entries that kuboard-ha or the service created. Links among them are not followed.
-delete_own() {
-	for own_path in "$2"/*; do
-		if is_own "$1" "${own_path##*/}"; then rm -rf --one-file-system "$own_path"; fi
-	done
+# give_back DIRECTORY USER : removes it if we created it and it is empty. Otherwise it gets its former owner and mode, if they are known.
+give_back() {
+	[ -d "$1" ] || return 0
+	if created directory | grep -qxF "$1" && rmdir "$1" 2>/dev/null; then return 0; fi
+	[ "$(stat -c %U "$1")" = "$2" ] || return 0
+
+	before=$(created taken | awk -v path="$1" '$1 == path { print $2, $3; exit }')
+	[ -z "$before" ] || { chown "${before% *}" "$1" && chmod "00${before#* }" "$1"; }
+	[ "$2" = root ] || [ "$(stat -c %U "$1")" != "$2" ] || chown root:root "$1"
 }
 
 # delete_user NAME HOME : deletes a system user, if its entry is the one that kuboard-ha creates and it runs nothing.

@@ -9,6 +9,7 @@ use crate::facts::operations::{Journal, OperationKind};
 use crate::facts::shutdown::Shutdown;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::DownExtent;
+use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::{etcd, kuboard};
@@ -22,6 +23,7 @@ impl DownPlanner<'_, '_> {
             facts.hosts.keys().filter_map(|host| self.unreachable(host)).collect();
         findings.extend(self.hosts.iter().flat_map(|host| self.about_host(host)));
         findings.extend(self.unfinished());
+        findings.extend(self.missing_hosts());
         if !self.builder.busy().is_empty() {
             findings.extend([self.forwarded_ports(), self.no_backup(), self.remains()].into_iter().flatten());
         }
@@ -66,6 +68,37 @@ impl DownPlanner<'_, '_> {
             format!("{operation} is unfinished, and `up` could not continue it safely after `down`.");
         let finding = Finding::cluster(Severity::Blocked, "down.unfinished-operation", message);
         Some(finding.hint("run `kuboard-ha up` first, then the same command again"))
+    }
+
+    /// Hosts that the cluster has and this inventory lacks. A deletion would also delete the only list of them.
+    fn missing_hosts(&self) -> Option<Finding> {
+        let (inventory, facts) = (self.builder.inventory, self.builder.observed);
+        let reached = self.hosts.iter().filter_map(|host| Some((host, facts.host(host)?)));
+        let (witness, observed) =
+            reached.rev().max_by_key(|(_, observed)| observed.history.runs.last().map(|run| &run.started))?;
+
+        let applied = observed.capabilities.ownership.applied_hosts.iter();
+        let missing: Vec<&str> = applied
+            .filter(|(name, address)| {
+                inventory.hosts.iter().all(|(other, host)| other != *name && host.address != **address)
+            })
+            .map(|(name, _)| name.as_str())
+            .collect();
+        if missing.is_empty() {
+            return None;
+        }
+
+        let severity =
+            if self.extent == DownExtent::DeleteData { Severity::Blocked } else { Severity::Warning };
+        let message = format!(
+            "This inventory lacks hosts of the cluster: {}. They would keep their services and secrets.",
+            missing.join(", ")
+        );
+        let hint = format!(
+            "add them to `hosts`, even if they are gone. To see the inventory that was applied last, on {witness}:\n  cat {}/inventory.yaml",
+            manual::state(inventory)
+        );
+        Some(Finding::cluster(severity, "down.missing-hosts", message).hint(hint))
     }
 
     fn about_host(&self, host: &HostName) -> Vec<Finding> {

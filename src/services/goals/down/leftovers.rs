@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use crate::facts::model::HostFacts;
+use crate::facts::ownership::may_hold_secrets;
 use crate::facts::requests::{FactRequests, Probe};
-use crate::inventory::Inventory;
+use crate::inventory::{Inventory, load_without_files};
 use crate::services::{etcd, kuboard};
 use crate::shell::Procedure;
 
@@ -12,7 +13,7 @@ const LIMIT: Duration = Duration::from_secs(4);
 
 pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     kuboard::docker_requests(inventory, requests);
-    let text = concat!(include_str!("own_entries.sh"), include_str!("leftovers.sh"));
+    let text = concat!(include_str!("created.sh"), include_str!("leftovers.sh"));
     let args =
         [("etcd_dir", inventory.etcd.data_dir.clone()), ("kuboard_dir", inventory.kuboard.data_dir.clone())];
     let procedure = Procedure::new("down.leftovers", text, args);
@@ -26,11 +27,27 @@ pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 
 fn read(output: &str, facts: &mut HostFacts) {
     let leftovers = &mut facts.leftovers;
+    let ownership = &mut facts.capabilities.ownership;
+    let mut applied = Vec::new();
     for line in output.lines() {
         match line.split_once(' ') {
             Some(("foreign", path)) => leftovers.foreign.push(path.to_owned()),
             Some(("container", name)) => leftovers.containers.push(name.to_owned()),
+            Some(("applied", text)) => applied.push(text),
+            Some(("own", entry)) => {
+                let (kind, path) = entry.split_once(' ').unwrap_or_default();
+                ownership.deletable.entry(kind.to_owned()).or_default().insert(path.to_owned());
+            }
             _ => leftovers.has_lock |= line == "lock",
         }
     }
+
+    leftovers.foreign.sort_by_cached_key(|path| (!may_hold_secrets(path), path.clone()));
+    leftovers.foreign.dedup();
+    let applied = load_without_files(&applied.join("\n"));
+    ownership.applied_hosts = applied
+        .into_iter()
+        .flat_map(|applied| applied.hosts)
+        .map(|(name, host)| (name, host.address))
+        .collect();
 }

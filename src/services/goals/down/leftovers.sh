@@ -1,15 +1,45 @@
-# Prints what `down` must leave on a host. Arguments: etcd_dir, kuboard_dir.
+# Prints what `down` would delete on a host, and what it must leave. Arguments: etcd_dir, kuboard_dir.
 [ ! -e "$STATE/lease" ] || echo lock
-foreign() {
-	[ -n "$2" ] || return 0
-	for path in "$2"/* "$2"/.[!.]*; do
-		if [ -e "$path" ] && [ "${path##*/}" != lost+found ] && ! is_own "$1" "${path##*/}"; then printf 'foreign %s\n' "$path"; fi
-	done | head -n 20
+[ -e "$STATE/manifest" ] || exit 0
+
+stays() { grep -vxF "$except" | sort | awk 'NR <= 20 { print "foreign", $0 } NR == 21 { sub(/[^\/]*$/, "..."); print "foreign", $0 }'; }
+
+# list KIND DIRECTORY
+list() {
+	entries foreign "$@" | stays
+	entries own "$@" | while IFS= read -r path; do
+		printf 'own %s %s\n' "$1" "$path"
+		case $1/${path##*/} in backups/[0-9]*) entries foreign backup "$path" ;; backups/*) ;; *) others_in "$path" ;; esac | stays
+	done
 }
-[ -z "$(recorded 'etcd cluster-id')$(recorded 'etcd bootstrap')" ] || foreign etcd "$etcd_dir"
-[ ! -e "$STATE/secrets/agent-key" ] || foreign kuboard "$kuboard_dir"
-foreign questdb "$(recorded 'questdb claimed')"
-foreign backups "$STATE/backups"
+
+except=
+if [ -n "$(recorded 'etcd cluster-id')$(recorded 'etcd bootstrap')" ]; then
+	list etcd "$etcd_dir"
+	data_directories etcd "$etcd_dir" | grep -vxF "$etcd_dir" | stays
+fi
+if [ -e "$STATE/secrets/agent-key" ]; then
+	for directory in $(data_directories kuboard "$kuboard_dir"); do list kuboard "$directory"; done
+fi
+directory=$(recorded 'questdb claimed')
+for directory in ${directory:+$(data_directories questdb "$directory")}; do list questdb "$directory"; done
+
+backups=$(readlink -f "$STATE/backups")
+for directory in "$backups" "$backups/audit-log"; do
+	except=$(old_notes "$directory" && echo "$backups/audit-log")
+	list backups "$directory"
+done
+entries foreign state "$STATE" | stays
+for kind in secrets history stage; do entries foreign "$kind" "$STATE/$kind" | stays; done
+
+# What an adoption has left. Format 3 has no record of the old audit log.
+for path in /etc/*.before-kuboard-ha* /etc/*/*.before-kuboard-ha* /etc/systemd/system/*.before-kuboard-ha* \
+	/usr/local/bin/*.before-kuboard-ha* /root/.questdb $(created left); do
+	if [ -s "$path" ] && [ -z "$(recorded "file $path")" ]; then printf 'foreign %s\n' "$path"; fi
+done
+sed 's/^/applied /' "$STATE/inventory.yaml"
+echo
+
 if [ -n "$(recorded 'file /etc/systemd/system/docker.service')" ] && is_active docker.service; then
 	timeout 4 docker ps -a --format '{{.Names}} {{.Label "kuboard-ha.config"}}' | awk 'NF == 1 { print "container", $1 }'
 fi

@@ -10,6 +10,6 @@ restore_originals() {
 			sync "$path" 2>/dev/null || sync
 		fi
 	done
-	rm -rf "$STATE/originals"
+	delete_tree "$STATE/originals"
 }
 

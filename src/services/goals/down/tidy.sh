@@ -1,26 +1,29 @@
 # Removes what the manifest does not list, after its files and programs were deleted. Arguments: boolean (of SELinux, to turn off; may be
 # empty), boolean_entry.
-for link in /usr/local/bin/* /opt/kuboard-ha/*/current; do
+for link in /usr/local/bin/etcd /usr/local/bin/etcdctl /usr/local/bin/etcdutl /usr/local/bin/docker /opt/kuboard-ha/etcd/current; do
 	if [ -L "$link" ] && [ ! -e "$link" ]; then
 		case $(readlink "$link") in /opt/kuboard-ha/*) rm -f "$link" ;; esac
 	fi
 done
-rm -rf "$STATE/stage" "/run/kuboard-ha.stamps/$CLUSTER"
-for timer in /var/lib/systemd/timers/stamp-kuboard-ha-*.timer; do
+delete_own stage "$STATE/stage"
+rmdir "$STATE/stage" 2>/dev/null || true
+rm -rf "/run/kuboard-ha.stamps/$CLUSTER"
+for timer in /var/lib/systemd/timers/stamp-kuboard-ha-backup.timer /var/lib/systemd/timers/stamp-kuboard-ha-audit-log.timer; do
 	[ -e "/etc/systemd/system/${timer##*/stamp-}" ] || rm -f "$timer"
 done
 restore_originals
 # An interrupted installation is in no manifest.
 created directory | while IFS= read -r directory; do
-	case $directory in /opt/kuboard-ha/?*/?*.new) rm -rf --one-file-system "$directory" ;; esac
+	case $directory in /opt/kuboard-ha/?*/?*.new) delete_tree "$directory" ;; esac
 done
-# Earlier releases did not note the directories that they created.
-for unit in etcd questdb docker haproxy keepalived kuboard-ha-backup kuboard-ha-audit-log kuboard-ha-ports; do
-	rmdir "/etc/systemd/system/$unit.service.d" 2>/dev/null || true
-done
-rmdir /etc/systemd/system/docker.service.wants /etc/kuboard-etcd-proxy /opt/kuboard-ha/* /opt/kuboard-ha /run/kuboard-ha.stamps \
-	2>/dev/null || true
+# Formats 1 and 2 have no list of created directories.
+if ! created directory | grep -q '\.new$'; then
+	for unit in etcd questdb; do rmdir "/etc/systemd/system/$unit.service.d" "/opt/kuboard-ha/$unit" 2>/dev/null || true; done
+	rmdir /etc/kuboard-etcd-proxy 2>/dev/null || true
+fi
 remove_created_directories
+# All clusters of a host share these.
+rmdir /etc/systemd/system/docker.service.wants /opt/kuboard-ha /run/kuboard-ha.stamps 2>/dev/null || true
 if [ -n "$boolean" ] && command -v setsebool >/dev/null 2>&1; then setsebool -P "$boolean" 0; fi
 forget "$boolean_entry"
 systemctl daemon-reload

@@ -1,7 +1,7 @@
 # Saves the data of a stopped single-container Kuboard as a backup. Its folder is only read: a newer etcd starts with a copy, which also heals
 # a full database. Arguments: folder, programs, name, taken, users (the prefix of their keys).
 backups=$STATE/backups
-new=$backups/moving
+new=$(work_directory "$backups")/moving
 rm -rf "$new"
 (umask 077 && mkdir -p "$new/secrets")
 cd "$new" || exit
@@ -48,5 +48,7 @@ printf '%s\n' "taken $taken" "revision $revision" "size $(stat -c %s etcd.db)" "
 	"reason migration" >info
 sync_tree . || sync
 cd /
-rm -rf "${backups:?}/$name"
+if is_own_backup "$backups/$name"; then delete_backup "$backups/$name"; fi
+[ ! -e "$backups/$name" ] || fail "$backups/$name is in the way, and is no backup of this installation"
+note_created backup "$name"
 mv "$new" "$backups/$name"

@@ -1,0 +1,281 @@
+//! Rules for the connections that leave a listed host. etcd and QuestDB see only its address, whichever container or user connects.
+
+use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use minijinja::context;
+use minijinja::value::Serde;
+
+use super::{forward, networks};
+use crate::facts::capabilities::{LocalClient, Offer};
+use crate::facts::model::{Active, FileFact, FileState, Observed};
+use crate::facts::requests::{FactRequests, FileRequest, Probe};
+use crate::facts::{Facts, HostFacts};
+use crate::inventory::{Inventory, Service};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
+use crate::plan::model::{Action, Reason, Risk, Severity, Step, UnitChange};
+use crate::render::{RenderError, render};
+use crate::resource::{Content, HostName, Network, ResourceId};
+use crate::services::common::names::{CONTAINER, proxy_network};
+use crate::services::common::units::OUTGOING;
+use crate::services::recovery;
+use crate::shell::{Procedure, TITLE};
+use crate::template;
+
+/// The code of the findings about containers and users that still reach the services.
+pub(crate) const OPEN: &str = "etcd.open-on-host";
+/// In `/etc`, because Docker must not wait for a late disk.
+const SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
+const STAGE: &str = "system";
+const LOAD: &str = "access.load-outgoing";
+const MOMENT: Duration = Duration::from_secs(30);
+
+/// Who may connect to one port, besides the host itself.
+struct Rule {
+    service: Service,
+    to: SocketAddr,
+    admitted: BTreeSet<Network>,
+}
+
+/// The rules of a host, whose replica has these networks. Other hosts are admitted in case this one routes for them.
+fn rules(inventory: &Inventory, host: &HostName, replica: &BTreeSet<Network>) -> Vec<Rule> {
+    let forwarded = forward::lists(inventory);
+    let mut rules = Vec::new();
+    for service in
+        Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(host))
+    {
+        let mut admitted = service.named_clients(inventory);
+        admitted.extend(replica.iter().filter(|_| inventory.kuboard.hosts.contains(host)));
+
+        let forwarded = forwarded.iter().filter(|list| list.service == Some(service)).map(|list| list.socket);
+        for to in forward::sockets(service, inventory).into_iter().chain(forwarded) {
+            let admitted =
+                admitted.iter().filter(|network| network.base().is_ipv4() == to.is_ipv4()).copied().collect();
+            rules.push(Rule { service, to, admitted });
+        }
+    }
+    rules
+}
+
+/// The port on loopback that only root may use: it has no TLS, so that `etcdctl` needs no certificate.
+fn loopback_port(inventory: &Inventory, host: &HostName) -> Option<u16> {
+    let etcd = &inventory.etcd;
+    let is_admitted = etcd.clients.iter().any(|network| network.base().is_loopback());
+
+    (inventory.uses_etcd_proxy() && etcd.hosts.contains(host) && !is_admitted).then_some(etcd.client_port)
+}
+
+fn script(rules: &[Rule], loopback_port: Option<u16>) -> Result<Content, RenderError> {
+    let family = |rule: &Rule| if rule.to.is_ipv4() { "ip" } else { "ip6" };
+    let programs: BTreeSet<String> =
+        rules.iter().map(family).chain(["ip"]).map(|family| format!("{family}tables")).collect();
+    let rules: Vec<_> = rules
+        .iter()
+        .map(|rule| serde_json::json!({ "family": family(rule), "address": rule.to.ip(), "port": rule.to.port(), "admitted": rule.admitted }))
+        .collect();
+
+    let with_digest = |digest: &str| {
+        let values = context! { digest, rules => Serde(&rules), programs => Serde(&programs), loopback_port => loopback_port.unwrap_or(0) };
+        render(template!("access/outgoing"), &values)
+    };
+    with_digest(with_digest("")?.skeleton().short())
+}
+
+pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    requests.files.extend([SCRIPT, OUTGOING.file].map(|path| (path.to_owned(), FileRequest::default())));
+    requests.units.insert(OUTGOING.name.to_owned(), Vec::new());
+    let rules = rules(inventory, host, &[proxy_network()].into());
+    if rules.is_empty() {
+        return;
+    }
+
+    let ports: BTreeSet<String> = rules.iter().map(|rule| format!("dport = :{}", rule.to.port())).collect();
+    let key = script(&rules, loopback_port(inventory, host)).map(|script| script.key(&[].into()).to_string());
+    let args = [
+        ("script", SCRIPT.to_owned()),
+        ("key", key.unwrap_or_default()),
+        ("ports", Vec::from_iter(ports).join(" or ")),
+        ("container", CONTAINER.to_owned()),
+    ];
+    let procedure = Procedure::new("access.outgoing", include_str!("outgoing.sh"), args);
+    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read });
+}
+
+fn read(output: &str, facts: &mut HostFacts) {
+    facts.capabilities.filters_outgoing = output.starts_with("loaded");
+    facts.capabilities.local_clients = output.lines().filter_map(client).collect();
+}
+
+fn client(line: &str) -> Option<LocalClient> {
+    let mut words = line.splitn(3, ' ');
+    let from: SocketAddr = words.next()?.parse().ok()?;
+    let to: SocketAddr = words.next()?.parse().ok()?;
+
+    Some(LocalClient {
+        from: from.ip().to_canonical(),
+        to: (to.ip().to_canonical(), to.port()).into(),
+        who: words.next()?.to_owned(),
+    })
+}
+
+/// The containers and users on a host that are connected now, and that its rules will not admit.
+pub(crate) fn strangers<'f>(
+    inventory: &Inventory,
+    facts: &'f Facts,
+    host: &HostName,
+) -> Vec<(Service, &'f LocalClient)> {
+    let Some(observed) = facts.host(host).filter(|observed| !networks::is_postponed(observed)) else {
+        return Vec::new();
+    };
+    let mut rules = rules(inventory, host, &networks::container_networks(inventory, observed));
+    rules.extend(loopback_port(inventory, host).map(|port| Rule {
+        service: Service::Etcd,
+        to: (Ipv4Addr::LOCALHOST, port).into(),
+        admitted: [].into(),
+    }));
+
+    let refusing = |client: &LocalClient| {
+        rules.iter().find(|rule| {
+            rule.to == client.to && !rule.admitted.iter().any(|network| network.contains(&client.from.into()))
+        })
+    };
+    observed
+        .capabilities
+        .local_clients
+        .iter()
+        .filter_map(|client| Some((refusing(client)?.service, client)))
+        .collect()
+}
+
+/// Adds a job for each host. Call it after the replicas are planned.
+pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    for host in inventory.hosts.keys() {
+        let Some(observed) = facts.host(host).filter(|observed| !networks::is_postponed(observed)) else {
+            continue;
+        };
+        let mut job = builder.job("access.outgoing", STAGE, host);
+        if loopback_port(inventory, host).is_some() {
+            // The rule needs etcd's user.
+            job.after_milestone(Milestone::StoreReady);
+        }
+        if networks::is_on_default_bridge(observed) || observed.has_written(SCRIPT) {
+            job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
+        }
+
+        let risk = if strangers(inventory, facts, host).is_empty() { Risk::None } else { Risk::Replace };
+        if let Err(error) = configure(&mut job, observed, risk) {
+            job.defect("access.template", &error);
+        }
+        job.done();
+    }
+}
+
+fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> Result<(), RenderError> {
+    let inventory = job.inventory();
+    let rules =
+        rules(inventory, job.host_name(), &networks::admitted(inventory, job.host().unwrap_or(observed)));
+    let loopback_port = loopback_port(inventory, job.host_name());
+    if rules.is_empty() {
+        remove(job, observed);
+        return Ok(());
+    }
+    if belongs_to_other_cluster(inventory, observed) {
+        let message = "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.";
+        job.find(
+            Severity::Warning,
+            OPEN,
+            message.to_owned(),
+            "give each cluster its own hosts, or set etcd.tls: all".to_owned(),
+        );
+        return Ok(());
+    }
+
+    let script = script(&rules, loopback_port)?;
+    if loopback_port.is_some() {
+        provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
+    }
+    recovery::write(job, SCRIPT, script);
+    recovery::write(job, OUTGOING.file, render(OUTGOING.template, &context! { script => SCRIPT })?);
+    job.enabled(OUTGOING.name);
+    job.reloaded_units(OUTGOING.name);
+
+    if !job
+        .host()
+        .is_some_and(|predicted| predicted.capabilities.filters_outgoing && predicted.runs(OUTGOING.name))
+    {
+        let args = [
+            ("unit", OUTGOING.name.to_owned()),
+            (TITLE, "keep other containers from etcd and QuestDB".to_owned()),
+        ];
+        let load = Procedure::new(
+            LOAD,
+            r#"systemctl reload-or-restart "$unit" || fail "$(journalctl -q -n 5 -o cat -u "$unit")""#,
+            args,
+        );
+        let reason = Reason::Needed("after NAT, they have the address of this host".to_owned());
+        job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, MOMENT);
+    }
+    Ok(())
+}
+
+/// Every host with NAT has a packet filter, but another one may not. Only a run that changes the rules asks for the package.
+fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_change: bool) {
+    if observed.has_package("nftables")
+        || observed.has_package("iptables")
+        || job.inventory().kuboard.hosts.contains(job.host_name())
+    {
+        return;
+    }
+
+    if rules_change && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown) {
+        job.packages(&["nftables"], "only root may reach etcd without a certificate");
+    } else {
+        let message = "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.";
+        let hint = format!("install one of them:\n  {}", observed.system.install_command("nftables"));
+        job.find(Severity::Warning, OPEN, message.to_owned(), hint);
+    }
+}
+
+fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool {
+    let is_free = matches!(
+        observed.files.get(SCRIPT),
+        None | Some(Observed::Known(
+            None | Some(FileFact { state: FileState::Ours { intact: true, .. }, .. })
+        ))
+    );
+    !is_free && observed.clusters.iter().any(|cluster| *cluster != inventory.cluster)
+}
+
+fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
+    let why = "neither etcd nor QuestDB admits this host";
+    if observed.own_text(OUTGOING.file).is_some() {
+        job.unit(
+            OUTGOING.name,
+            UnitChange::DisableNow,
+            &[],
+            Reason::Needed(why.to_owned()),
+            Risk::None,
+            MOMENT,
+        );
+    }
+    for path in [OUTGOING.file, SCRIPT] {
+        job.no_file(path, why);
+    }
+}
+
+/// Applies the effects of a step.
+pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
+    let Some(observed) = facts.host_mut(host) else { return };
+    match &step.action {
+        Action::Call(call) if call.name == LOAD => {
+            observed.capabilities.filters_outgoing = true;
+            observed.capabilities.local_clients.clear();
+            observed.units.entry(OUTGOING.name.to_owned()).or_default().get_or_insert_default().active =
+                Active::Active;
+        }
+        Action::WriteFile { path, .. } if path == SCRIPT => observed.capabilities.filters_outgoing = false,
+        _ => {}
+    }
+}

@@ -1,0 +1,62 @@
+//! Warns if `admin` has the password from Kuboard's manual, as after a migration, an adoption or a reset.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::facts::requests::{FactRequests, Probe};
+use crate::inventory::{Inventory, Service};
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
+use crate::services::common::usage::stores_users;
+use crate::services::etcd_proxy;
+use crate::shell::Procedure;
+
+/// The name of this key is assumed. The image's entrypoint shows that the password is stored as its MD5.
+const KEY: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/admin";
+/// Of `Kuboard123`.
+const MD5: &str = "4df59565aa2497c16ac4f49a073ee318";
+
+/// The host compares, so that no hash of a password leaves it.
+pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    let reader = if inventory.external_etcd.is_some() { Service::Kuboard } else { Service::Etcd };
+    if !inventory.kuboard.is_present() || !stores_users(inventory) || !reader.hosts(inventory).contains(host)
+    {
+        return;
+    }
+
+    let external = inventory.external_etcd.as_ref().and_then(|etcd| {
+        let scheme = if etcd.tls.is_some() { "https" } else { "http" };
+        Some(format!("{} {scheme}://{}/v3/kv/range", etcd_proxy::curl_options(etcd), etcd.endpoints.first()?))
+    });
+    let args = [
+        ("external", external.unwrap_or_default()),
+        ("port", inventory.etcd.client_port.to_string()),
+        ("request", format!(r#"{{"key":"{}","serializable":true}}"#, STANDARD.encode(KEY))),
+        // Its forms in Base64, at each of the three alignments.
+        ("forms", [0, 1, 2].map(|skipped| STANDARD.encode(&MD5[skipped..skipped + 30])).join(" ")),
+    ];
+    requests.probes.push(Probe {
+        procedure: Procedure::new("health.password", include_str!("public_password.sh"), args),
+        limit: Some(Duration::from_secs(2)),
+        parse: |output, facts| facts.capabilities.has_public_password = output.contains("public"),
+    });
+}
+
+pub(super) fn report(builder: &mut PlanBuilder<'_>) {
+    let facts = builder.observed;
+    if facts
+        .hosts
+        .keys()
+        .filter_map(|host| facts.host(host))
+        .any(|observed| observed.capabilities.has_public_password)
+    {
+        let message = "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.";
+        builder.find(
+            Finding::cluster(Severity::Warning, "kuboard.public-password", message)
+                .hint("log in as admin, and change the password"),
+        );
+    }
+}

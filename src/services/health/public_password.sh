@@ -1,0 +1,12 @@
+# Prints `public` if etcd's answer has one of these texts. Arguments: request, forms; port, or external (arguments of curl).
+[ -e "$STATE/manifest" ] || exit 0
+if [ -n "$external" ]; then
+	# shellcheck disable=SC2086  # words
+	answer=$(curl -sfg --noproxy '*' -m 1.5 --data-binary "$request" $external)
+else
+	answer=$(http_post 127.0.0.1 "$port" /v3/kv/range "$request")
+fi
+
+for form in $forms; do
+	case $answer in *"$form"*) echo public ;; esac
+done

@@ -1,0 +1,74 @@
+//! Moves a replica from Docker's default bridge to its own network. A firewall may admit only the old one, so a test comes first.
+
+use std::time::Duration;
+
+use super::plan::STAGE;
+use crate::facts::HostFacts;
+use crate::facts::manifest::REPLICA_NETWORK;
+use crate::inventory::{Inventory, Service};
+use crate::plan::builder::{Milestone, PlanBuilder};
+use crate::plan::model::{JobId, Reason, Risk};
+use crate::resource::{HostName, ResourceId};
+use crate::services::access::networks::{REFUSED, is_on_default_bridge, why_default_bridge};
+use crate::services::common::names::{PROXY_BRIDGE, PROXY_PREFIX, proxy_network};
+use crate::shell::{Procedure, TITLE};
+
+const LIMIT: Duration = Duration::from_mins(2);
+
+/// Whether the next container of the replica leaves the default bridge.
+pub(super) fn moves(inventory: &Inventory, observed: &HostFacts) -> bool {
+    is_on_default_bridge(observed) && why_default_bridge(inventory, observed).is_none()
+}
+
+/// Adds the test after the job that creates the network. If it fails, the run plans again, and the replica stays where it is.
+pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobId) -> JobId {
+    let inventory = builder.inventory;
+    let is_needed = builder.observed.host(host).is_some_and(|observed| {
+        moves(inventory, observed) && !observed.manifest.contains_key(REPLICA_NETWORK)
+    });
+    let Some((_, unused)) =
+        proxy_network().first_and_last_host().filter(|_| is_needed && !inventory.uses_etcd_proxy())
+    else {
+        return created;
+    };
+
+    let mut targets = Vec::new();
+    for service in
+        Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(host))
+    {
+        let servers =
+            service.hosts(inventory).iter().filter(|server| builder.observed.host(server).is_some());
+        targets.extend(
+            servers.map(|server| format!("{}={}", inventory.address(server), service.client_port(inventory))),
+        );
+    }
+    let args = [
+        ("bridge", PROXY_BRIDGE.to_owned()),
+        ("unused", format!("{unused}/{PROXY_PREFIX}")),
+        ("targets", targets.join(" ")),
+        ("entry", REPLICA_NETWORK.to_owned()),
+        ("refused", REFUSED.to_owned()),
+        (TITLE, "test the connections from the new network of the replica".to_owned()),
+    ];
+    let procedure = Procedure::new(
+        "kuboard.test-network",
+        concat!(include_str!("../../facts/connections.sh"), include_str!("network.sh")),
+        args,
+    );
+
+    let mut job = builder.job(procedure.name, STAGE, host);
+    job.after([&created]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
+    let reason = Reason::Needed("a firewall may admit only Docker's default bridge".to_owned());
+    job.call(ResourceId::new("kuboard", "network"), procedure, reason, Risk::None, LIMIT);
+    let tested = job.done();
+
+    let passed = Procedure::new(
+        "kuboard.network-works",
+        r#"[ -z "$(recorded "$entry")" ]"#,
+        [("entry", REPLICA_NETWORK.to_owned())],
+    );
+    let mut job = builder.job(passed.name, STAGE, host);
+    job.after([&tested]).guard("the new network of the replica reaches etcd and QuestDB", passed);
+    job.record(REPLICA_NETWORK, "works");
+    job.done()
+}
