@@ -73,6 +73,11 @@ impl HostFacts {
         self.manifest.get(INSTALLATION).map(String::as_str).filter(|id| is_word(id))
     }
 
+    /// Whether a backup with this id belongs to another installation, which shares a disk with this one.
+    pub(crate) fn is_other_installation(&self, id: Option<&str>) -> bool {
+        id.zip(self.installation()).is_some_and(|(its, ours)| its != ours)
+    }
+
     pub(crate) fn baseline(&self) -> Option<Baseline> {
         let mut words = self.manifest.get(BASELINE)?.split(' ');
         Some(Baseline {

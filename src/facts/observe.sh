@@ -97,7 +97,7 @@ read_network() {
 read_state() {
 	section clusters
 	for path in /var/lib/kuboard-ha/*; do
-		if [ -e "$path" ]; then printf '%s\n' "${path##*/}"; fi
+		if [ -d "$path" ]; then printf '%s\n' "${path##*/}"; fi
 	done
 	section manifest
 	manifest=
@@ -164,7 +164,12 @@ read_packages() {
 # of the regular files and of our secrets.
 read_paths() {
 	section paths
-	paths=$(find / "$@" "$STATE"/secrets/* -maxdepth 0 -printf '%p %y %m %u:%g %s %C@ %l\n' 2>/dev/null)
+	secrets=
+	for path in "$STATE"/secrets/*; do
+		if is_own_name secrets "${path##*/}"; then secrets="$secrets $path"; fi
+	done
+	# shellcheck disable=SC2086  # our paths contain no spaces
+	paths=$(find / "$@" $secrets -maxdepth 0 -printf '%p %y %m %u:%g %s %C@ %l\n' 2>/dev/null)
 	# A path that is not listed does not exist. So a find without -printf, such as busybox's, must not look
 	# like one that found nothing.
 	case $paths in '/ d '*) ;; *)
@@ -189,7 +194,7 @@ read_paths() {
 	done
 	set +f
 	# shellcheck disable=SC2086  # our paths and those in an inventory contain no spaces
-	sha256sum $regular "$STATE"/secrets/* 2>/dev/null || true
+	[ -z "$regular$secrets" ] || sha256sum $regular $secrets 2>/dev/null || true
 	section defaults
 	for path in $regular; do
 		if ! is_recorded "$path" && package_default "$path"; then printf '%s\n' "$path"; fi

@@ -11,6 +11,7 @@ is_own_name() {
 	questdb/db.copy | questdb/aside-import | questdb/hs_err_pid*.log) ;;
 	docker/builder | docker/buildkit | docker/containerd | docker/containers | docker/engine-id | docker/image | docker/network) ;;
 	docker/overlay2 | docker/plugins | docker/rootfs | docker/runtimes | docker/swarm | docker/tmp | docker/vfs | docker/volumes) ;;
+	docker/btrfs | docker/fuse-overlayfs | docker/trust | docker/zfs) ;;
 	backup/info | backup/etcd.db | backup/objects | backup/questdb.tar.gz | backup/clusters.json | backup/secrets) ;;
 	backup/manifest | backup/inventory.yaml | backup/certificate.pem) ;;
 	state/manifest | state/manifest.new | state/lease | state/holder | state/created | state/inventory.yaml | state/packages.lock) ;;

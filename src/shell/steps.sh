@@ -52,7 +52,7 @@ recorded() {
 }
 
 # ---- $STATE/created: lines of "KIND NAME" for each directory, image, container and backup that a step has created. The kind `taken` has a
-# directory that existed, with its owner and mode at that time. The kind `left` has what an adoption has copied.
+# directory that existed, with its owner and mode at that time. `left` has what an adoption has copied, and `unpacked` each path from an archive.
 
 # note_created KIND NAME : a failure only means that `down` leaves it there.
 note_created() { { printf '%s %s\n' "$1" "$2" >>"$STATE/created"; } 2>/dev/null || true; }
@@ -495,8 +495,27 @@ check_version() {
 	esac
 }
 
+# repair_tree NEW OLD : gives OLD the content of NEW, and deletes NEW. Files that others have added stay, and so do unchanged programs,
+# which may be running.
+repair_tree() {
+	find "$1" -printf '%y %P\n' | while read -r repair_type repair_path; do
+		repair_from=$1/$repair_path repair_to=$2/$repair_path
+		[ ! -L "$repair_to" ] || rm -f "$repair_to"
+		if [ "$repair_type" = d ]; then
+			mkdir -p "$repair_to"
+		elif [ ! -f "$repair_to" ] || [ "$(sha256sum <"$repair_from")" != "$(sha256sum <"$repair_to")" ]; then
+			mv -fT "$repair_from" "$repair_to"
+			continue
+		fi
+		chown "$(stat -c %u:%g "$repair_from")" "$repair_to"
+		chmod "$(stat -c %a "$repair_from")" "$repair_to"
+		if command -v restorecon >/dev/null 2>&1; then restorecon "$repair_to"; fi
+	done
+	rm -rf "$1"
+}
+
 # unpack SHA256 DIRECTORY PROGRAM VERSION [MEMBER...] : unpacks an archive into a new directory, checks its
-# version (see check_version), and moves it into place in one rename.
+# version (see check_version), and moves it into place in one rename, or repairs the one that is there.
 unpack() {
 	unpack_sha=$1
 	unpack_dir=$2
@@ -504,8 +523,7 @@ unpack() {
 	unpack_version=$4
 	shift 4
 	is_unchanged "$unpack_sha"
-	if created directory | grep -qxF "$unpack_dir.new"; then delete_tree "$unpack_dir.new"; fi
-	[ ! -e "$unpack_dir.new" ] || fail "$unpack_dir.new is in the way, and kuboard-ha has no record of it. Move it, then run kuboard-ha up again"
+	rm -rf "$unpack_dir.new"
 	with_parents "$unpack_dir.new"
 	# Syncs in the background, so that little is left to wait for at the end.
 	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
@@ -532,9 +550,8 @@ unpack() {
 		exit 1
 	}
 	sync_tree "$unpack_dir.new" || sync
-	if [ -e "$unpack_dir" ]; then mv "$unpack_dir" "$unpack_dir.replaced-$RUN"; fi
-	mv -T "$unpack_dir.new" "$unpack_dir"
-	delete_tree "$unpack_dir.replaced-$RUN"
+	find "$unpack_dir.new" -printf "unpacked $unpack_dir/%P\\n" >>"$STATE/created"
+	if [ -d "$unpack_dir" ]; then repair_tree "$unpack_dir.new" "$unpack_dir"; else mv -T "$unpack_dir.new" "$unpack_dir"; fi
 	record "install $unpack_dir" "$unpack_sha $(tree_stamp "$unpack_dir")"
 	rm -f "$STATE/stage/$unpack_sha"
 }

@@ -136,7 +136,12 @@ struct Failure {
 /// The status of the backups, from the facts.
 pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
     let dated = observed(facts).flat_map(|(_, host)| {
-        host.backups.backups.iter().filter(|backup| !host.backups.future.contains(&backup.name))
+        let own = host.backups.backups.iter().filter(|backup| {
+            !host.is_other_installation(
+                backup.identity.as_ref().and_then(|identity| identity.installation.as_deref()),
+            )
+        });
+        own.filter(|backup| !host.backups.future.contains(&backup.name))
     });
     let newest = dated.min_by_key(|backup| backup.age);
     let seconds = newest.map(|backup| backup.age);

@@ -9,6 +9,7 @@ use super::events::step_failed;
 use super::{ApplyContext, Explanation, FailedStep, FailureKind};
 use crate::event::Cause;
 use crate::host::session::Session;
+use crate::inventory::model::Transfer;
 use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::HostName;
 use crate::services::common::units;
@@ -30,8 +31,9 @@ pub(crate) async fn test_logins(
     let mut tests = Vec::new();
     for (host, session) in sessions {
         let mut jobs = plan.jobs.iter().rev().filter(|job| job.host == *host);
-        if let Some((job, index)) = jobs.find_map(|job| Some((job, job.steps.iter().rposition(may_cut_off)?)))
-        {
+        if let Some((job, index)) = jobs.find_map(|job| {
+            Some((job, job.steps.iter().rposition(|step| may_cut_off(step, context.inventory.transfer))?))
+        }) {
             tests.push(test(job, index, session, context));
         }
     }
@@ -39,11 +41,12 @@ pub(crate) async fn test_logins(
     join_all(tests).await.into_iter().flatten().collect()
 }
 
-/// Whether a step touches packages, routes or the packet filter.
-fn may_cut_off(step: &Step) -> bool {
+/// Whether a step touches packages, routes or the packet filter. A host that downloads may install curl.
+fn may_cut_off(step: &Step, transfer: Transfer) -> bool {
     let resource = step.resource.to_string();
 
     matches!(step.action, Action::Package { .. } | Action::Sysctl { .. })
+        || matches!((&step.action, transfer), (Action::Stage { .. }, Transfer::Pull))
         || !step.is_minor()
             && (resource.starts_with("network:")
                 || units::ROUTING.iter().any(|unit| resource.strip_prefix("unit:") == Some(unit.name)))

@@ -46,7 +46,14 @@ fn rules(inventory: &Inventory, host: &HostName, replica: &BTreeSet<Network>) ->
         Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(host))
     {
         let mut admitted = service.named_clients(inventory);
-        admitted.extend(replica.iter().filter(|_| inventory.kuboard.hosts.contains(host)));
+        // Its own network in any case, because it moves there before these rules change.
+        admitted.extend(
+            replica
+                .iter()
+                .copied()
+                .chain([proxy_network()])
+                .filter(|_| inventory.kuboard.hosts.contains(host)),
+        );
 
         let forwarded = forwarded.iter().filter(|list| list.service == Some(service)).map(|list| list.socket);
         for to in forward::sockets(service, inventory).into_iter().chain(forwarded) {
@@ -85,7 +92,7 @@ fn script(rules: &[Rule], loopback_port: Option<u16>) -> Result<Content, RenderE
 pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     requests.files.extend([SCRIPT, OUTGOING.file].map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.insert(OUTGOING.name.to_owned(), Vec::new());
-    let rules = rules(inventory, host, &[proxy_network()].into());
+    let rules = rules(inventory, host, &BTreeSet::new());
     if rules.is_empty() {
         return;
     }
@@ -193,9 +200,7 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     }
 
     let script = script(&rules, loopback_port)?;
-    if loopback_port.is_some() {
-        provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
-    }
+    provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
     recovery::write(job, SCRIPT, script);
     recovery::write(job, OUTGOING.file, render(OUTGOING.template, &context! { script => SCRIPT })?);
     job.enabled(OUTGOING.name);
@@ -220,18 +225,20 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     Ok(())
 }
 
-/// Every host with NAT has a packet filter, but another one may not. Only a run that changes the rules asks for the package.
+/// Every host with NAT has iptables or nftables, but firewalld deletes the rules of iptables at each reload. Only a run that changes the
+/// rules asks for the package, because that takes seconds.
 fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_change: bool) {
-    if observed.has_package("nftables")
-        || observed.has_package("iptables")
-        || job.inventory().kuboard.hosts.contains(job.host_name())
-    {
+    let (inventory, host) = (job.inventory(), job.host_name());
+    let has_iptables = observed.has_package("iptables") || inventory.kuboard.hosts.contains(host);
+    let is_open = loopback_port(inventory, host).is_some() && !has_iptables;
+    let has_firewalld = observed.system.firewall.as_deref() == Some("firewalld");
+    if observed.has_package("nftables") || !(is_open || has_firewalld) {
         return;
     }
 
     if rules_change && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown) {
-        job.packages(&["nftables"], "only root may reach etcd without a certificate");
-    } else {
+        job.packages(&["nftables"], "for the rules that keep others from etcd and QuestDB");
+    } else if is_open {
         let message = "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.";
         let hint = format!("install one of them:\n  {}", observed.system.install_command("nftables"));
         job.find(Severity::Warning, OPEN, message.to_owned(), hint);

@@ -60,8 +60,8 @@ bundle() {
 	done
 	mkdir "$new/secrets"
 	for secret in "$state"/secrets/*; do
-		[ -f "$secret" ] || continue
 		id=${secret##*/}
+		[ -f "$secret" ] && is_own_name secrets "$id" || continue
 		# The passwords for other places must disappear from this host with `backup.copy_to`.
 		if [ "$id" != rclone-config ]; then cp "$secret" "$new/secrets/${id#copy.}"; fi
 	done

@@ -52,6 +52,7 @@ fn read(output: &str, facts: &mut HostFacts) {
         copy_failure: failure("copy-failed"),
         audit_log: directories("audit-log/")
             .into_iter()
+            .filter(|(_, lines)| !facts.is_other_installation(lines.get("installation").copied()))
             .filter_map(|(name, lines)| audit_log(name, lines, now))
             .collect(),
         audit_log_failure: failure("audit-log/failed"),

@@ -27,12 +27,6 @@ const POLICY: Duration = Duration::from_mins(5);
 
 /// Adds what to observe.
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
-    let procedure = Procedure::new("system.client", "ssh_client\n", []);
-    let parse = |output: &str, facts: &mut HostFacts| {
-        facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical())
-    };
-    requests.probes.push(Probe { procedure, limit: None, parse });
-
     if runs_haproxy(inventory, host) || Service::LoadBalancer.hosts(inventory).contains(host) {
         let args = [("boolean", HAPROXY_BOOLEAN.to_owned())];
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);
@@ -43,6 +37,12 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read });
     }
     if Service::Kuboard.hosts(inventory).contains(host) {
+        let procedure = Procedure::new("system.client", "ssh_client\n", []);
+        let parse = |output: &str, facts: &mut HostFacts| {
+            facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical())
+        };
+        requests.probes.push(Probe { procedure, limit: None, parse });
+
         let procedure = Procedure::new("system.docker", include_str!("docker.sh"), []);
         requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read });
     }

@@ -5,6 +5,12 @@ remove_created_directories() {
 	done
 }
 
+# unpacked DIRECTORY : prints the paths that came from its archive. Format 3 has no list, so there the directory must be unchanged.
+unpacked() {
+	created unpacked | grep -F "$1/" && return 0
+	case $(recorded "install $1") in *" $(tree_stamp "$1")") find "$1/" ;; esac
+}
+
 # data_directories SERVICE DIRECTORY : prints it, and those that the service had before its data was moved.
 data_directories() {
 	{ created directory && created taken; } | while read -r former _; do

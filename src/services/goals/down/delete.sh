@@ -6,7 +6,8 @@ give_back() {
 
 	before=$(created taken | awk -v path="$1" '$1 == path { print $2, $3; exit }')
 	[ -z "$before" ] || { chown "${before% *}" "$1" && chmod "00${before#* }" "$1"; }
-	[ "$2" = root ] || [ "$(stat -c %U "$1")" != "$2" ] || chown root:root "$1"
+	# A user without files is deleted next.
+	if [ "$2" != root ] && [ "$(find "$1" -xdev -user "$2" | head -n 2)" = "$1" ]; then chown root:root "$1"; fi
 }
 
 # delete_user NAME HOME : deletes a system user, if its entry is the one that kuboard-ha creates and it runs nothing.

@@ -32,6 +32,11 @@ done
 entries foreign state "$STATE" | stays
 for kind in secrets history stage; do entries foreign "$kind" "$STATE/$kind" | stays; done
 
+sed -n 's/^install \([^ ]*\) .*/\1/p' "$STATE/manifest" | while read -r directory; do
+	except=$(unpacked "$directory")
+	find "$directory/" | stays
+done
+
 # What an adoption has left. Format 3 has no record of the old audit log.
 for path in /etc/*.before-kuboard-ha* /etc/*/*.before-kuboard-ha* /etc/systemd/system/*.before-kuboard-ha* \
 	/usr/local/bin/*.before-kuboard-ha* /root/.questdb $(created left); do

@@ -87,7 +87,8 @@ fn remove_programs(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     let installed = observed.manifest.keys().filter_map(|entry| entry.strip_prefix("install "));
     for directory in installed.filter(|directory| !stays(inventory, observed, directory)) {
         let args = [("directory", directory.to_owned()), (TITLE, format!("delete {directory}"))];
-        let procedure = Procedure::new(PROGRAMS, include_str!("programs.sh"), args);
+        let procedure =
+            Procedure::new(PROGRAMS, concat!(include_str!("created.sh"), include_str!("programs.sh")), args);
         job.call(ResourceId::new("directory", directory), procedure, reason(), Risk::Replace, LIMIT);
     }
 }
