@@ -111,3 +111,22 @@ fn file_that_is_no_saved_plan_is_a_usage_error() {
     pipeline.run(&["plan", "--out", "inventory.yaml"], 2);
     pipeline.run(&SAVE, 2);
 }
+
+#[test]
+fn no_form_of_a_plan_shows_a_token_of_the_inventory() {
+    let pipeline = Pipeline::new();
+    let path = pipeline.path("inventory.yaml");
+    let text = fs::read_to_string(&path).unwrap().replacen(
+        "\nkuboard:\n",
+        "\nkuboard:\n  env: { X_TOKEN: poison }\n",
+        1,
+    );
+    fs::write(path, text).unwrap();
+
+    for form in
+        [&["plan", "--diff"][..], &["plan", "--script", "node-1"], &["plan", "-o", "json"], &["check"]]
+    {
+        let printed = pipeline.run(form, 0);
+        assert!(printed.contains("X_TOKEN") && !printed.contains("poison"), "{printed}");
+    }
+}

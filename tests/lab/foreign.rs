@@ -66,7 +66,7 @@ fn refused(lab: &Lab) {
         "/etc/haproxy/haproxy.cfg exists, but kuboard-ha did not write it",
         "kuboard-ha did not create the container kuboard (image eipwork/kuboard:v3.5.2.9)",
         "is already used by the container shop",
-        "/var/lib/kuboard belongs to ops:ops",
+        "/var/lib/kuboard contains files that kuboard-ha did not create",
         "contains a database of root:root (format 426.427) that kuboard-ha did not create",
         "nothing was changed",
     ] {
@@ -93,7 +93,10 @@ fn built(lab: &Lab) {
     run_hint("lb-1", "file.foreign", "lb-1");
     run_hint("kuboard-1", "kuboard.foreign-container", "kuboard-1");
     run_hint("kuboard-2", "port.taken", "kuboard-2");
-    run_hint("kuboard-2", "kuboard.foreign-folder", "kuboard-2");
+    assert!(
+        command(&check, "kuboard.foreign-folder", "kuboard-2").contains("data_dir: /var/lib/kuboard/kuboard")
+    );
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  data_dir: /var/lib/kuboard/kuboard\n");
     run_hint("questdb", "questdb.foreign-data", "questdb");
     lab.exec("other", "ip addr del 10.99.33.20/24 dev eth0");
     let forget = &commands(&check, "vip.taken", None)[0];

@@ -48,6 +48,7 @@ mod logs;
 mod members;
 mod migration;
 mod monitoring;
+mod neighbours;
 mod net;
 mod off_site;
 mod offline;

@@ -8,6 +8,8 @@ use crate::checks::converged;
 use crate::course::Course;
 use crate::docker_archive::ARCH;
 use crate::lab::{Image, Lab};
+use crate::load::{kill_up, up_while_users_log_in};
+use crate::neighbours::{files, follow_hints, reach};
 use crate::poll::LIMIT;
 use crate::writer::{Watch, Writer};
 use crate::{client_certificate, cold};
@@ -42,6 +44,52 @@ fn cluster_of_format_3_keeps_working() {
     let bundle = file.to_str().unwrap();
     lab.run_binary(&released, &["bundle", "--to", bundle, "--arch", ARCH]).exits(0);
     continue_cluster(&lab, &released, &["up", "--bundle", bundle]);
+}
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_3_closes_its_ports_and_harms_no_neighbour() {
+    let released = build_released("f350ef61");
+    let lab =
+        Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| text + "backup: { audit_log: true }\n");
+    lab.exec_all(lab.hosts.keys(), "mkdir -p /mnt/store /var/lib/kuboard-ha/kuboard && ln -s /mnt/store /var/lib/kuboard-ha/kuboard/backups");
+    lab.run_binary(&released, &["up"]).exits(0);
+    lab.run_binary(&released, &["backup"]).exits(0);
+
+    let mut course = Course::new(&lab);
+    course.must("a plan of the released version replaces the replicas", |lab| {
+        let file = lab.file("plan.json");
+        lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
+        lab.run_binary(&released, &["plan", "--out", file.to_str().unwrap()]).exits(0);
+        lab.run(&["up", "--plan", file.to_str().unwrap()]).exits(0);
+    });
+    files::plant(&lab, "beside");
+    course.must("a rolling update closes the ports, except behind a firewall", close_ports);
+    files::scenarios(&mut course);
+    course.end();
+}
+
+fn close_ports(lab: &Lab) {
+    reach::start_neighbours(lab, "node-2");
+    reach::connect(lab, "node-2", "nsenter --net=/run/netns/pod", lab.address("node-1"));
+    lab.run(&["up"]).exits(5).says("10.244.0.2");
+    lab.exec("node-2", "systemctl stop client");
+
+    let firewall = "INPUT -s 169.254.0.0/16 -j DROP";
+    lab.exec("node-3", &format!("iptables -A {firewall}"));
+    kill_up(lab, "kuboard.test-network", 1);
+    up_while_users_log_in(lab).exits(0).says("blocked by a firewall");
+    converged(lab);
+    reach::await_closed(lab, "node-2");
+
+    lab.exec("node-3", &format!("iptables -D {firewall}"));
+    assert_eq!(follow_hints(lab, "etcd.open-on-host", 0), 1);
+    lab.hosts_do("kill", &["node-2"]);
+    lab.run(&["up", "--without", "node-2"]).exits(0);
+    lab.revive();
+    lab.up();
+    reach::start_neighbours(lab, "node-3");
+    reach::await_closed(lab, "node-3");
 }
 
 fn boot() -> Lab {

@@ -40,7 +40,7 @@ const PASTS: [(&str, &str); 5] = [
     (
         "etcd5",
         r#"echo DOCKER_HOST=unix:///run/other.sock >>/etc/environment
-        chmod o+x /var/lib/docker; mkdir -p /etc/docker; echo '{"bridge": "none", "data-root": "/var/lib/docker/moved", "userns-remap": "default",
+        chmod o+x /var/lib/docker; mkdir -p /etc/docker; echo '{"bridge": "none", "iptables": false, "data-root": "/var/lib/docker/moved", "userns-remap": "default",
         "userland-proxy": false, "icc": false, "log-driver": "journald",
         "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 100, "Hard": 200}}}' >/etc/docker/daemon.json"#,
     ),

@@ -110,6 +110,7 @@ fn blocked(lab: &Lab) {
         let by_hand = commands(hint(&check, RHEL, "package.unavailable", program))[0];
         lab.exec(RHEL, &format!("cd /srv/downloads/usr/bin && {by_hand}"));
     }
+    lab.exec(RHEL, commands(hint(&check, RHEL, "package.breaks-sshd", "keepalived"))[0]);
     lab.exec(KUBERNETES, &commands(hint(&check, KUBERNETES, "firewall.ports", "firewalld")).join("\n"));
     let check = lab.run(&["check", "-o", "json"]).exits(0).document();
     hint(&check, RHEL, "docker.archive", "Docker 18.09.0 is too old");
@@ -130,7 +131,10 @@ fn build(lab: &Lab) {
     assert_eq!(runtime(lab), before);
     assert_eq!(lab.exec(KUBERNETES, "ctr -n moby containers ls -q"), "");
     lab.exec(UBUNTU, "dpkg -s docker.io && test ! -e /opt/kuboard-ha/docker");
-    lab.exec(RHEL, "rpm -q haproxy keepalived tar nftables iptables && ! rpm -q docker-engine");
+    lab.exec(
+        RHEL,
+        "rpm -q haproxy keepalived tar nftables iptables-nft openssh-server-8.7.2 && ! rpm -q docker-engine",
+    );
     lab.exec(RHEL, "grep -q 'http-request redirect location' /etc/haproxy/haproxy.cfg");
     lab.exec(UBUNTU, "grep -q retry-on /etc/haproxy/haproxy.cfg");
     for host in lab.hosts.keys() {
@@ -152,6 +156,7 @@ fn filtered(lab: &Lab) {
         lab.exec(KUBERNETES, &format!("ip address add {address}; {curl}; ip address del {address}")) == "1"
     };
     assert_eq!([2379, 2380, 8812].map(is_open), [false; 3]);
+    lab.exec(KUBERNETES, "firewall-cmd --reload && nft list table inet kuboard_ha_outgoing");
     lab.exec(RHEL, "nft delete table inet kuboard_ha");
     assert_eq!([2379, 8812].map(is_open), [true; 2]);
     lab.run(&["status"]).says("anyone can connect to the services on node-1");

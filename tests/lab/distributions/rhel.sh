@@ -82,10 +82,16 @@ systemctl disable --now haproxy keepalived
 use_dnf
 mv /usr/sbin/iptables /usr/sbin/nft /srv/programs/
 package haproxy 1.8.27 /usr/sbin/haproxy
-package keepalived 2.0.10 /usr/sbin/keepalived
+package openssl-libs 3.0.1 /usr/lib/libssl-imitation
+package openssh-server 8.7.1 /usr/lib/sshd-imitation
+dnf -qy install openssl-libs openssh-server
+package openssl-libs 3.2.2 /usr/lib/libssl-imitation
+package openssh-server 8.7.2 /usr/lib/sshd-imitation
+package keepalived 2.0.10 /usr/sbin/keepalived 'Requires: openssl-libs >= 3.2'
 package tar 1.30 /usr/bin/tar
 package nftables 1.0.4 /usr/sbin/nft
-package iptables 1.8.5 /usr/sbin/iptables
+package iptables-nft 1.8.5 /usr/sbin/iptables 'Provides: iptables'
+package iptables-legacy 1.8.6 /usr/sbin/iptables 'Provides: iptables'
 echo 'echo Docker version 18.09.0, build 172f8da' | script /srv/programs/docker
 package docker-engine 18.09.0 /usr/bin/docker
 imitate_selinux

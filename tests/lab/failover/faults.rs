@@ -128,7 +128,10 @@ pub const FAULTS: [Fault; 13] = [
     fault(
         "the replica is cut off from etcd",
         &[Role::Follower],
-        Cause::Drops(&["PREROUTING -t mangle -i docker0 -p tcp --dport 2379", "INPUT -p tcp --dport 2479"]),
+        Cause::Drops(&[
+            "PREROUTING -t mangle -i br-kuboard -p tcp --dport 2379",
+            "INPUT -p tcp --dport 2479",
+        ]),
     ),
     fault(
         "the replica is frozen",

@@ -1,0 +1,53 @@
+//! Hosts that do other work: their files stay, their containers reach neither etcd nor QuestDB, and their administrator stays in.
+
+pub mod files;
+pub mod reach;
+mod way_in;
+
+use crate::checks::converged;
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn others_are_neither_harmed_nor_admitted() {
+    let lab = Lab::boot("neighbours", "10.99.78", Image::Full, "three", |text| {
+        text.replace("clients: [10.99.78.1]", "clients: [10.99.78.1, 10.99.78.97]")
+            + "  forward: { 12379: [\"node-1:2379\"] }\nmonitoring: { from: [10.99.78.98] }\nbackup: { audit_log: true }\n"
+    });
+    files::plant(&lab, "before");
+
+    let mut course = Course::new(&lab);
+    course.early("a data directory with files of others is refused", files::shared_directories);
+    course.must("Docker does not take the route to the administrator", way_in::bridge);
+    course.must("up builds the cluster after the hints", |lab| {
+        lab.up();
+        assert!(
+            !lab.status()["backups"].to_string().contains("20200913"),
+            "the backup of another installation counts"
+        );
+        converged(lab);
+    });
+    course.step("up fails if no new login works", way_in::new_login);
+    course.step("the table of ports in docs/security.md is true", reach::table);
+    course.step("the ports stay closed after flushed rules, a restart of Docker and a reboot", reach::lasts);
+    course.step("a container is named before it loses access", reach::admitted_container);
+    course.step("a public password of admin gets a warning", reach::public_password);
+    course.step("with TLS, only root needs no certificate", reach::loopback);
+    files::scenarios(&mut course);
+    course.end();
+}
+
+/// Runs the commands in the hints of the findings with this code, each on its host. Returns their number.
+pub fn follow_hints(lab: &Lab, code: &str, exit: i32) -> usize {
+    let check = lab.run(&["check", "-o", "json"]).exits(exit).document();
+    let findings: Vec<_> =
+        check["findings"].as_array().unwrap().iter().filter(|found| found["code"] == code).collect();
+
+    for found in &findings {
+        let commands: Vec<&str> =
+            found["hint"].as_str().unwrap().lines().filter(|line| line.starts_with("  ")).collect();
+        lab.exec(found["host"].as_str().unwrap(), &commands.join(" && "));
+    }
+    findings.len()
+}
