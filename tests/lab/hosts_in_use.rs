@@ -32,10 +32,7 @@ fn five_members_with_sudo_and_tls() {
     lab.inventory.use_etcd_3_6();
     let mut course = Course::new(&lab);
     course.must("create a certificate", certificate);
-    course.must(
-        "check prints the commands for closed directories and Docker's network",
-        used_hosts::check_prints_the_commands,
-    );
+    course.must("check prints the commands for closed directories", used_hosts::check_prints_the_commands);
     course.early("proxy ARP of the gateway does not make the address taken", used_hosts::proxy_arp);
     course.must("up builds the cluster", build);
     course.step(

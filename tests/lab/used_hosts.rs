@@ -40,9 +40,10 @@ const PASTS: [(&str, &str); 5] = [
     (
         "etcd5",
         r#"echo DOCKER_HOST=unix:///run/other.sock >>/etc/environment
-        chmod o+x /var/lib/docker; mkdir -p /etc/docker; echo '{"bridge": "none", "iptables": false, "data-root": "/var/lib/docker/moved", "userns-remap": "default",
+        chmod o+x /var/lib/docker; mkdir -p /etc/docker; echo '{"bridge": "none", "data-root": "/var/lib/docker/moved", "userns-remap": "default",
         "userland-proxy": false, "icc": false, "log-driver": "journald",
-        "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 100, "Hard": 200}}}' >/etc/docker/daemon.json"#,
+        "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 100, "Hard": 200}}}' >/etc/docker/daemon.json
+        systemctl restart docker"#,
     ),
 ];
 
@@ -71,9 +72,7 @@ pub fn check_prints_the_commands(lab: &Lab) {
     blocked.sort();
     let closed =
         ["etcd1", "etcd2", "etcd3", "etcd4", "etcd4", "etcd5"].map(|host| format!("{host} path.closed"));
-    let mut expected = closed.to_vec();
-    expected.insert(5, "etcd5 docker.network".to_owned());
-    assert_eq!(blocked, expected);
+    assert_eq!(blocked, closed);
 }
 
 /// A router answers ARP requests for the floating address. That is a conflict only until it is the gateway of the balancers.
