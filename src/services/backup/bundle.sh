@@ -61,7 +61,7 @@ bundle() {
 	mkdir "$new/secrets"
 	for secret in "$state"/secrets/*; do
 		id=${secret##*/}
-		[ -f "$secret" ] && is_own_name secrets "$id" || continue
+		if [ ! -f "$secret" ] || ! is_own_name secrets "$id"; then continue; fi
 		# The passwords for other places must disappear from this host with `backup.copy_to`.
 		if [ "$id" != rclone-config ]; then cp "$secret" "$new/secrets/${id#copy.}"; fi
 	done

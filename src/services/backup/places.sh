@@ -1,10 +1,10 @@
 # Others may share the directory $backups, so only backups and one work directory are in it. Locks and reports are in $notes.
 STATE=$state
 
-# find_places: sets $work, $new and $notes.
+# find_places: sets $work and $notes.
 find_places() {
 	work=$(work_directory "$backups") || fail "cannot write to $state"
-	new=$work/new notes=$state/backup-state/${backups##*/}
+	notes=$state/backup-state/${backups##*/}
 	[ ! -d "$notes" ] || return 0
 
 	mkdir -p "$notes"

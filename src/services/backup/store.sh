@@ -1,8 +1,9 @@
 # info KEY NAME: a value from the description of a backup.
 info() { sed -n "s/^$1 //p" "$backups/$2/info"; }
 
-# Takes the lock, and cleans up after a run that was killed.
+# Sets $new, takes the lock, and cleans up after a run that was killed.
 open_store() {
+	new=$work/new
 	lock "$notes/lock" 600
 	mkdir -p "$work"
 	# Formats 2 and 3 had no work directory.

@@ -51,7 +51,9 @@ impl DataDirectory<'_> {
             return;
         };
         let is_in_use = self.is_in_use || found.owner == self.owner && *service != Service::Kuboard;
-        if is_in_use && found.mode == self.mode && found.owner == self.owner {
+        // Earlier versions took over shared directories, such as `/data`.
+        let seems_dedicated = path.contains(service.section());
+        if is_in_use && seems_dedicated && found.mode == self.mode && found.owner == self.owner {
             return;
         }
 
@@ -60,7 +62,7 @@ impl DataDirectory<'_> {
         let (severity, consequence) = if is_in_use {
             (
                 Severity::Warning,
-                format!("{title} can reach them. The owner and the mode of the directory stay as they are"),
+                format!("{title} uses the whole directory, and its owner and mode stay as they are"),
             )
         } else {
             (

@@ -140,7 +140,8 @@ mod tests {
         );
         check(
             |inventory| {
-                inventory.hosts.values_mut().next().unwrap().ssh.proxy_jump = Some("ops@172.17.3.4:22".into())
+                inventory.hosts.values_mut().next().unwrap().ssh.proxy_jump =
+                    Some("ops@172.17.3.4:22".into());
             },
             Some(Severity::Warning),
         );

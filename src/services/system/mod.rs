@@ -39,7 +39,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     if Service::Kuboard.hosts(inventory).contains(host) {
         let procedure = Procedure::new("system.client", "ssh_client\n", []);
         let parse = |output: &str, facts: &mut HostFacts| {
-            facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical())
+            facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical());
         };
         requests.probes.push(Probe { procedure, limit: None, parse });
 

@@ -228,18 +228,18 @@ fn failed_check_keeps_the_old_file() {
 #[test]
 fn secrets_are_escaped_for_urls_and_systemd() {
     in_every_shell(|scratch| {
-        scratch.secret("p", "a/b:c@d?e#f%g h~i.j_k-l0é\"\\$`'");
+        scratch.secret("env.P", "a/b:c@d?e#f%g h~i.j_k-l0é\"\\$`'");
         assert_eq!(
-            scratch.run("secret_url p").unwrap(),
+            scratch.run("secret_url env.P").unwrap(),
             "a%2fb%3ac%40d%3fe%23f%25g%20h~i.j_k-l0%c3%a9%22%5c%24%60%27"
         );
         assert_eq!(
-            scratch.run("secret_systemd_env p").unwrap(),
+            scratch.run("secret_systemd_env env.P").unwrap(),
             "\"a/b:c@d?e#f%g h~i.j_k-l0é\\\"\\\\\\$\\`'\""
         );
         let (id, requests) =
-            (SecretId::new("p"), FactRequests { links: ["/".into()].into(), ..FactRequests::default() });
-        let print = scratch.run("fingerprint p").unwrap();
+            (SecretId::new("env.P"), FactRequests { links: ["/".into()].into(), ..FactRequests::default() });
+        let print = scratch.run("fingerprint env.P").unwrap();
         assert_eq!(scratch.observe(&requests).secrets[&id].as_str(), print.trim());
         let value = Secret::new("a/b:c@d?e#f%g h~i.j_k-l0é\"\\$`'".to_owned());
         assert_eq!(Fingerprint::of("c", &id, &value).as_str(), print.trim());
