@@ -80,7 +80,7 @@ delete_own() {
 }
 
 # has_private_backups : whether the directory of the backups is neither a link nor a mount, which others may share.
-has_private_backups() { [ ! -L "$STATE/backups" ] && ! mountpoint -q "$STATE/backups"; }
+has_private_backups() { [ ! -L "$STATE/backups" ] && [ ! -L "$STATE/backups/audit-log" ] && ! mountpoint -q "$STATE/backups"; }
 
 # is_own_backup DIRECTORY : whether this installation took or imported it. Format 2 has no id.
 is_own_backup() {

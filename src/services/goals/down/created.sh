@@ -11,8 +11,8 @@ unpacked() {
 	case $(recorded "install $1") in *" $(tree_stamp "$1")") find "$1/" ;; esac
 }
 
-# data_directories SERVICE DIRECTORY : prints it, and those that the service had before its data was moved.
-data_directories() {
+# former_directories SERVICE DIRECTORY : prints those that the service had before its data was moved to DIRECTORY.
+former_directories() {
 	{ created directory && created taken; } | while read -r former _; do
 		case $1 in
 		kuboard) [ -e "$former/kuboard_agent_key" ] ;;
@@ -20,6 +20,13 @@ data_directories() {
 		esac || continue
 		[ "$former" = "$2" ] || printf '%s\n' "$former"
 	done | sort -u
+}
+
+# data_directories SERVICE DIRECTORY : prints it, and the former ones without a database. Another installation may use the others now.
+data_directories() {
+	for former in $(former_directories "$@"); do
+		[ -e "$former/member" ] || [ -e "$former/db" ] || printf '%s\n' "$former"
+	done
 	printf '%s\n' "$2"
 }
 

@@ -1,7 +1,6 @@
 # Deletes the data of one service, and its user. Arguments: service, directory, user (may be empty).
 case $directory in /?*) ;; *) fail "the data directory of $service is not an absolute path: $directory" ;; esac
-# Only for its present directory is it known that etcd's data belongs to this cluster.
-[ "$service" = etcd ] && directories=$directory || directories=$(data_directories "$service" "$directory")
+directories=$(data_directories "$service" "$directory")
 for directory in $directories; do
 	delete_own "$service" "$directory"
 	give_back "$directory" "${user:-root}"

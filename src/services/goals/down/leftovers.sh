@@ -13,16 +13,17 @@ list() {
 	done
 }
 
-except=
-if [ -n "$(recorded 'etcd cluster-id')$(recorded 'etcd bootstrap')" ]; then
-	list etcd "$etcd_dir"
-	data_directories etcd "$etcd_dir" | grep -vxF "$etcd_dir" | stays
-fi
-if [ -e "$STATE/secrets/agent-key" ]; then
-	for directory in $(data_directories kuboard "$kuboard_dir"); do list kuboard "$directory"; done
-fi
+# list_data SERVICE DIRECTORY
+list_data() {
+	except=$(data_directories "$@")
+	for directory in $except; do list "$1" "$directory"; done
+	former_directories "$@" | stays
+}
+
+[ -z "$(recorded 'etcd cluster-id')$(recorded 'etcd bootstrap')" ] || list_data etcd "$etcd_dir"
+[ ! -e "$STATE/secrets/agent-key" ] || list_data kuboard "$kuboard_dir"
 directory=$(recorded 'questdb claimed')
-for directory in ${directory:+$(data_directories questdb "$directory")}; do list questdb "$directory"; done
+[ -z "$directory" ] || list_data questdb "$directory"
 
 backups=$(readlink -f "$STATE/backups")
 for directory in "$backups" "$backups/audit-log"; do

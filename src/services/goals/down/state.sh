@@ -8,7 +8,11 @@ for backups in "$STATE/backups/audit-log" "$STATE/backups"; do
 done
 [ ! -L "$STATE/backups" ] || rm -f "$STATE/backups"
 
-created taken | while read -r directory _; do give_back "$directory" root; done
+created taken | while read -r directory _; do
+	give_back "$directory" root
+	# A first `up` may have ended before the service had data.
+	if [ -d "$directory" ] && [ -z "$(ls -A "$directory")" ]; then give_back "$directory" etcd && give_back "$directory" questdb; fi
+done
 remove_created_directories
 for user in $users; do
 	[ -e "${user#*=}" ] || delete_user "${user%%=*}" "${user#*=}"
