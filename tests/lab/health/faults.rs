@@ -133,8 +133,8 @@ pub const FAULTS: [Fault; 26] = [
     Fault {
         name: "a container has no network",
         host: "node-3",
-        apply: "docker network disconnect bridge kuboard",
-        undo: "docker network connect bridge kuboard; docker restart kuboard",
+        apply: "docker network disconnect kuboard-etcd kuboard",
+        undo: "docker network connect kuboard-etcd kuboard; docker restart kuboard",
         harm: Harm::Users,
         words: &["Kuboard"],
         repair: Repair::Undo,
