@@ -363,6 +363,21 @@ fn docker_is_installed_unless_the_inventory_expects_it() {
 }
 
 #[test]
+fn image_archive_does_not_wait_for_docker() {
+    let archive =
+        serde_json::json!({ "url": "http://mirror/image.tar", "sha256": { "amd64": "a".repeat(64) } });
+    let change = serde_json::json!({ "kuboard": { "image_archive": archive } });
+    let inventory = world::changed_inventory(Path::new("inventories/manual.yaml"), &change);
+    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+
+    let transfer = job(&planning, "kuboard.stage@kuboard-1");
+    assert!(!before(&planning, transfer).contains("kuboard.docker@kuboard-1"));
+    let image = job(&planning, "kuboard.image@kuboard-1");
+    assert_eq!(actions(image), ["image"]);
+    assert!(image.after.contains(&transfer.id));
+}
+
+#[test]
 fn running_docker_needs_no_precondition() {
     let mut inventory = manual();
     inventory.kuboard.docker = Packages::Present;

@@ -157,10 +157,21 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     let image = &inventory.kuboard.image;
     let docker_was_stopped = was_stopped(builder, host);
     let served = builder.observed.host(host).is_some_and(|observed| observed.manifest.contains_key(SERVED));
-    let digest =
-        digest_in_use(builder, builder.observed.host(host).and_then(|observed| observed.system.arch));
+    let observed = builder.observed.host(host);
+    let arch = observed.and_then(|observed| observed.system.arch);
+    let digest = digest_in_use(builder, arch);
+    let archive = arch.and_then(|arch| image_artifact(&inventory.kuboard, arch));
+
+    // The archive is transferred while Docker is being installed.
+    let lacks_docker = observed.is_some_and(|observed| observed.docker == Observed::Known(None));
+    let staged = archive.iter().flatten().find(|_| lacks_docker).map(|artifact| {
+        let mut job = builder.installation("kuboard.stage", STAGE, host);
+        job.stage_artifact(artifact);
+        job.done()
+    });
+
     let mut job = builder.installation(IMAGE_JOB, STAGE, host);
-    job.after(before);
+    job.after(before).after(&staged);
     let here = job
         .host()
         .and_then(|host| host.docker.known()?.as_ref())
@@ -171,8 +182,6 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     if docker_was_stopped {
         guard(&mut job);
     }
-    let arch = job.host().and_then(|host| host.system.arch);
-    let archive = arch.and_then(|arch| image_artifact(&inventory.kuboard, arch));
     let source = match archive {
         Some(Ok(artifact)) => {
             job.stage_artifact(&artifact);
