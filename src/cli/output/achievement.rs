@@ -1,7 +1,7 @@
 //! What a job has achieved when it ends: `etcd 3.5.6 installed`.
 
 use crate::language::{choose, is_chinese, tr};
-use crate::plan::model::{Action, ContainerChange, Job, Step, UnitChange};
+use crate::plan::model::{Action, ContainerChange, Job, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
 use crate::shell::TITLE;
 
@@ -59,8 +59,11 @@ fn by_step(step: &Step) -> String {
         Action::Container { spec, .. } => tr!("replica started with {}", "已用 {} 启动副本", spec.image),
         Action::Unit { unit, change, .. } => {
             let unit = unit.trim_end_matches(".service");
+            let started = tr!("{unit} started", "已启动 {unit}");
             match change {
-                UnitChange::Start | UnitChange::StartNoBlock => tr!("{unit} started", "已启动 {unit}"),
+                UnitChange::Start | UnitChange::StartNoBlock => started,
+                // Without a risk, it did not serve before.
+                UnitChange::Restart if step.risk == Risk::None => started,
                 UnitChange::Restart | UnitChange::RestartNoBlock => tr!("{unit} restarted", "已重启 {unit}"),
                 UnitChange::Reload => tr!("{unit} reloaded", "已重新加载 {unit}"),
                 UnitChange::Stop | UnitChange::DisableNow => tr!("{unit} stopped", "已停止 {unit}"),

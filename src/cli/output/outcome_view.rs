@@ -314,8 +314,9 @@ fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
             ),
         );
     }
-    row(&tr!("next", "下一步"), &site.command("status"));
-    text
+    // A wrapped command cannot be pasted.
+    let label = canvas.cell(Some(Tone::Strong), &tr!("next", "下一步"), wide);
+    format!("{text}  {label}  {}\n", site.command("status"))
 }
 
 /// How the administrator signs in.
