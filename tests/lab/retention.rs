@@ -10,8 +10,12 @@ const HOST: &str = "node-1";
 
 /// Returns the number of rows. Kuboard may hold the table for a moment.
 fn query(lab: &Lab, text: &str) -> usize {
+    until(text, || try_query(lab, text))
+}
+
+fn try_query(lab: &Lab, text: &str) -> Result<usize, String> {
     let password = lab.exec(HOST, "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
-    until(text, || pgwire::query(lab.address(HOST), password.trim(), text))
+    pgwire::query(lab.address(HOST), password.trim(), text)
 }
 
 fn add(lab: &Lab, days_old: u32, count: u32, event: &str) {
@@ -57,16 +61,25 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
 
 pub fn frees_full_disk(lab: &Lab) {
     add(lab, 70, 200_000, "rnd_str(1000, 1000, 0)");
+    // No reader has this partition open.
+    add(lab, 130, 1, "'unread'");
     lab.hosts_do("fill", &[HOST]);
     let check = lab.run(&["check", "-v", "-v"]);
     check.says("the largest are /var/lib/questdb");
     check.says("questdb.retention");
 
     // As people do before they read the hint.
-    lab.exec(HOST, "rm -r /var/lib/questdb/db/audit_events/$(date -u -d '120 days ago' +%F)*");
+    lab.exec(HOST, "rm -r /var/lib/questdb/db/audit_events/$(date -u -d '130 days ago' +%F)*");
+    // After this failure, QuestDB keeps a reader, and with it the files of dropped partitions.
+    let read = try_query(lab, "select max(length(event)) from audit_events");
+    assert!(read.is_err(), "{read:?}");
+    let started = || lab.exec(HOST, "systemctl show -p InvocationID questdb");
+    let before = started();
+
     lab.inventory.edit("150d", "60d");
     lab.run(&["up", "--yes"]).exits(0);
     lab.until_status("healthy with the free space", is_healthy);
+    assert_ne!(started(), before);
     assert_eq!(old_records(lab), 1);
     lab.hosts_do("free", &[HOST]);
 }
