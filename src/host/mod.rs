@@ -48,7 +48,7 @@ pub trait Transport: Send + Sync {
     /// Starts a command, and connects first if necessary.
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>>;
 
-    /// The same host without the open connection, to test a new login; `None` if there is no login.
+    /// The same host without the open connection, only to test a new login: send no secret through it. `None` if there is no login.
     fn unconnected(&self) -> Option<Box<dyn Transport>> {
         None
     }

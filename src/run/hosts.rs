@@ -15,7 +15,7 @@ use tokio::io::AsyncWrite;
 use tokio::sync::Semaphore;
 
 use super::Target;
-use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, lease, test_logins};
+use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, apply_and_log_in, lease};
 use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::disk_speed::DiskSpeed;
@@ -319,11 +319,11 @@ impl Hosts<'_> {
             sink: events,
             cancel: &options.cancel,
         };
-        let mut outcome = apply(plan, &mut self.sessions, &context).await;
-        if outcome.changed > 0 && !outcome.interrupted && self.target.goal.applies_inventory() {
-            outcome.failed.extend(test_logins(plan, &mut self.sessions, &context).await);
-        }
-        Ok(outcome)
+        Ok(if self.target.goal.applies_inventory() {
+            apply_and_log_in(plan, &mut self.sessions, &context).await
+        } else {
+            apply(plan, &mut self.sessions, &context).await
+        })
     }
 }
 

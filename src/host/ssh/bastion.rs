@@ -105,6 +105,7 @@ pub(super) fn login<'a>(jump: &'a str, before: Option<&'a str>, host: &Login<'a>
         proxy: None,
         jump: before,
         bastion: None,
+        is_public: false,
         ..host.clone()
     }
 }

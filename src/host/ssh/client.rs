@@ -52,6 +52,17 @@ impl SshClient {
         };
         cell.get_or_init(|| read_configuration(&arguments)).await.clone()
     }
+
+    /// The key exchanges that the configuration allows, with sntrup last. It costs 0.1 s of processor time, and only protects
+    /// recorded traffic against later decryption.
+    pub(super) async fn cheap_key_exchanges(&self, arguments: Vec<OsString>) -> Option<String> {
+        let text = self.configuration(arguments).await.ok()?;
+        let allowed = text.lines().find_map(|line| line.strip_prefix("kexalgorithms "))?;
+
+        let mut algorithms: Vec<&str> = allowed.split(',').collect();
+        algorithms.sort_by_key(|name| name.starts_with("sntrup"));
+        allowed.starts_with("sntrup").then(|| algorithms.join(","))
+    }
 }
 
 async fn read_configuration(arguments: &[OsString]) -> Result<String, String> {

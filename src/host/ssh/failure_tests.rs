@@ -22,6 +22,7 @@ fn read_through(log: &str, bastion: Option<&str>) -> LoginFailure {
         jump: bastion.map(|_| "b.example"),
         bastion: None,
         persist: std::time::Duration::ZERO,
+        is_public: false,
         deadlines: &Deadlines::default(),
     };
     classify(log, bastion, &LoginHints(&login))

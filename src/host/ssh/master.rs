@@ -43,6 +43,8 @@ pub(super) struct Login<'a> {
     pub(super) bastion: Option<&'a Path>,
     /// How long the connection stays open without a command, in whole seconds.
     pub(super) persist: Duration,
+    /// Whether nothing confidential will pass through the connection.
+    pub(super) is_public: bool,
     /// The time limits.
     pub(super) deadlines: &'a Deadlines,
 }
@@ -161,6 +163,11 @@ impl Login<'_> {
         ssh.args(["-o", &format!("ConnectTimeout={}", self.deadlines.accept.as_secs().max(1))]);
         ssh.arg("-S").arg(persistent.clone().unwrap_or_else(|| folder.path().join("master")));
         ssh.arg("-E").arg(&log);
+        if self.is_public
+            && let Some(algorithms) = client.cheap_key_exchanges(self.destination()).await
+        {
+            ssh.args(["-o", &format!("KexAlgorithms={algorithms}")]);
+        }
         let answer = match secret {
             None => {
                 ssh.args(["-o", "BatchMode=yes"]);

@@ -38,13 +38,14 @@ pub struct SshTransport {
     password: Option<Password>,
     client: SshClient,
     connection: Mutex<Option<Arc<Connection>>>,
+    is_public: bool,
 }
 
 impl SshTransport {
     /// Creates a host that is not connected yet. Hosts with the same `client` share the connections to bastions.
     pub fn new(name: HostName, settings: model::Ssh, password: Option<Password>, client: &SshClient) -> Self {
         let (client, connection) = (client.clone(), Mutex::default());
-        Self { name, settings, password, client, connection }
+        Self { name, settings, password, client, connection, is_public: false }
     }
 
     /// Returns the connection, and whether it is new.
@@ -76,6 +77,7 @@ impl SshTransport {
             jump: self.settings.proxy_jump.as_deref(),
             bastion: None,
             persist: self.settings.persist.unwrap_or_default(),
+            is_public: self.is_public,
             deadlines,
         }
     }
@@ -125,7 +127,9 @@ impl Transport for SshTransport {
 
     fn unconnected(&self) -> Option<Box<dyn Transport>> {
         let settings = model::Ssh { persist: None, ..self.settings.clone() };
-        Some(Box::new(Self::new(self.name.clone(), settings, self.password.clone(), &self.client)))
+        let is_public = self.password.is_none() && settings.sudo_password.is_none();
+        let new = Self::new(self.name.clone(), settings, self.password.clone(), &self.client);
+        Some(Box::new(Self { is_public, ..new }))
     }
 
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {

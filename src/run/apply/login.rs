@@ -1,16 +1,17 @@
 //! Tests a new login after steps that could cut off the administrator. An open connection survives most of these faults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{FutureExt, join_all, pending};
+use tokio::sync::watch;
 
 use super::events::step_failed;
-use super::{ApplyContext, Explanation, FailedStep, FailureKind};
-use crate::event::Cause;
+use super::{ApplyContext, ApplyOutcome, Explanation, FailedStep, FailureKind, apply};
+use crate::event::{Cause, Event, EventSink};
 use crate::host::session::Session;
 use crate::inventory::model::Transfer;
-use crate::plan::model::{Action, Job, Plan, Step};
+use crate::plan::model::{Action, Job, Plan, Step, UnitChange};
 use crate::resource::HostName;
 use crate::services::common::units;
 
@@ -22,23 +23,68 @@ journalctl -q -n 3 -o cat --since=-1min -t sshd -t sshd-session
 sshd -t
 true"#;
 
-/// Returns a failure for each host that no longer accepts a login. It belongs to the last such step there.
-pub(crate) async fn test_logins(
+/// Applies a plan, and adds a failure for each host that no longer accepts a login. It belongs to the last such step there.
+/// The logins start after the last of these steps, while the other jobs run.
+pub(crate) async fn apply_and_log_in(
     plan: &Plan,
     sessions: &mut BTreeMap<HostName, Session>,
     context: &ApplyContext<'_>,
-) -> Vec<FailedStep> {
-    let mut tests = Vec::new();
-    for (host, session) in sessions {
-        let mut jobs = plan.jobs.iter().rev().filter(|job| job.host == *host);
-        if let Some((job, index)) = jobs.find_map(|job| {
-            Some((job, job.steps.iter().rposition(|step| may_cut_off(step, context.inventory.transfer))?))
-        }) {
-            tests.push(test(job, index, session, context));
+) -> ApplyOutcome {
+    let (mut jobs, mut last_steps) = (BTreeSet::new(), BTreeMap::new());
+    for job in &plan.jobs {
+        if let Some(index) = job.steps.iter().rposition(|step| may_cut_off(step, context.inventory.transfer))
+        {
+            jobs.insert(job.id.to_string());
+            last_steps.insert(job.host.clone(), (job, index));
+        } else if comes_first(job) {
+            jobs.insert(job.id.to_string());
         }
     }
 
-    join_all(tests).await.into_iter().flatten().collect()
+    let sink = &Countdown { unfinished: watch::Sender::new(jobs), next: context.sink };
+    let mut logins = BTreeMap::new();
+    for host in last_steps.keys() {
+        let login = async move {
+            let _ = sink.unfinished.subscribe().wait_for(BTreeSet::is_empty).await;
+            context.fleet.test_login(host).await.err().map(|error| error.message)
+        };
+        logins.insert(host, login.boxed().shared());
+    }
+
+    let counting = ApplyContext { sink, ..*context };
+    let mut outcome = tokio::select! {
+        outcome = apply(plan, sessions, &counting) => outcome,
+        never = join_all(logins.values().cloned()).then(|_| pending()) => never,
+    };
+    if outcome.changed == 0 || outcome.interrupted {
+        return outcome;
+    }
+
+    // A job that has failed may have done the harm too.
+    sink.unfinished.send_modify(BTreeSet::clear);
+    let mut tests = Vec::new();
+    for (host, open) in sessions {
+        if let Some((login, &(job, index))) = logins.remove(host).zip(last_steps.get(host)) {
+            tests.push(async move { locked_out(job, index, &login.await?, open, context).await });
+        }
+    }
+    outcome.failed.extend(join_all(tests).await.into_iter().flatten());
+    outcome
+}
+
+/// Passes events on, and crosses off the jobs that have finished.
+struct Countdown<'a> {
+    unfinished: watch::Sender<BTreeSet<String>>,
+    next: &'a dyn EventSink,
+}
+
+impl EventSink for Countdown<'_> {
+    fn emit(&self, event: Event) {
+        if let Event::JobFinished { job, .. } = &event {
+            self.unfinished.send_if_modified(|jobs| jobs.remove(job));
+        }
+        self.next.emit(event);
+    }
 }
 
 /// Whether a step touches packages, routes or the packet filter. A host that downloads may install curl.
@@ -52,8 +98,27 @@ fn may_cut_off(step: &Step, transfer: Transfer) -> bool {
                 || units::ROUTING.iter().any(|unit| resource.strip_prefix("unit:") == Some(unit.name)))
 }
 
-async fn test(job: &Job, index: usize, open: &mut Session, context: &ApplyContext<'_>) -> Option<FailedStep> {
-    let error = context.fleet.test_login(&job.host).await.err()?;
+/// Whether the logins wait for a job. Keepalived adds its address some seconds after its start, and a service that starts needs all
+/// processor time.
+fn comes_first(job: &Job) -> bool {
+    let awaits_start = |pair: &[Step]| {
+        matches!(
+            (&pair[0].action, &pair[1].action),
+            (Action::Unit { change: UnitChange::Start, .. }, Action::Await(_))
+        )
+    };
+
+    job.steps.windows(2).any(awaits_start)
+        || job.steps.iter().any(|step| step.resource.to_string().starts_with("vip:"))
+}
+
+async fn locked_out(
+    job: &Job,
+    index: usize,
+    error: &str,
+    open: &mut Session,
+    context: &ApplyContext<'_>,
+) -> Option<FailedStep> {
     let evidence = open.gather(EVIDENCE, LIMIT).await.map(|answer| answer.text).unwrap_or_default();
 
     let cause = Cause::new(
@@ -65,7 +130,7 @@ async fn test(job: &Job, index: usize, open: &mut Session, context: &ApplyContex
     step_failed(
         job,
         index,
-        format!("a new login fails: {}", error.message),
+        format!("a new login fails: {error}"),
         &evidence,
         explanation,
         FailureKind::GaveUp,

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use futures::future::BoxFuture;
 
 pub use self::lease::{LeaseError, lease};
-pub(crate) use self::login::test_logins;
+pub(crate) use self::login::apply_and_log_in;
 pub use self::run::{ApplyContext, apply};
 use super::outcome::ReplanReason;
 use crate::artifact;

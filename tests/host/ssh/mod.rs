@@ -23,6 +23,7 @@ use futures::future::{BoxFuture, join_all};
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::host::session::{Frame, Lease, Session, Sudo};
 use kuboard_ha::host::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
+use kuboard_ha::inventory::model::SecretSource;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::Secret;
 use sshd::Sshd;
@@ -83,6 +84,30 @@ async fn contract_over_ssh() {
     let site = || Sshd::site(sshd.settings(), None);
     let stubborn = site();
     tokio::join!(contract::all(&site), contract::step_that_ignores_signals_times_out(&stubborn));
+}
+
+#[tokio::test]
+#[ignore = "needs root and OpenSSH"]
+async fn test_of_a_login_prefers_a_cheap_key_exchange_of_the_configuration() {
+    const SLOW: &str = "sntrup761x25519-sha512@openssh.com";
+    const CHEAP: &str = "ecdh-sha2-nistp384";
+    let sshd = Sshd::start("LogLevel DEBUG1").await;
+    let mut settings = sshd.settings();
+    let file = settings.config_file.as_ref().unwrap();
+    let text = std::fs::read_to_string(file).unwrap();
+    std::fs::write(file, format!("KexAlgorithms {SLOW},{CHEAP}\n{text}")).unwrap();
+
+    let used = async |site: Site| {
+        open(&site).await.unwrap().close().await.unwrap();
+        let log = std::fs::read_to_string(sshd.path("log")).unwrap();
+        log.rsplit("kex: algorithm: ").next().unwrap().split_whitespace().next().unwrap().to_owned()
+    };
+    let as_test = |site: Site| Site { host: site.host.unconnected().unwrap(), ..site };
+
+    assert_eq!(used(Sshd::site(settings.clone(), None)).await, SLOW);
+    assert_eq!(used(as_test(Sshd::site(settings.clone(), None))).await, CHEAP);
+    settings.sudo_password = Some(SecretSource::Env("PASSWORD".into()));
+    assert_eq!(used(as_test(Sshd::site(settings, None))).await, SLOW);
 }
 
 #[tokio::test]
