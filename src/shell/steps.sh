@@ -490,7 +490,7 @@ check_version() {
 *}
 		version_found=${version_line##* }
 	else
-		version_found=$(gzip -dc "$3" 2>/dev/null | tar -t -f - 2>/dev/null | head -n 1 |
+		version_found=$(gzip -dc "$3" 2>/dev/null | head -c 10240 | tar -t -f - 2>/dev/null | head -n 1 |
 			sed -n 's|/.*||;s|^[a-z]*-\([0-9][0-9.]*\)-.*|\1|p')
 	fi
 	case $version_found in
@@ -519,6 +519,19 @@ repair_tree() {
 	rm -rf "$1"
 }
 
+# inflate : as gzip -dc. zlib needs a third less time, and Python is the most common program with it. Needs a subshell.
+inflate() {
+	python3 -I -S -c 'import zlib' </dev/null 2>/dev/null || exec gzip -dc
+	exec python3 -I -S -c 'import sys, zlib
+sys.tracebacklimit = 0
+member = zlib.decompressobj(31)
+for data in iter(lambda: sys.stdin.buffer.read(65536), b""):
+    while data:
+        if member.eof: member = zlib.decompressobj(31)
+        sys.stdout.buffer.write(member.decompress(data))
+        data = member.unused_data'
+}
+
 # unpack SHA256 DIRECTORY PROGRAM VERSION [MEMBER...] : unpacks an archive into a new directory, checks its
 # version (see check_version), and moves it into place in one rename, or repairs the one that is there.
 unpack() {
@@ -534,8 +547,9 @@ unpack() {
 	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
 	unpack_syncs=$!
 	unpack_failed=0
-	gzip -dc "$STATE/stage/$unpack_sha" |
-		tar -x -f - -C "$unpack_dir.new" --no-same-owner --strip-components=1 || unpack_failed=$?
+	# GNU tar writes faster with large records.
+	inflate <"$STATE/stage/$unpack_sha" |
+		TAR_OPTIONS='-b 512' tar -x -f - -C "$unpack_dir.new" --no-same-owner --strip-components=1 || unpack_failed=$?
 	kill "$unpack_syncs" 2>/dev/null || true
 	[ "$unpack_failed" = 0 ] || exit "$unpack_failed"
 	if [ $# -gt 0 ]; then
