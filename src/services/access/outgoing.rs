@@ -163,6 +163,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
             continue;
         };
         let mut job = builder.job("access.outgoing", STAGE, host);
+        // The hosts of a new cluster are idle during its first election.
+        job.after_milestone(Milestone::StoreStarting);
         if loopback_port(inventory, host).is_some() {
             // The rule needs etcd's user.
             job.after_milestone(Milestone::StoreReady);

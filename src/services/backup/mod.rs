@@ -230,8 +230,12 @@ fn schedule(
 ) {
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty();
     let mut job = builder.job("backup.install", STAGE, host);
-    // The hosts of a new cluster are idle during its first election.
-    job.after_milestone(if is_new { Milestone::StoreStarting } else { Milestone::StoreReady });
+    if is_new {
+        // The hosts of a new cluster are idle while its first replica starts.
+        job.after_milestone(Milestone::StoreStarting).after_milestone(Milestone::AuditReady);
+    } else {
+        job.after_milestone(Milestone::StoreReady);
+    }
     let inventory = job.inventory();
     let services = [Service::Kuboard, Service::Questdb, Service::LoadBalancer].into_iter();
     job.secret_copies(services.flat_map(|service| service.hosts(inventory)));

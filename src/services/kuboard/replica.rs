@@ -12,6 +12,7 @@ use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::common::names::is_importing;
+use crate::services::common::units;
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, REPLACED, SERVED,
     container,
@@ -21,6 +22,7 @@ use crate::services::kuboard::requests::{keys, ready};
 use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
 use crate::services::kuboard::turn::Turn;
 use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch, network};
+use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
 
 pub(super) const RUN_JOB: &str = "kuboard.run";
@@ -255,8 +257,12 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     let endpoints = content::etcd_endpoints(inventory).join(",");
     let admin = format!("kind: KuboardAdminConfig\netcd:\n  endpoints: \"{endpoints}\"\n");
     job.file(FileWanted::new(ADMIN_FILE, 0o644, Content::text(admin)));
+    let is_new = job.host().is_some_and(|observed| !observed.has_written(BOOT_FILE));
     job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));
     job.reloaded_units(BOOT_UNIT);
+    if is_new {
+        recovery::write_ahead(job, units::DOCKER);
+    }
     // Last, so that this step reloads systemd. Otherwise a restart of Docker would not start the unit before the next boot.
     job.enabled(BOOT_UNIT);
 }

@@ -131,6 +131,17 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
     Ok(())
 }
 
+/// Adds the step that writes the drop-in of a unit, for a job that reloads systemd anyway. That spares a second reload.
+pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
+    let Some(observed) = job.host() else { return };
+    // The job of this module reports a broken template.
+    if let Ok(content) = unit.drop_in(job.inventory(), observed)
+        && !is_there(observed, unit.drop_in, &content)
+    {
+        write(job, unit.drop_in, content);
+    }
+}
+
 /// Only kuboard-ha uses these names, so a file that is not in the manifest does not block. A copy of it is kept.
 pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) {
     if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
