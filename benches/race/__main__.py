@@ -20,6 +20,7 @@ def arguments() -> argparse.Namespace:
     names = [kind.name for kind in tools.ALL]
     parser = argparse.ArgumentParser(prog="benches/run", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="number of rounds (default 3)")
+    parser.add_argument("--first-runs", type=int, default=7, help="least number of first runs of kuboard-ha and floor (default 7)")
     parser.add_argument("--rtt", type=numbers, help="round-trip times in ms (default 0,100)")
     parser.add_argument("--hosts", type=numbers, default=[50], help="additional numbers of hosts (default 50)")
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"only these tools (default {','.join(names)})")
@@ -69,6 +70,10 @@ def measure(options: argparse.Namespace, folder: Path, measured: Path) -> None:
 
 def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
     benchmark.note("run", 0, 0, "", origin=report.origin())
+    for _ in range(options.rounds, options.first_runs):
+        announce("first runs")
+        for rtt_ms in options.rtt:
+            benchmark.first_runs(rtt_ms)
     for number in range(1, options.rounds + 1):
         for rtt_ms in options.rtt:
             announce(f"round {number} of {options.rounds}, {rtt_ms} ms")

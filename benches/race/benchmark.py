@@ -35,9 +35,15 @@ class Benchmark:
                 self._again(tool, machines, rtt_ms, 3)
                 self.rolled(tool, machines, route, rtt_ms)
 
+    def first_runs(self, rtt_ms: int) -> None:
+        """A first and a second run of the two tools whose difference is as small as that between two elections."""
+        for tool in self._tools(without=("pyinfra", "ansible")):
+            with self.built(tool, Site(6), rtt_ms, "first") as (machines, _):
+                self.timed("again", machines, rtt_ms, tool, tool.up())
+
     def scale(self, count, rounds):
-        """`count` hosts: runs that change nothing, and `status`."""
-        for tool in self._tools():
+        """`count` hosts: runs that change nothing, and `status`. Ansible would take longer than all others together."""
+        for tool in self._tools(without=("ansible",)):
             with self.built(tool, Site(count), 0, "first") as (machines, route):
                 self._again(tool, machines, 0, rounds)
                 if tool.name == "floor":
@@ -63,8 +69,8 @@ class Benchmark:
                     sent=route.counts["sent"], received=route.counts["received"], peak=run.peak,
                 )
 
-    def _tools(self):
-        return [kind(self.folder) for kind in tools.ALL if kind.name in self.names]
+    def _tools(self, without: tuple[str, ...] = ()) -> list[Tool]:
+        return [kind(self.folder) for kind in tools.ALL if kind.name in self.names and kind.name not in without]
 
     def built(self, tool: Tool, machines: Site, rtt_ms: int, case: str | None) -> "Built":
         """New hosts after a first run, which is recorded as `case`."""

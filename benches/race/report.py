@@ -64,9 +64,12 @@ def readme(figures: Figures) -> Iterator[str]:
 
 
 def rounds(figures):
-    """The number of rounds: `Rounds: 8 at 0 ms, 5 at 20 ms.`"""
-    each = [(max(len(figures.of("seconds", "first", 6, rtt, name)) for name in ORDER), rtt) for rtt in figures.rtts()]
-    return f"Rounds: {', '.join(f'{count} at {rtt} ms' for count, rtt in each)}."
+    """`Rounds: 3 at 0 ms, 3 at 100 ms. First runs of kuboard-ha and floor: 7 at 0 ms, 7 at 100 ms.`"""
+
+    def counted(case: str) -> str:
+        return ", ".join(f"{max(len(figures.of('seconds', case, 6, rtt, name)) for name in ORDER)} at {rtt} ms" for rtt in figures.rtts())
+
+    return f"Rounds: {counted('roll')}. First runs of kuboard-ha and floor: {counted('first')}."
 
 
 def origin() -> str:
