@@ -7,6 +7,7 @@ use crate::poll::until;
 use crate::sequences::kill_at;
 
 const HOST: &str = "node-1";
+const OLD_RECORDS: &str = "select 1 from audit_events where event = 'old'";
 
 /// Returns the number of rows. Kuboard may hold the table for a moment.
 fn query(lab: &Lab, text: &str) -> usize {
@@ -28,7 +29,7 @@ fn add(lab: &Lab, days_old: u32, count: u32, event: &str) {
 }
 
 fn old_records(lab: &Lab) -> usize {
-    query(lab, "select 1 from audit_events where event = 'old'")
+    query(lab, OLD_RECORDS)
 }
 
 pub fn is_confirmed_and_applied(lab: &Lab) {
@@ -62,16 +63,16 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
 pub fn frees_full_disk(lab: &Lab) {
     add(lab, 70, 200_000, "rnd_str(1000, 1000, 0)");
     // No reader has this partition open.
-    add(lab, 130, 1, "'unread'");
+    add(lab, 90, 1, "'unread'");
     lab.hosts_do("fill", &[HOST]);
     let check = lab.run(&["check", "-v", "-v"]);
     check.says("the largest are /var/lib/questdb");
     check.says("questdb.retention");
 
     // As people do before they read the hint.
-    lab.exec(HOST, "rm -r /var/lib/questdb/db/audit_events/$(date -u -d '130 days ago' +%F)*");
-    // After this failure, QuestDB keeps a reader, and with it the files of dropped partitions.
-    let read = try_query(lab, "select max(length(event)) from audit_events");
+    lab.exec(HOST, "rm -r /var/lib/questdb/db/audit_events/$(date -u -d '90 days ago' +%F)*");
+    // If a query with a filter fails, QuestDB keeps its reader, and with it the files of dropped partitions.
+    let read = try_query(lab, OLD_RECORDS);
     assert!(read.is_err(), "{read:?}");
     let started = || lab.exec(HOST, "systemctl show -p InvocationID questdb");
     let before = started();
