@@ -133,7 +133,7 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
 
 /// Adds the step that writes the drop-in of a unit, for a job that reloads systemd anyway. That spares a second reload.
 pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
-    let Some(observed) = job.host() else { return };
+    let Some(observed) = job.host().filter(|observed| unit.is_used(observed)) else { return };
     // The job of this module reports a broken template.
     if let Ok(content) = unit.drop_in(job.inventory(), observed)
         && !is_there(observed, unit.drop_in, &content)
