@@ -61,21 +61,24 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
 }
 
 pub fn frees_full_disk(lab: &Lab) {
-    add(lab, 70, 200_000, "rnd_str(1000, 1000, 0)");
-    // No reader has this partition open.
-    add(lab, 90, 1, "'unread'");
-    lab.hosts_do("fill", &[HOST]);
-    let check = lab.run(&["check", "-v", "-v"]);
-    check.says("the largest are /var/lib/questdb");
-    check.says("questdb.retention");
+    // A query that takes too long is sent again, and would then fill the disk.
+    for _ in 0..20 {
+        add(lab, 70, 10_000, "rnd_str(1000, 1000, 0)");
+    }
 
-    // As people do before they read the hint.
+    // People delete folders before they read the hint. No reader has this one open.
+    add(lab, 90, 1, "'unread'");
     lab.exec(HOST, "rm -r /var/lib/questdb/db/audit_events/$(date -u -d '90 days ago' +%F)*");
     // If a query with a filter fails, QuestDB keeps its reader, and with it the files of dropped partitions.
     let read = try_query(lab, OLD_RECORDS);
     assert!(read.is_err(), "{read:?}");
     let started = || lab.exec(HOST, "systemctl show -p InvocationID questdb");
     let before = started();
+
+    lab.hosts_do("fill", &[HOST]);
+    let check = lab.run(&["check", "-v", "-v"]);
+    check.says("the largest are /var/lib/questdb");
+    check.says("questdb.retention");
 
     lab.inventory.edit("150d", "60d");
     lab.run(&["up", "--yes"]).exits(0);

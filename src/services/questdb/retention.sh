@@ -37,11 +37,19 @@ else
 fi
 [ "$mode" = delete ] || exit 0
 
+# A folder is named after the start of its partition, such as 2026-10 or 2026-10-20T08, with an optional version.
+has_expired_files() {
+	find "$dir/db/$table/" -maxdepth 1 -printf '%P\n' | awk -F . -v before="$before" '
+		/^[0-9T-]+(\.[0-9]+)?$/ && substr($1, 1, 10) < substr(before, 1, length($1)) { found = 1 }
+		END { exit !found }'
+}
+
 # QuestDB keeps the files of a partition while it has a reader, and a query that failed on a missing folder stays one until a
-# restart. Only a full disk is worth that pause of the audit log.
+# restart. Only a disk with less than 1 GiB left is worth that pause of the audit log.
+free=$(($(stat -f -c '%a * %S' "$dir")))
 for second in $(seq 60); do
 	ask "vacuum partitions $table" >/dev/null 2>&1 || :
-	[ "$(stat -f -c %a "$dir")" -lt 4096 ] || break
+	if [ "$free" -ge $((1 << 30)) ] || ! has_expired_files; then break; fi
 	[ "$second" != 5 ] || systemctl --no-block try-restart questdb
 	sleep 1
 done
