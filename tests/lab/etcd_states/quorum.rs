@@ -98,7 +98,7 @@ pub fn new_cluster(lab: &Lab) {
     let findings = expect_blocked(lab, &MEMBERS, &["--yes"]);
     assert_eq!(findings.len(), 3, "{findings:?}");
     lab.exec("node-1", &explained("etcd.data-missing", "# and on each Kuboard host"));
-    let forget = explained("etcd.data-missing", "# to start over without a backup, on each member host");
+    let forget = explained("etcd.data-missing", "To start over without a backup, on each member host");
     for finding in findings {
         assert_eq!(finding.code, "etcd.data-missing", "{finding:?}");
         lab.exec(&finding.host, &forget);
