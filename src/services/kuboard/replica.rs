@@ -257,12 +257,11 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     let endpoints = content::etcd_endpoints(inventory).join(",");
     let admin = format!("kind: KuboardAdminConfig\netcd:\n  endpoints: \"{endpoints}\"\n");
     job.file(FileWanted::new(ADMIN_FILE, 0o644, Content::text(admin)));
-    let is_new = job.host().is_some_and(|observed| !observed.has_written(BOOT_FILE));
-    job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));
-    job.reloaded_units(BOOT_UNIT);
-    if is_new {
+    if job.host().is_some_and(|observed| !observed.has_written(BOOT_FILE)) {
         recovery::write_ahead(job, units::DOCKER);
     }
+    job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));
+    job.reloaded_units(BOOT_UNIT);
     // Last, so that this step reloads systemd. Otherwise a restart of Docker would not start the unit before the next boot.
     job.enabled(BOOT_UNIT);
 }
