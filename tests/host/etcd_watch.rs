@@ -28,9 +28,9 @@ exec < <(printf '%s\n' $ROUNDS)
 /// For each round, an `x` for each member that the replica must then avoid.
 fn rules(rounds: &str) -> String {
     let script = include_str!("../golden/kuboard/etcd-watch").replace("/etc/kuboard.env", "/");
-    let (functions, main) = script.split_once("\nfor member in").unwrap();
+    let (functions, main) = script.split_once("\nif find_replica; then").unwrap();
 
-    let script = format!("{functions}{STUBS}for member in{main}");
+    let script = format!("{functions}{STUBS}if find_replica; then{main}");
     let output = Command::new("bash").args(["-c", &script]).env("ROUNDS", rounds).output().unwrap();
     String::from_utf8(output.stderr).unwrap().trim().to_owned()
 }
