@@ -36,7 +36,7 @@ class Benchmark:
                 self.rolled(tool, machines, route, rtt_ms)
 
     def first_runs(self, rtt_ms: int) -> None:
-        """A first and a second run of the two tools whose difference is as small as that between two elections."""
+        """One more first and second run of kuboard-ha and floor, because one slow election can decide their ratio."""
         for tool in self._tools(without=("pyinfra", "ansible")):
             with self.built(tool, Site(6), rtt_ms, "first") as (machines, _):
                 self.timed("again", machines, rtt_ms, tool, tool.up())

@@ -53,8 +53,8 @@ impl SshClient {
         cell.get_or_init(|| read_configuration(&arguments)).await.clone()
     }
 
-    /// The key exchanges that the configuration allows, with sntrup last. It costs 0.1 s of processor time, and only protects
-    /// recorded traffic against later decryption.
+    /// The key exchanges that the configuration allows, with sntrup last. `None` unless sntrup comes first.
+    /// It costs 0.1 s of processor time, and its only advantage is that a quantum computer cannot decrypt recorded traffic.
     pub(super) async fn cheap_key_exchanges(&self, arguments: Vec<OsString>) -> Option<String> {
         let text = self.configuration(arguments).await.ok()?;
         let allowed = text.lines().find_map(|line| line.strip_prefix("kexalgorithms "))?;

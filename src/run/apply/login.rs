@@ -23,8 +23,8 @@ journalctl -q -n 3 -o cat --since=-1min -t sshd -t sshd-session
 sshd -t
 true"#;
 
-/// Applies a plan, and adds a failure for each host that no longer accepts a login. It belongs to the last such step there.
-/// The logins start after the last of these steps, while the other jobs run.
+/// Applies a plan, and tests new logins after all steps that may cut off the administrator, while the other jobs run.
+/// If a host accepts no login, its last such step counts as failed.
 pub(crate) async fn apply_and_log_in(
     plan: &Plan,
     sessions: &mut BTreeMap<HostName, Session>,
