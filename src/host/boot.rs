@@ -14,7 +14,7 @@ use super::answer::displayable;
 use super::frame::{Frames, LoginOutput};
 use super::session::{SessionOptions, ShellInput};
 use super::shell_errors;
-use super::{Cmd, HostError, HostErrorKind, Process, Transport};
+use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
 
 /// The program of the resident shell.
 const SHELL: &str = include_str!("shell.sh");
@@ -75,8 +75,12 @@ pub(super) struct Booted {
     pub(super) sent: (Instant, SystemTime),
 }
 
-/// Starts the resident shell on a host, with sudo if the options say so.
-pub(super) async fn boot(host: &dyn Transport, options: &SessionOptions) -> Result<Booted, HostError> {
+/// Starts the resident shell on a host, with sudo if the options say so. `deadlines` replace theirs for the login.
+pub(super) async fn boot(
+    host: &dyn Transport,
+    options: &SessionOptions,
+    deadlines: &Deadlines,
+) -> Result<Booted, HostError> {
     let prompt = options.sudo.as_ref().map(|_| format!("[kuboard-ha {:016x}]", random()));
     let shell = &options.interpreter;
     let text = match &prompt {
@@ -85,7 +89,6 @@ pub(super) async fn boot(host: &dyn Transport, options: &SessionOptions) -> Resu
         }
         None => format!("{shell} -c '{BOOTSTRAP}'"),
     };
-    let deadlines = &options.deadlines;
     let Process { stdin, stdout, stderr } = host.spawn(&Cmd { text }, deadlines).await?;
     let mut input: ShellInput = Some(stdin);
     let mut frames = Frames::new(stdout);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream;
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
@@ -20,6 +21,8 @@ use crate::resource::HostName;
 pub struct Fleet {
     members: Arc<BTreeMap<HostName, FleetHost>>,
     parallel: usize,
+    /// Limits the tests of logins to `parallel`.
+    login_tests: Arc<Semaphore>,
     limits: ConnectLimits,
     response_times: Arc<Mutex<Vec<(Instant, Duration)>>>,
     spares: Arc<Mutex<BTreeMap<HostName, Opening>>>,
@@ -73,6 +76,7 @@ impl Fleet {
         Self {
             members: Arc::new(members),
             parallel: parallel.max(1),
+            login_tests: Arc::new(Semaphore::new(parallel.clamp(1, Semaphore::MAX_PERMITS))),
             limits: ConnectLimits::default(),
             response_times: Arc::default(),
             spares: Arc::default(),
@@ -112,11 +116,10 @@ impl Fleet {
             return Err(HostError::new(HostErrorKind::Local, format!("{name} is not in this run")));
         };
         sink.emit(Event::HostConnecting { host: name.clone() });
-        let mut options = options.clone();
-        options.deadlines.accept = self.limits.accept;
+        let mut accept = self.limits.accept;
         for attempt in 1.. {
             let started = Instant::now();
-            let error = match Session::open(host.as_ref(), options.clone()).await {
+            let error = match Session::open_within(host.as_ref(), options, accept).await {
                 Ok(session) => {
                     self.answered(started.elapsed());
                     sink.emit(Event::HostConnected { host: name.clone() });
@@ -139,7 +142,7 @@ impl Fleet {
                 attempts: pauses.len() + 1,
             });
             let Some(pause) = pause else { return Err(error) };
-            options.deadlines.accept = self.limits.again;
+            accept = self.limits.again;
             tokio::time::sleep(spread(*pause)).await;
         }
         Err(HostError::new(HostErrorKind::Silent, tr!("{name} did not answer", "{name} 没有应答")))
@@ -147,6 +150,7 @@ impl Fleet {
 
     /// Logs in on a new connection, up to the root shell.
     pub(crate) async fn test_login(&self, name: &HostName) -> Result<(), HostError> {
+        let _turn = self.login_tests.acquire().await;
         let new = self
             .members
             .get(name)
@@ -213,4 +217,46 @@ impl Fleet {
 /// The pause and a random part of up to half of it, so that rejected connections are not all repeated at the same time.
 fn spread(pause: Duration) -> Duration {
     pause + pause / 8 * u32::try_from(super::boot::random() % 5).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::{BoxFuture, join_all};
+
+    use super::*;
+    use crate::host::{Cmd, Deadlines, Process};
+
+    /// Refuses each login after a second.
+    #[derive(Clone, Debug)]
+    struct Refusing(HostName);
+
+    impl Transport for Refusing {
+        fn name(&self) -> &HostName {
+            &self.0
+        }
+
+        fn spawn(&self, _: &Cmd, _: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
+            Box::pin(async {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                Err(HostError::new(HostErrorKind::Local, "refused"))
+            })
+        }
+
+        fn unconnected(&self) -> Option<Box<dyn Transport>> {
+            Some(Box::new(self.clone()))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn tests_of_logins_keep_the_limit_of_parallel_connections() {
+        let members = ["a", "b", "c", "d", "e", "f"].map(HostName::new).map(|name| {
+            let host: Arc<dyn Transport> = Arc::new(Refusing(name.clone()));
+            (name, (host, SessionOptions::new("demo", "r1", "")))
+        });
+        let (fleet, started) = (Fleet::new(members.into(), 2), Instant::now());
+
+        join_all(fleet.names().map(|name| fleet.test_login(name))).await;
+
+        assert_eq!(started.elapsed().as_secs(), 3);
+    }
 }

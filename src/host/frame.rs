@@ -121,7 +121,7 @@ pub(super) struct Frames {
 
 impl Frames {
     pub(super) fn new(from: Pin<Box<dyn AsyncRead + Send>>) -> Self {
-        Self { from: BufReader::with_capacity(64 * 1024, from), line: Vec::new() }
+        Self { from: BufReader::with_capacity(16 * 1024, from), line: Vec::new() }
     }
 
     /// Reads the output of the login until `hello`. Returns `false` if it ends before.

@@ -52,18 +52,28 @@ pub struct Session {
 impl Session {
     /// Starts a resident shell on the host.
     pub async fn open(host: &dyn Transport, options: SessionOptions) -> Result<Self, HostError> {
-        let Booted { input, frames, stderr, sent } = boot::boot(host, &options).await?;
+        Self::open_within(host, &options, options.deadlines.accept).await
+    }
+
+    /// Like [`Self::open`], with another limit until sshd accepts. It borrows the options, because their runtime is large.
+    pub(super) async fn open_within(
+        host: &dyn Transport,
+        options: &SessionOptions,
+        accept: Duration,
+    ) -> Result<Self, HostError> {
+        let deadlines = Deadlines { accept, ..options.deadlines };
+        let Booted { input, frames, stderr, sent } = boot::boot(host, options, &deadlines).await?;
         Ok(Self {
             host: host.name().clone(),
             state: options.state(),
-            run: options.run,
+            run: options.run.clone(),
             input: Arc::new(Mutex::new(input)),
             frames,
             stderr,
             ping_task: None,
             sent,
             clock: None,
-            deadlines: Box::new(options.deadlines),
+            deadlines: Box::new(deadlines),
             watchdog: options.watchdog,
             unread: 0,
         })
