@@ -6,7 +6,9 @@ use std::time::Duration;
 use super::batch::{self, Batch};
 use super::scheduler::Scheduler;
 use super::wait;
+use crate::inventory::model::Transfer;
 use crate::plan::model::{Action, Job, Risk};
+use crate::plan::script::script;
 use crate::shell::JobScript;
 
 /// Steps with a longer time limit may take a while. By their end, a more urgent job may be ready.
@@ -20,16 +22,15 @@ pub(super) struct BatchScript {
 }
 
 impl BatchScript {
-    /// `scripts` has one script for each job of the plan.
-    pub(super) fn new(scheduler: &Scheduler<'_>, scripts: &[JobScript], index: usize, batch: Batch) -> Self {
+    /// Renders it only now, because the scripts of a whole plan take megabytes.
+    pub(super) fn new(scheduler: &Scheduler<'_>, transfer: Transfer, index: usize, batch: Batch) -> Self {
+        let whole = script(scheduler.job(index), transfer);
         let script = match &batch {
-            Batch::Preconditions | Batch::Stage(_) => batch::excerpt(&scripts[index], 0..0, true),
-            Batch::Shell(steps) => {
-                batch::excerpt(&scripts[index], steps.clone(), !scheduler.is_checked(index))
-            }
+            Batch::Preconditions | Batch::Stage(_) => batch::excerpt(&whole, 0..0, true),
+            Batch::Shell(steps) => batch::excerpt(&whole, steps.clone(), !scheduler.is_checked(index)),
             Batch::Wait(step) => {
                 let after = batch::after_wait(scheduler.job(index), *step);
-                wait::slice(&scripts[index], *step, after, scheduler.slice(index))
+                wait::slice(&whole, *step, after, scheduler.slice(index))
             }
         };
         Self { index, batch, script }
@@ -40,7 +41,7 @@ impl BatchScript {
 pub(super) fn after(
     first: &BatchScript,
     scheduler: &Scheduler<'_>,
-    scripts: &[JobScript],
+    transfer: Transfer,
 ) -> VecDeque<BatchScript> {
     let (mut future, mut chain) = (scheduler.clone(), VecDeque::new());
     loop {
@@ -64,7 +65,7 @@ pub(super) fn after(
         if !(continues || is_quick) || !runs_unattended(next, &batch, future.is_checked(index)) {
             return chain;
         }
-        chain.push_back(BatchScript::new(&future, scripts, index, batch));
+        chain.push_back(BatchScript::new(&future, transfer, index, batch));
     }
 }
 

@@ -31,7 +31,7 @@ use crate::plan::script::script;
 use crate::resource::HostName;
 use crate::secret::{Secret, SecretId};
 use crate::services::is_hindered;
-use crate::shell::{JobScript, Procedure, Reader};
+use crate::shell::{Procedure, Reader};
 
 /// What is needed to apply a plan.
 pub struct ApplyContext<'a> {
@@ -57,12 +57,10 @@ pub async fn apply(
     sessions: &mut BTreeMap<HostName, Session>,
     context: &ApplyContext<'_>,
 ) -> ApplyOutcome {
-    let scripts: Vec<_> = plan.jobs.iter().map(|job| script(job, context.inventory.transfer)).collect();
     let connected = sessions.keys().cloned().collect();
     let mut run = Run {
         connected: &connected,
         context,
-        scripts: &scripts,
         scheduler: Scheduler::new(plan),
         idle: std::mem::take(sessions),
         secrets: SecretValues::new(&context.inventory.cluster, context.secrets),
@@ -88,7 +86,6 @@ pub async fn apply(
 
 struct Run<'a> {
     context: &'a ApplyContext<'a>,
-    scripts: &'a [JobScript],
     scheduler: Scheduler<'a>,
     /// The hosts that take part.
     connected: &'a BTreeSet<HostName>,
@@ -174,7 +171,7 @@ impl<'a> Run<'a> {
                 self.scheduler.next_for_shell(&host, |index| lacks_secrets.contains(&index))
                 && let Some(session) = self.idle.remove(&host)
             {
-                let next = BatchScript::new(&self.scheduler, self.scripts, index, batch);
+                let next = BatchScript::new(&self.scheduler, self.context.inventory.transfer, index, batch);
                 self.start_batch(next, session, None, work);
             }
         }
@@ -192,7 +189,7 @@ impl<'a> Run<'a> {
         let (job, context) = (self.scheduler.job(next.index), self.context);
         let (sent, rest) = match sent {
             Some(Chain { sent, rest }) => (Some(sent), rest),
-            None => (None, chain::after(&next, &self.scheduler, self.scripts)),
+            None => (None, chain::after(&next, &self.scheduler, self.context.inventory.transfer)),
         };
         let BatchScript { index, batch, script } = next;
         let checks_preconditions = !self.scheduler.is_checked(index);
@@ -277,14 +274,14 @@ impl<'a> Run<'a> {
 
     fn start_transfer(&mut self, index: usize, step: usize, work: &mut Work<'a>) {
         let (job, context) = (self.scheduler.job(index), self.context);
-        let script = &self.scripts[index].steps[step];
+        let script = script(job, context.inventory.transfer).steps.swap_remove(step);
         let Action::Stage { artifact } = &job.steps[step].action else { return };
         self.start(index);
         events::step_started(job, step, context.sink);
         work.push(Box::pin(async move {
             let started = Instant::now();
             let result = tokio::select! {
-                result = stage::stage(artifact, &job.host, script, context) => Some(result),
+                result = stage::stage(artifact, &job.host, &script, context) => Some(result),
                 () = context.cancel.cancelled() => None,
             };
             Finished::Transfer { index, step, started, result }
