@@ -84,6 +84,18 @@ fn running_systemd_learns_that_docker_starts_the_boot_unit() {
 }
 
 #[test]
+fn first_replica_starts_before_the_balancer_is_installed() {
+    let inventory = world::inventory(Path::new("inventories/three-machines.yaml"));
+    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+    let first = &inventory.kuboard.hosts[0];
+
+    for host in &inventory.load_balancer.as_ref().unwrap().hosts {
+        let earlier = before(&planning, job(&planning, &format!("balancer.packages@{host}")));
+        assert!(earlier.contains(&format!("kuboard.run@{first}")), "{host}");
+    }
+}
+
+#[test]
 fn other_replicas_start_together_after_the_first_has_written_its_keys() {
     for inventory in sizes() {
         let facts = world::bare(&inventory);

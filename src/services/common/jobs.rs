@@ -8,16 +8,18 @@ use crate::plan::secrets::JOB_PREFIX;
 pub(crate) const AUTHORITY_JOB: &str = "etcd.ca";
 pub(crate) const FILES_JOB: &str = "etcd.certificate-files";
 pub(crate) const PROXY_INSTALL_JOB: &str = "etcd-proxy.install";
+pub(crate) const RUN_JOB: &str = "kuboard.run";
 pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
 
 /// Others wait for these, although they are planned later or not at all.
-const OPTIONAL: [&str; 7] = [
+const OPTIONAL: [&str; 8] = [
     AUTHORITY_JOB,
     FILES_JOB,
     PROXY_INSTALL_JOB,
+    RUN_JOB,
     BALANCER_PACKAGES_JOB,
     HAPROXY_JOB,
     SCHEDULE_JOB,

@@ -11,6 +11,7 @@ use crate::plan::model::{Action, ContainerChange, ContainerSpec, JobId, Reason, 
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
+use crate::services::common::jobs::RUN_JOB;
 use crate::services::common::names::is_importing;
 use crate::services::common::units;
 use crate::services::kuboard::names::{
@@ -25,7 +26,6 @@ use crate::services::kuboard::{audit_log, check, content, docker, engine_setting
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
 
-pub(super) const RUN_JOB: &str = "kuboard.run";
 pub(super) const READY_JOB: &str = "kuboard.ready";
 
 const RUN: Duration = Duration::from_mins(2);

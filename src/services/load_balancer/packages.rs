@@ -1,15 +1,17 @@
 //! The packages on balancer hosts.
 
+use super::files::HAPROXY_CFG;
 use super::rollout::STAGE;
 use super::{HAPROXY, KEEPALIVED};
 use crate::inventory::model::{LoadBalancer, Packages};
-use crate::plan::builder::PlanBuilder;
+use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Severity};
 use crate::resource::HostName;
-use crate::services::common::jobs::BALANCER_PACKAGES_JOB;
+use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, RUN_JOB};
 
 /// Adds the job that installs what this host needs of HAProxy and Keepalived, or reports what is missing.
 pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> JobId {
+    let replica = first_replica(builder, balancer);
     let mut job = builder.installation(BALANCER_PACKAGES_JOB, STAGE, host);
     let inventory = job.inventory();
     let needed: Vec<(&str, &str)> =
@@ -25,7 +27,9 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
             [_] => "it moves the address",
             _ => "they distribute requests and move the address",
         };
-        job.packages(&names, why);
+        if job.packages(&names, why) {
+            job.after(&replica);
+        }
         return job.done();
     }
     let missing: Vec<&str> = needed
@@ -49,4 +53,15 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         job.find(Severity::Blocked, "balancer.packages-missing", message, hint);
     }
     job.done()
+}
+
+/// The job that starts the first replica of a new cluster, if its host is a balancer. The other replicas wait 15 s for that one, so
+/// the packages are installed in that time. Where HAProxy is configured, replicas may wait for it instead.
+fn first_replica(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<JobId> {
+    let first = builder.inventory.kuboard.hosts.first().filter(|host| balancer.hosts.contains(host))?;
+    let mut balancers = balancer.hosts.iter().filter_map(|host| builder.observed.host(host));
+    let is_new = !builder.milestone(Milestone::StoreStarting).is_empty()
+        && !balancers.any(|observed| observed.has_written(HAPROXY_CFG));
+
+    is_new.then(|| JobId::new(RUN_JOB, first))
 }
