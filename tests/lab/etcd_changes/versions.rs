@@ -40,6 +40,14 @@ pub fn upgrade(lab: &Lab) {
     assert_eq!(of_members(lab, "version"), [version.as_str(); 3]);
     assert_eq!(of_members(lab, "storageVersion"), ["3.6.0"; 3]);
     assert_eq!(lab.etcd(&NODES).cluster_id(), cluster);
+
+    // TLS was turned on with 3.5.6, which did not store the new URLs for 3.6.
+    for host in NODES {
+        let list = lab.exec(host, "etcdctl member list");
+        for member in NODES {
+            assert!(list.contains(&format!("started, {member}, https://")), "{host}: {list}");
+        }
+    }
 }
 
 pub fn restore(lab: &Lab) {

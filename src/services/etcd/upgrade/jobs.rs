@@ -111,6 +111,9 @@ impl EtcdPlanner<'_, '_> {
             self.artifacts = wanted;
         }
         let with_3_5 = versions.members.iter().filter(|(_, version)| !version.is_3_6());
+        if let Some((view, _)) = with_3_5.clone().next() {
+            last = vec![self.store_members(view.host, &last)];
+        }
         let checked: Vec<JobId> = with_3_5.map(|(view, _)| self.check_v2_store(view.host, &last)).collect();
         let last = self.restart_with_leader(&self.round(&questions::RECENT), leader.as_ref(), checked);
         self.await_upgrade(&last);
@@ -158,6 +161,19 @@ impl EtcdPlanner<'_, '_> {
     fn back_up(&mut self, repaired: &[JobId]) -> Vec<JobId> {
         let before: Vec<JobId> = repaired.iter().chain(self.ready.values().flatten()).cloned().collect();
         self.builder.before_risky_change(&before)
+    }
+
+    fn store_members(&mut self, host: &HostName, after: &[JobId]) -> JobId {
+        let args = [
+            ("etcdctl", format!("{CURRENT}/etcdctl")),
+            ("port", self.builder.inventory.etcd.client_port.to_string()),
+            (TITLE, "the list of members is stored for etcd 3.6".to_owned()),
+        ];
+        let store = Procedure::new("etcd.store-members", include_str!("../sh/store_members.sh"), args);
+        let mut job = self.builder.job("etcd.store-members", "etcd", host);
+        let reason = Reason::Needed("3.6 would use outdated names and URLs".to_owned());
+        job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, FORMING);
+        job.done()
     }
 
     fn check_v2_store(&mut self, host: &HostName, after: &[JobId]) -> JobId {
