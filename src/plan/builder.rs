@@ -67,8 +67,8 @@ pub struct PlanBuilder<'a> {
     safeguard: Safeguard,
     /// Jobs that only install something.
     installations: BTreeSet<JobId>,
-    /// The job that all later jobs on a host wait for.
-    prerequisites: BTreeMap<HostName, JobId>,
+    /// The jobs that all later jobs on a host wait for.
+    prerequisites: BTreeMap<HostName, Vec<JobId>>,
     rest: Rest,
     /// What the plan is for.
     pub goal: &'a Goal,
@@ -145,7 +145,7 @@ impl<'a> PlanBuilder<'a> {
 
     /// Makes all later jobs on `host` wait for this one.
     pub(crate) fn require(&mut self, host: &HostName, job: JobId) {
-        self.prerequisites.insert(host.clone(), job);
+        self.prerequisites.entry(host.clone()).or_default().push(job);
     }
 
     /// Drops all jobs that do more than install something.
@@ -172,7 +172,7 @@ impl<'a> PlanBuilder<'a> {
             id: JobId::new(what, host),
             stage: StageId(stage.to_owned()),
             host: host.clone(),
-            after: self.prerequisites.get(host).cloned().into_iter().collect(),
+            after: self.prerequisites.get(host).into_iter().flatten().cloned().collect(),
             guards: Vec::new(),
             steps: Vec::new(),
             undo: Vec::new(),

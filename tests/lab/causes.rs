@@ -195,7 +195,11 @@ fn data_fills_quota(lab: &Lab) {
         .expect("each compaction made room")
         .exits(6)
         .says("ETCD_QUOTA_BACKEND_BYTES");
-    lab.inventory.edit("1048576", "8388608");
+    lab.inventory.edit("1048576", "134217728");
+    // Each of these writes raises the alarm again while a member has the old quota.
+    let writes = "while sleep 1; do head -c 90000 /dev/zero | base64 | etcdctl put /causes/busy; done";
+    lab.exec("node-1", &format!("systemd-run --unit busy -p RuntimeMaxSec=300 sh -c '{writes}'"));
     lab.up();
+    lab.exec("node-1", "systemctl stop busy");
     lab.until_status("healthy with the larger quota", is_healthy);
 }

@@ -195,9 +195,12 @@ impl EtcdPlanner<'_, '_> {
     fn needs_start(&self, host: &HostName) -> bool {
         let view = MemberView::of(self.builder.inventory, self.builder.observed, host);
         let runs = view.process().is_some();
-        let restarts = !view.is_healthy() && (!runs || self.running_difference(host).is_some());
+        // The assessment knows if an earlier job has ended an alarm.
+        let is_healthy =
+            view.is_healthy() || self.assessment.members.get(host) == Some(&MemberState::Healthy);
+        let restarts = !is_healthy && (!runs || self.running_difference(host).is_some());
         // If the unit file was deleted, systemd reports the unit as not loaded although etcd still runs.
-        let serves = runs && view.is_healthy();
+        let serves = runs && is_healthy;
         (!view.is_started() && !serves) || !view.has_wal() || restarts
     }
 

@@ -123,7 +123,12 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !can_plan || prior_cluster::report(builder, &assessment) {
         return;
     }
-    if quota::make_room(builder) {
+    let is_outgrown = quota::is_outgrown(builder);
+    if quota::make_room(builder) || is_outgrown {
+        if is_outgrown {
+            let with_room = assess(builder.inventory, &builder.facts);
+            jobs::add(builder, &with_room);
+        }
         builder.end_part(Rest::CheckedLater);
     } else {
         jobs::add(builder, &assessment);

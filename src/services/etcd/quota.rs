@@ -21,14 +21,11 @@ const WARNING: u64 = 60;
 /// The alarm of a full database.
 pub(super) const NO_SPACE: &str = "NOSPACE";
 
-/// Adds the job that makes room in a full database. Returns whether there is one. Then everything else is planned after it, because no
-/// service can write before.
+/// Adds the job that makes room in a full database. Returns whether there is one. Then other services are planned after it, because
+/// none can write before.
 pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
     let inventory = builder.inventory;
     let views = MemberView::all(inventory, builder.observed);
-    let is_full = |view: &MemberView<'_>| {
-        view.etcd.is_some_and(|etcd| etcd.alarms.iter().any(|alarm| alarm == NO_SPACE))
-    };
     let answering: Vec<&MemberView<'_>> = views.iter().filter(|view| view.status().is_some()).collect();
     let (true, Some(first)) = (views.iter().any(is_full), answering.first()) else { return false };
     let url = |host| Listeners::kept(inventory, builder.observed, host).client_url(inventory, host);
@@ -45,8 +42,31 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
     let mut job = builder.job("etcd.make-room", "etcd", &host);
     let reason = Reason::Differs("the database is full, so logins fail".to_owned());
     job.call(ResourceId::new("etcd", "database"), procedure, reason, Risk::None, DEFRAGMENTATION);
-    job.done();
+    let job = job.done();
+    for member in &inventory.etcd.hosts {
+        builder.require(member, job.clone());
+    }
     true
+}
+
+/// Whether a member has nearly filled the quota that it runs with, and the inventory has a larger one. Until all have restarted, any
+/// write can raise the alarm. They can only restart if all answer.
+pub(super) fn is_outgrown(builder: &PlanBuilder<'_>) -> bool {
+    let views = MemberView::all(builder.inventory, builder.observed);
+    let needs_more = |view: &MemberView<'_>| {
+        let running: u64 = view.process()?.environment.get("ETCD_QUOTA_BACKEND_BYTES")?.parse().ok()?;
+        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * WARNING;
+        Some(is_tight && (1..quota(builder.inventory)).contains(&running))
+    };
+    views.iter().all(|view| view.status().is_some())
+        && views.iter().any(|view| needs_more(view) == Some(true))
+}
+
+/// An alarm that is raised during the observation may only be in one of the two answers.
+fn is_full(view: &MemberView<'_>) -> bool {
+    let Some(etcd) = view.etcd else { return false };
+    let complaint = etcd.health.known().and_then(|health| health.as_ref().err());
+    etcd.alarms.iter().chain(complaint).any(|text| text.contains(NO_SPACE))
 }
 
 /// Warns before the database is full.

@@ -4,6 +4,6 @@
 timeout 3 bash -c "$http_ask"'
 	ask "$1" "$2" /members || { echo "port $2 does not answer yet" && exit 1; }
 	printf "from peers\n%s\n" "$answer"
-	ask 127.0.0.1 "$3" /health || answer="exit $?"
+	ask 127.0.0.1 "$3" "/health?exclude=NOSPACE" || answer="exit $?"
 	printf "from health\n%s\n" "$answer"
 	! ask "$1" "$2" /members || printf "from peers\n%s\n" "$answer"' - "$address" "$peer_port" "$client_port" || [ $? = 124 ]
