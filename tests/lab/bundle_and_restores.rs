@@ -126,6 +126,8 @@ fn no_room(lab: &Lab) {
     assert_eq!(versions(), before);
     lab.inventory.write(&inventory);
     lab.exec_all(lab.hosts.keys(), &format!("umount {folder}"));
+    // systemd only repeats its own backups, not the one that `up` tried.
+    lab.run(&["backup"]).exits(0);
     built(lab);
 }
 
