@@ -93,7 +93,12 @@ pub fn restore(
         ("port", inventory.etcd.client_port.to_string()),
         (TITLE, "the member is healthy".to_owned()),
     ];
-    let text = concat!(include_str!("sh/disarm.sh"), with_health!("sh/await_healthy.sh"));
+    // Twice, because the member may begin to answer during the check, which accepts a full database.
+    let text = concat!(
+        include_str!("sh/disarm.sh"),
+        with_health!("sh/await_healthy.sh"),
+        include_str!("sh/disarm.sh")
+    );
     let healthy = Procedure::new(HEALTHY, text, args);
     let reason = Reason::Needed("the other members copy the data from this one".to_owned());
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, FORMING);
