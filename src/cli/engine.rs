@@ -8,13 +8,13 @@ use crate::cli::site::Site;
 pub use crate::host::cancel::Cancel;
 use crate::inventory::{self, Context};
 pub use crate::inventory::{Advice, Loaded, Problem, masked};
-use crate::plan::model::{Action, Planning};
+use crate::plan::model::{Action, ImageSource, Planning};
 use crate::plan::script::script as job_script;
 use crate::plan::title::step_title;
 use crate::resource::HostName;
 use crate::secret::mask_variables;
 use crate::services::common::names::ENV_FILE;
-use crate::shell::{Procedure, RUNTIME};
+use crate::shell::{Procedure, RUNTIME, quote};
 
 /// Reads an inventory; relative paths in it start at `folder`.
 pub fn load(text: &str, folder: &Path) -> Result<Loaded, Vec<Problem>> {
@@ -51,7 +51,11 @@ pub fn script(site: &Site, planning: &Planning, host: &HostName) -> String {
         for (step, sent) in job.steps.iter().zip(&script.steps) {
             let sent_text = match &step.action {
                 // The address may contain a token.
-                Action::Stage { artifact } => sent.text.replace(&artifact.source, &artifact.shown_source()),
+                Action::Stage { artifact }
+                | Action::Install { artifact, .. }
+                | Action::Image { source: ImageSource::Load { artifact }, .. } => {
+                    sent.text.replace(&quote(&artifact.source), &quote(&artifact.shown_source()))
+                }
                 Action::WriteFile { path, .. } if path == ENV_FILE => mask_written(&sent.text),
                 _ => sent.text.clone(),
             };

@@ -11,7 +11,7 @@ use crate::plan::effects::{promises, sysctl_content};
 use crate::plan::model::{
     Action, ContainerChange, ContainerSpec, ImageSource, Job, SecretChange, UnitChange,
 };
-use crate::resource::{Content, Part, SecretForm};
+use crate::resource::{Artifact, Content, Part, SecretForm};
 use crate::shell::{JobScript, StepScript, quote, words};
 
 /// The script of a job.
@@ -55,21 +55,22 @@ fn is_reload(action: &Action) -> bool {
     matches!(action, Action::Unit { change: UnitChange::DaemonReload, .. })
 }
 
+/// The command with which a host downloads an archive, unless it is uploaded.
+fn download(artifact: &Artifact, transfer: Transfer) -> Option<String> {
+    let Artifact { sha256, source, .. } = artifact;
+    (transfer == Transfer::Pull && !artifact.is_file())
+        .then(|| format!("fetch_staged {sha256} {}{}", quote(source), words(&second_source(source))))
+}
+
 fn action(action: &Action, transfer: Transfer) -> String {
+    let intact = |artifact| download(artifact, transfer).map_or_else(String::new, |command| command + "\n");
     match action {
-        Action::Stage { artifact } => match transfer {
-            Transfer::Pull if !artifact.is_file() => {
-                format!(
-                    "fetch_staged {} {}{}",
-                    artifact.sha256,
-                    quote(&artifact.source),
-                    words(&second_source(&artifact.source))
-                )
-            }
-            _ => format!("staged {}", artifact.sha256),
-        },
+        Action::Stage { artifact } => {
+            download(artifact, transfer).unwrap_or_else(|| format!("staged {}", artifact.sha256))
+        }
         Action::Install { artifact, directory, members, program } => format!(
-            "unpack {} {} '{}' {}{}",
+            "{}unpack {} {} '{}' {}{}",
+            intact(artifact),
             artifact.sha256,
             quote(directory),
             program.unwrap_or_default(),
@@ -111,7 +112,7 @@ fn action(action: &Action, transfer: Transfer) -> String {
         }
         Action::Image { image, source: ImageSource::Load { artifact } } => {
             let local = Some(local_image(image)).filter(|local| local != image);
-            format!("image_load {} {}{}", artifact.sha256, quote(image), words(&local))
+            format!("{}image_load {} {}{}", intact(artifact), artifact.sha256, quote(image), words(&local))
         }
         Action::Container { spec, change: ContainerChange::Run } => container("container_run", spec),
         Action::Container { spec, change: ContainerChange::Create } => container("container_create", spec),

@@ -1,6 +1,6 @@
 # Functions for steps, probes and preconditions. POSIX sh (dash, bash, busybox); TCP connections use bash's
 # /dev/tcp. Variables that are set: STATE (/var/lib/kuboard-ha/CLUSTER), CLUSTER, RUN, WORK (a folder in /run
-# that only root can read, deleted when the shell ends).
+# that only root can read, deleted when the shell ends). A job gets only the functions that it names (functions.rs).
 umask 077
 export LC_ALL=C
 PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -417,9 +417,14 @@ tree_stamp() {
 	printf '%.32s\n' "$tree_sum"
 }
 
-# fetch_staged SHA256 URL [SECOND_URL] : downloads an archive on this host. Continues an interrupted download once.
+# fetch_staged SHA256 URL [SECOND_URL] : downloads an archive on this host. Continues an interrupted download once. The archive is not
+# synced, because the step that uses it calls this again, and so replaces one that a power cut has damaged.
 fetch_staged() {
-	mkdir -p "$STATE/stage"
+	if is_staged "$1"; then return 0; fi
+	[ -d "$STATE/stage" ] || mkdir -p "$STATE/stage"
+	# A download of a dead run may still write to the file.
+	exec 7>>"$STATE/stage/$1.lock"
+	flock 7
 	if is_staged "$1"; then return 0; fi
 	command -v curl >/dev/null 2>&1 || add_packages curl
 	# If the file is already complete, the server reports an error. If the file has changed, the rest does not
@@ -433,7 +438,7 @@ fetch_staged() {
 		set -- "$1" "$3"
 	fi
 	[ -s "$STATE/stage/$1.part" ] || fetch_part "$@"
-	staged "$1"
+	accept_part "$1"
 }
 
 # fetch_part SHA256 URL : the URL may contain a token, so it is not in an argument.
@@ -446,33 +451,38 @@ fetch_part() {
 is_whole() { digest "$STATE/stage/$1.part" 2>/dev/null && [ "$digest" = "$1" ]; }
 
 # is_staged SHA256 : whether the archive is there and undamaged. A damaged one, for example after a power
-# failure, is deleted: otherwise later runs would rely on its name and not transfer it again.
+# failure, is deleted: otherwise later runs would rely on its name and not transfer it again. An archive that this run has
+# verified is recognised by its stamp.
 is_staged() {
 	digest=
 	[ -e "$STATE/stage/$1" ] || return 1
+	if [ -f "$WORK/verified.$1" ] && read -r staged_stamp <"$WORK/verified.$1" && [ "$staged_stamp" = "$(archive_stamp "$STATE/stage/$1")" ]; then
+		return 0
+	fi
 	if digest "$STATE/stage/$1" && [ "$digest" = "$1" ]; then return 0; fi
 	rm -f "$STATE/stage/$1"
 	return 1
 }
 
-# staged SHA256 : verifies what was uploaded or downloaded, syncs it to disk and then gives it its final name.
+# staged SHA256 : syncs an upload to disk, then accepts it.
 staged() {
 	if is_staged "$1"; then return 0; fi
+	[ ! -e "$STATE/stage/$1.part" ] || sync "$STATE/stage/$1.part" 2>/dev/null || sync
+	accept_part "$1"
+}
+
+# accept_part SHA256 : verifies what has arrived, and gives it its final name.
+accept_part() {
 	is_whole "$1" || {
 		rm -f "$STATE/stage/$1.part"
 		fail "digest of the archive is ${digest:-unknown}, expected $1"
 	}
-	sync "$STATE/stage/$1.part" 2>/dev/null || sync
 	mv -f "$STATE/stage/$1.part" "$STATE/stage/$1"
 	[ ! -d "$WORK" ] || archive_stamp "$STATE/stage/$1" >"$WORK/verified.$1"
 }
 
-# is_unchanged SHA256 : ends the step unless the staged archive is still the verified one. An archive that
-# this run has verified is recognised by its stamp.
+# is_unchanged SHA256 : ends the step unless the staged archive is still the verified one.
 is_unchanged() {
-	if [ -f "$WORK/verified.$1" ] && [ "$(cat "$WORK/verified.$1")" = "$(archive_stamp "$STATE/stage/$1")" ]; then
-		return 0
-	fi
 	is_staged "$1" ||
 		fail "the staged archive is damaged: its digest is ${digest:-unknown}, expected $1; it was deleted, and the next kuboard-ha up transfers it again"
 }
@@ -519,11 +529,15 @@ repair_tree() {
 	rm -rf "$1"
 }
 
-# inflate : as gzip -dc. zlib needs a third less time, and Python is the most common program with it. Needs a subshell.
+# inflate : as gzip -dc. zlib needs a third less time, and Python is the most common program with it. A larger pipe wakes the reader
+# less often. Needs a subshell.
 inflate() {
-	python3 -I -S -c 'import zlib' </dev/null 2>/dev/null || exec gzip -dc
-	exec python3 -I -S -c 'import sys, zlib
+	python3 -I -S -c 'import fcntl, zlib' </dev/null 2>/dev/null || exec gzip -dc
+	exec python3 -I -S -c 'import fcntl, sys, zlib
 sys.tracebacklimit = 0
+F_SETPIPE_SZ = 1031
+try: fcntl.fcntl(1, F_SETPIPE_SZ, 1 << 20)
+except OSError: pass
 member = zlib.decompressobj(31)
 for data in iter(lambda: sys.stdin.buffer.read(65536), b""):
     while data:

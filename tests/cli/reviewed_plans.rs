@@ -167,3 +167,23 @@ fn no_form_of_a_plan_shows_a_token_of_the_inventory() {
         assert!(printed.contains("X_TOKEN") && !printed.contains("poison"), "{printed}");
     }
 }
+
+#[test]
+fn script_shows_no_token_of_a_download() {
+    let mut pipeline = Pipeline::new();
+    let path = pipeline.path("inventory.yaml");
+    let source = |digit: &str| {
+        format!("{{ url: 'https://h/a?sig=poison', sha256: {{ amd64: {} }} }}", digit.repeat(64))
+    };
+    let text = fs::read_to_string(&path)
+        .unwrap()
+        .replacen("\netcd:\n", &format!("\ntransfer: pull\netcd:\n  download: {}\n", source("a")), 1)
+        .replacen("\nkuboard:\n", &format!("\nkuboard:\n  image_archive: {}\n", source("b")), 1);
+    fs::write(&path, text).unwrap();
+    pipeline.world = World::bare(&world::inventory(&path));
+
+    let printed = pipeline.run(&["plan", "--script", "node-2"], 0);
+
+    assert!(printed.contains("?***'\nunpack ") && printed.contains("?***'\nimage_load "), "{printed}");
+    assert!(!printed.contains("poison"), "{printed}");
+}

@@ -36,7 +36,7 @@ pub(super) async fn stage(
         // The host reports no progress, so the whole download has one limit.
         Transfer::Pull => {
             let limit = script.limit;
-            let pulled = tokio::time::timeout(limit, pull(artifact, host, script, context)).await;
+            let pulled = tokio::time::timeout(limit, pull(host, script, context)).await;
             pulled.map_err(|_| StageFailure {
                 error: tr!("the download timed out after {} s", "下载在 {} 秒后超时", limit.as_secs()),
                 output: String::new(),
@@ -92,23 +92,14 @@ async fn open(
     Ok((file, size))
 }
 
-async fn pull(
-    artifact: &Artifact,
-    host: &HostName,
-    script: &StepScript,
-    context: &ApplyContext<'_>,
-) -> Result<(), StageFailure> {
+async fn pull(host: &HostName, script: &StepScript, context: &ApplyContext<'_>) -> Result<(), StageFailure> {
     let host_failure = |error: HostError| StageFailure {
         error: error.message.clone(),
         output: String::new(),
         kind: FailureKind::Host(error),
     };
     let mut session = context.fleet.take_spare(host).await.map_err(host_failure)?;
-    // The other session holds the lease. This lock keeps a download of a dead run from writing to the same file.
-    let text = format!(
-        "exec 2>&1; set -eu; mkdir -p \"$STATE/stage\"; exec 7>>\"$STATE/stage/{}.lock\"; flock 7\n{}",
-        artifact.sha256, script.text
-    );
+    let text = format!("exec 2>&1; set -eu\n{}", script.text);
     let answer = session.gather(&text, script.limit).await.map_err(host_failure)?;
     if answer.rc == 0 {
         return Ok(());

@@ -4,11 +4,12 @@ use std::fs;
 use std::path::Path;
 
 use kuboard_ha::facts::requests::FactRequests;
-use kuboard_ha::plan::model::Action;
+use kuboard_ha::inventory::model::Transfer;
+use kuboard_ha::plan::model::{Action, ImageSource};
 use kuboard_ha::resource::{Artifact, Sha256Digest};
 use kuboard_ha::shell::quote;
 
-use super::{Scratch, in_every_shell};
+use super::{Scratch, in_every_shell, text_with};
 
 fn archive(scratch: &Scratch, entries: &[(&str, &str)]) -> Artifact {
     let mut builder =
@@ -139,6 +140,29 @@ fn damaged_archive_is_fetched_again() {
         assert_eq!(fs::read_to_string(&damaged).unwrap(), "whole");
         scratch.run(&format!("{NOTING_CURL}fetch_staged {whole} {address}")).unwrap();
         assert_eq!(fs::read_to_string(scratch.path("calls")).unwrap().lines().count(), 1);
+    });
+}
+
+#[test]
+fn step_replaces_a_download_that_a_power_cut_has_emptied() {
+    in_every_shell(|scratch| {
+        let artifact = Artifact { source: "https://h/a".into(), ..archive(scratch, &[("p-1/tool", "T")]) };
+        let staged = scratch.state().join("stage").join(artifact.sha256.as_str());
+        fs::rename(staged.with_extension("part"), scratch.path("served")).unwrap();
+        scratch.stub("curl", "cat >/dev/null; for last; do :; done; cp served \"$last\"");
+        let stubs = scratch.stub("docker", "[ \"$1\" != load ] || cp \"$4\" loaded");
+
+        let directory = scratch.path("opt").to_str().unwrap().to_owned();
+        for action in [
+            Action::Install { artifact: artifact.clone(), directory, members: Vec::new(), program: None },
+            Action::Image { image: "a/k:v3".into(), source: ImageSource::Load { artifact } },
+        ] {
+            fs::write(&staged, "").unwrap();
+            scratch.run(&format!("{stubs}{}", text_with(action, Transfer::Pull))).unwrap();
+        }
+
+        assert_eq!(fs::read_to_string(scratch.path("opt/tool")).unwrap(), "T");
+        assert_eq!(fs::read(scratch.path("loaded")).unwrap(), fs::read(scratch.path("served")).unwrap());
     });
 }
 

@@ -137,6 +137,10 @@ fn printed(path: &Path) -> String {
 
 /// The shell text of an action.
 fn text(action: Action) -> String {
+    text_with(action, Transfer::Push)
+}
+
+fn text_with(action: Action, transfer: Transfer) -> String {
     let host = HostName::new("h");
     let step = Step {
         resource: ResourceId::new("file", "x"),
@@ -154,7 +158,7 @@ fn text(action: Action) -> String {
         steps: vec![step],
         undo: Vec::new(),
     };
-    script(&job, Transfer::Push).steps.remove(0).text
+    script(&job, transfer).steps.remove(0).text
 }
 
 fn in_every_shell(test: impl Fn(&Scratch)) {
