@@ -1,11 +1,14 @@
 //! Shell text as data: procedures with their arguments, and jobs in the form that a host receives.
 
+mod functions;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde::Serialize;
 
+pub(crate) use self::functions::runtime_for;
 use crate::secret::SecretId;
 
 /// The functions that every step, precondition and probe may call.

@@ -24,6 +24,7 @@ use super::shell_errors;
 use super::{Deadlines, HostError, HostErrorKind, Transport};
 use crate::resource::{HostName, Sha256Digest};
 use crate::secret::{Secret, SecretId};
+use crate::shell::RUNTIME;
 
 /// The standard input of the resident shell; `None` after it was closed.
 pub(super) type ShellInput = Option<Pin<Box<dyn AsyncWrite + Send>>>;
@@ -47,6 +48,8 @@ pub struct Session {
     watchdog: Duration,
     /// How many answers to requests that were sent ahead are still to come.
     unread: usize,
+    /// Whether its runtime is [`RUNTIME`], of which a job needs only a part.
+    has_default_runtime: bool,
 }
 
 impl Session {
@@ -76,6 +79,7 @@ impl Session {
             deadlines: Box::new(deadlines),
             watchdog: options.watchdog,
             unread: 0,
+            has_default_runtime: options.runtime == RUNTIME,
         })
     }
 
@@ -131,7 +135,25 @@ impl Session {
 
     /// Reads the value of a secret; `None` if the host does not have it.
     pub async fn read_secret(&mut self, id: &SecretId) -> Result<Option<Secret<String>>, HostError> {
-        let _input = self.send(&format!("read-secret {id}\n")).await?;
+        Ok(self.read_secrets(std::slice::from_ref(id)).await?.pop().flatten())
+    }
+
+    /// Reads several secrets in one round trip.
+    pub(crate) async fn read_secrets(
+        &mut self,
+        ids: &[SecretId],
+    ) -> Result<Vec<Option<Secret<String>>>, HostError> {
+        let requests: String = ids.iter().map(|id| format!("read-secret {id}\n")).collect();
+        let _input = self.send(&requests).await?;
+
+        let mut values = Vec::new();
+        for id in ids {
+            values.push(self.secret_value(id).await?);
+        }
+        Ok(values)
+    }
+
+    async fn secret_value(&mut self, id: &SecretId) -> Result<Option<Secret<String>>, HostError> {
         with_timeout(self.deadlines.answer, async {
             match self.answer().await? {
                 Frame::Value(None) => Ok(None),

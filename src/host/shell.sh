@@ -16,7 +16,12 @@ unset TMOUT
 # writable disk. With `sh -s`, bash would read byte by byte.
 runner='. /proc/self/fd/0'
 
-send() { printf '\n%s\n' "$*" >&3 2>/dev/null || quit; }
+# The frame in $held goes first, in the same packet.
+held=''
+send() {
+    printf '\n%s\n' ${held:+"$held"} "$*" >&3 2>/dev/null || quit
+    held=''
+}
 
 # fatal WHY: ends this shell with an error.
 fatal() { send "fatal $*"; quit; }
@@ -195,7 +200,6 @@ lease() {
         # A killed shell may have left files there.
         why=$( (umask 077 && rm -rf "$WORK" && mkdir -p "$WORK" && date >"$WORK/since") 2>&1) ||
             cannot_write "$WORK" "$why"
-        write_file "$WORK/runtime" '%s\n' "$prelude" "$runtime"
         write_holder - 0
         start_watchdog
     fi
@@ -203,7 +207,7 @@ lease() {
     stale=''
 }
 
-# job ID SIZE: runs a job. Its text calls precondition, step and next_job.
+# job ID SIZE: runs a job. Its text calls use_runtime, then precondition, step and next_job.
 job() {
     read_text "$2"
     [ -n "$leased" ] || fatal "a job needs the lease"
@@ -220,6 +224,9 @@ job() {
     write_holder - 0
     send "done $job"
 }
+
+# use_runtime [TEXT]: sets what each precondition and step of this request reads first. The default is the whole runtime.
+use_runtime() { write_file "$WORK/runtime" '%s\n' "$prelude" "${1:-$runtime}"; }
 
 # next_job ID: ends the job and starts the next one of the same request. Nothing runs after a job that has not succeeded.
 next_job() {
@@ -264,7 +271,8 @@ step() {
     changed=yes
     [ ! -s "$WORK/changed" ] || changed=no
     send_output
-    send "end $1 $code $changed"
+    # The next step or the end of the job follows at once.
+    held="end $1 $code $changed"
     [ "$code" = 0 ] || ended=yes
 }
 
@@ -317,7 +325,7 @@ receive_file() {
     fi
     sync "$part" 2>/dev/null || sync
     mv -f "$part" "$3" || cannot_write "${3%/*}" "cannot rename $part"
-    # With this record a later step of this run need not read the file again (is_unchanged in src/shell/steps.sh).
+    # With this record a later step of this run need not read the file again (is_staged in src/shell/steps.sh).
     [ ! -d "$WORK" ] || archive_stamp "$3" >"$WORK/verified.$2"
     send present
 }

@@ -10,7 +10,7 @@ use super::{END, Frame, JobEnd, Session, ShellInput, seconds, timed_out};
 use crate::host::HostError;
 use crate::host::answer::JobProgress;
 use crate::host::cancel::Cancel;
-use crate::shell::{JobScript, quote};
+use crate::shell::{JobScript, quote, runtime_for};
 
 /// The time limit of a precondition.
 const PRECONDITION_LIMIT: Duration = Duration::from_secs(30);
@@ -39,7 +39,9 @@ impl Session {
     ) -> Result<SentJobs, HostError> {
         let next =
             next.into_iter().map(|script| format!("next_job {}\n{}", quote(&script.id), job_text(script)));
-        let text = job_text(first) + &next.collect::<String>() + END;
+        let jobs = job_text(first) + &next.collect::<String>();
+        let runtime = if self.has_default_runtime { runtime_for(&jobs) } else { String::new() };
+        let text = format!("use_runtime {}\n{jobs}{END}", quote(&runtime));
         Ok(SentJobs(self.send(&format!("job {} {}\n{text}", first.id, text.len())).await?))
     }
 

@@ -1,13 +1,14 @@
 //! Chooses the batches that are sent in one request with the batch before them. Each of them saves a round trip.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::batch::{self, Batch};
 use super::scheduler::Scheduler;
+use super::values::SecretValues;
 use super::wait;
 use crate::inventory::model::Transfer;
-use crate::plan::model::{Action, Job, Risk};
+use crate::plan::model::{Action, Job, Risk, SecretChange, Step};
 use crate::plan::script::script;
 use crate::shell::JobScript;
 
@@ -35,41 +36,68 @@ impl BatchScript {
         };
         Self { index, batch, script }
     }
+
+    /// Its steps, unless it is a wait or a transfer.
+    pub(super) fn steps<'p>(&self, scheduler: &Scheduler<'p>) -> &'p [Step] {
+        match &self.batch {
+            Batch::Shell(steps) => &scheduler.job(self.index).steps[steps.clone()],
+            _ => &[],
+        }
+    }
+
+    pub(super) fn is_quick(&self, scheduler: &Scheduler<'_>) -> bool {
+        !matches!(self.batch, Batch::Wait(_)) && self.steps(scheduler).iter().all(|step| step.limit <= QUICK)
+    }
 }
 
 /// The batches that the host would run next if `first` and each of them succeeded.
 pub(super) fn after(
     first: &BatchScript,
     scheduler: &Scheduler<'_>,
+    secrets: &SecretValues<'_>,
     transfer: Transfer,
 ) -> VecDeque<BatchScript> {
     let (mut future, mut chain) = (scheduler.clone(), VecDeque::new());
+    let (mut sent_secrets, mut has_new_secret) = (BTreeSet::new(), false);
     loop {
         let last = chain.back().unwrap_or(first);
         let job = future.job(last.index);
-        let steps = match &last.batch {
-            Batch::Preconditions => 0..0,
-            Batch::Shell(steps) => steps.clone(),
+        let end = match &last.batch {
+            Batch::Preconditions => 0,
+            Batch::Shell(steps) => steps.end,
             Batch::Wait(_) | Batch::Stage(_) => return chain,
         };
-        future.advance(last.index, steps.end);
-        let steps = &job.steps[steps];
-        // Other hosts get a new secret through this shell, so it must be idle.
-        if steps.iter().any(|step| matches!(step.action, Action::Secret { .. })) {
-            return chain;
-        }
+        future.advance(last.index, end);
+        sent_secrets.extend(batch::secrets(last.steps(&future)).map(|(id, _)| id));
+        has_new_secret |= last.steps(&future).iter().any(creates_secret);
+
         let Some((index, batch)) = future.next_for_shell(&job.host, |_| false) else { return chain };
         let next = future.job(index);
         let continues = index == last.index || next.after.contains(&job.id);
-        let is_quick = steps.iter().all(|step| step.limit <= QUICK);
-        if !(continues || is_quick) || !runs_unattended(next, &batch, future.is_checked(index)) {
+        if !(continues || last.is_quick(&future)) || !runs_unattended(next, &batch, future.is_checked(index))
+        {
             return chain;
         }
-        chain.push_back(BatchScript::new(&future, transfer, index, batch));
+
+        let next = BatchScript::new(&future, transfer, index, batch);
+        // The values are sent before the request, so no earlier batch of it may use up or change one.
+        let has_values = batch::secrets(next.steps(&future)).all(|(id, source)| {
+            !sent_secrets.contains(&id)
+                && source.is_some_and(|source| !sent_secrets.contains(&source.1) && secrets.has(&source))
+        });
+        // Other hosts get a new secret through this shell, so it must soon be idle.
+        if !has_values || has_new_secret && !next.is_quick(&future) {
+            return chain;
+        }
+        chain.push_back(next);
     }
 }
 
-/// Whether a batch needs nothing from this program, and does no harm if the run has stopped starting jobs.
+fn creates_secret(step: &Step) -> bool {
+    matches!(&step.action, Action::Secret { change, .. } if !matches!(change, SecretChange::Copy { .. }))
+}
+
+/// Whether a batch needs no decision of this program, and does no harm if the run has stopped starting jobs.
 fn runs_unattended(job: &Job, batch: &Batch, is_checked: bool) -> bool {
     let steps = match batch {
         Batch::Preconditions | Batch::Stage(_) => &[],
@@ -79,5 +107,4 @@ fn runs_unattended(job: &Job, batch: &Batch, is_checked: bool) -> bool {
     let is_read = |action: &Action| matches!(action, Action::Await(probe) if probe.reader.is_some());
     (is_checked || job.guards.iter().all(|guard| guard.test.reader.is_none()))
         && steps.iter().all(|step| step.risk == Risk::None && !is_read(&step.action))
-        && batch::secrets(steps).next().is_none()
 }

@@ -67,6 +67,7 @@ pub async fn apply(
         outcome: ApplyOutcome::default(),
         started: Instant::now(),
         stuck_hosts: BTreeSet::new(),
+        soon_idle: BTreeSet::new(),
     };
     let mut work = FuturesUnordered::new();
     loop {
@@ -91,6 +92,8 @@ struct Run<'a> {
     connected: &'a BTreeSet<HostName>,
     /// The sessions that run nothing.
     idle: BTreeMap<HostName, Session>,
+    /// The hosts whose shell runs only quick steps.
+    soon_idle: BTreeSet<HostName>,
     secrets: SecretValues<'a>,
     outcome: ApplyOutcome,
     started: Instant,
@@ -114,12 +117,12 @@ enum Finished {
     },
     /// The transfer of an archive to a host. The result is `None` if the transfer was cancelled.
     Transfer { index: usize, step: usize, started: Instant, result: Option<Result<(), StageFailure>> },
-    /// Reading a secret on a host. `session` is the shell of the host, if it was used.
-    Secret {
+    /// Reading secrets on a host. `session` is the shell of the host, if it was used.
+    Secrets {
         from: HostName,
-        id: SecretId,
+        ids: Vec<SecretId>,
         session: Option<Session>,
-        result: Result<Option<Secret<String>>, HostError>,
+        result: Result<Vec<Option<Secret<String>>>, HostError>,
     },
 }
 
@@ -153,17 +156,16 @@ impl<'a> Run<'a> {
             }
         }
         let mut lacks_secrets = BTreeSet::new();
-        let batches: Vec<_> = self.scheduler.ready().collect();
-        for (index, batch) in batches {
-            let Batch::Shell(steps) = batch else { continue };
-            let (missing, is_ready) = self.secrets.request(&self.scheduler.job(index).steps[steps]);
-            for (from, id) in missing {
-                let idle = self.idle.remove(&from);
-                work.push(Box::pin(read_secret(from, id, idle, self.context)));
-            }
-            if !is_ready {
+        for (index, batch) in self.scheduler.ready() {
+            if let Batch::Shell(steps) = batch
+                && !self.secrets.request(&self.scheduler.job(index).steps[steps])
+            {
                 lacks_secrets.insert(index);
             }
+        }
+        for (from, ids) in self.secrets.take_requests(&self.soon_idle) {
+            let idle = self.idle.remove(&from);
+            work.push(Box::pin(read_secrets(from, ids, idle, self.context)));
         }
         let hosts: Vec<_> = self.idle.keys().cloned().collect();
         for host in hosts {
@@ -189,8 +191,15 @@ impl<'a> Run<'a> {
         let (job, context) = (self.scheduler.job(next.index), self.context);
         let (sent, rest) = match sent {
             Some(Chain { sent, rest }) => (Some(sent), rest),
-            None => (None, chain::after(&next, &self.scheduler, self.context.inventory.transfer)),
+            None => (None, chain::after(&next, &self.scheduler, &self.secrets, context.inventory.transfer)),
         };
+        let batches = || std::iter::once(&next).chain(&rest);
+        if batches().all(|batch| batch.is_quick(&self.scheduler)) {
+            self.soon_idle.insert(job.host.clone());
+        }
+        let unsent = batches().filter(|_| sent.is_none());
+        let secrets: Vec<_> =
+            unsent.flat_map(|batch| self.secrets.values(batch.steps(&self.scheduler))).collect();
         let BatchScript { index, batch, script } = next;
         let checks_preconditions = !self.scheduler.is_checked(index);
         let connected = self.connected;
@@ -209,10 +218,6 @@ impl<'a> Run<'a> {
             wait_ends = wait_started + job.steps[step].limit;
             request = request_of(job, step).map(|(procedure, reader)| (procedure, reader, slice));
         }
-        let secrets = match &batch {
-            Batch::Shell(steps) => self.secrets.values(&job.steps[steps.clone()]),
-            _ => Vec::new(),
-        };
         work.push(Box::pin(async move {
             let mut writer = EventWriter::new(job, context.sink, first);
             if matches!(batch, Batch::Wait(_)) {
@@ -322,18 +327,18 @@ fn request_of(job: &Job, step: usize) -> Option<(&Procedure, Reader)> {
     }
 }
 
-/// Reads a secret with the idle shell of the host. A busy one may stay so for minutes, so then it opens a separate session.
-async fn read_secret(
+/// Reads secrets with the idle shell of the host. A busy one may stay so for minutes, so then it opens a separate session.
+async fn read_secrets(
     from: HostName,
-    id: SecretId,
+    ids: Vec<SecretId>,
     idle: Option<Session>,
     context: &ApplyContext<'_>,
 ) -> Finished {
     if let Some(mut session) = idle
-        && let Ok(value) = session.read_secret(&id).await
+        && let Ok(values) = session.read_secrets(&ids).await
     {
-        return Finished::Secret { from, id, session: Some(session), result: Ok(value) };
+        return Finished::Secrets { from, ids, session: Some(session), result: Ok(values) };
     }
-    let result = async { context.fleet.open(&from, &Silent).await?.read_secret(&id).await }.await;
-    Finished::Secret { from, id, session: None, result }
+    let result = async { context.fleet.open(&from, &Silent).await?.read_secrets(&ids).await }.await;
+    Finished::Secrets { from, ids, session: None, result }
 }

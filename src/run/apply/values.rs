@@ -1,6 +1,6 @@
 //! Values of secrets that this machine passes to hosts: from the user, from another host, or new certificates. They stay in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::batch;
 use crate::host::HostError;
@@ -15,6 +15,8 @@ pub(super) struct SecretValues<'a> {
     supplied: &'a BTreeMap<SecretId, Secret<String>>,
     /// `None` while the value is being read.
     read: BTreeMap<(HostName, SecretId), Option<Value>>,
+    /// What no host has been asked for yet.
+    requests: BTreeMap<HostName, Vec<SecretId>>,
 }
 
 /// A value, or why it could not be read.
@@ -22,20 +24,33 @@ type Value = Result<Secret<String>, String>;
 
 impl<'a> SecretValues<'a> {
     pub(super) fn new(cluster: &'a str, supplied: &'a BTreeMap<SecretId, Secret<String>>) -> Self {
-        Self { cluster, supplied, read: BTreeMap::new() }
+        Self { cluster, supplied, read: BTreeMap::new(), requests: BTreeMap::new() }
     }
 
-    /// The secrets that must be read now for these steps, and whether the steps can already run.
-    pub(super) fn request(&mut self, steps: &[Step]) -> (Vec<(HostName, SecretId)>, bool) {
-        let (mut missing, mut is_ready) = (Vec::new(), true);
-        for key in batch::secrets(steps).filter_map(|(_, source)| source) {
-            is_ready &= self.read.get(&key).is_some_and(Option::is_some);
-            if !self.read.contains_key(&key) {
-                self.read.insert(key.clone(), None);
-                missing.push(key);
-            }
+    /// Notes the secrets that must be read for these steps. Returns whether the steps can already run.
+    pub(super) fn request(&mut self, steps: &[Step]) -> bool {
+        let mut is_ready = true;
+        for source in batch::secrets(steps).filter_map(|(_, source)| source) {
+            let value = self.read.entry(source).or_insert_with_key(|(from, id)| {
+                self.requests.entry(from.clone()).or_default().push(id.clone());
+                None
+            });
+            is_ready &= value.is_some();
         }
-        (missing, is_ready)
+        is_ready
+    }
+
+    /// The secrets to read now. Those of the hosts in `later` stay noted.
+    pub(super) fn take_requests(&mut self, later: &BTreeSet<HostName>) -> BTreeMap<HostName, Vec<SecretId>> {
+        let (kept, taken) =
+            std::mem::take(&mut self.requests).into_iter().partition(|(from, _)| later.contains(from));
+        self.requests = kept;
+        taken
+    }
+
+    /// Whether this secret of a host has been read.
+    pub(super) fn has(&self, source: &(HostName, SecretId)) -> bool {
+        matches!(self.read.get(source), Some(Some(Ok(_))))
     }
 
     /// Adds the result of reading a secret on a host.

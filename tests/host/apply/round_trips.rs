@@ -164,10 +164,35 @@ async fn secret_is_read_by_the_idle_shell_of_its_host() {
     let jobs = vec![
         quick_job("generate", "a", &[], secret(SecretChange::Generate { length: 24 })),
         quick_job("copy", "b", &["generate@a"], secret(SecretChange::Copy { from: HostName::new("a") })),
-        quick_job("use", "a", &["generate@a"], vec![sandbox.note("used")]),
+        job("use", "a", &["generate@a"], vec![limited(600, sandbox.note("used"))]),
     ];
     assert!(sandbox.apply(jobs).await.is_complete());
     assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job", "read-secret", "job"]);
+}
+
+#[tokio::test]
+async fn secrets_are_generated_in_one_request_and_copied_in_another() {
+    let sandbox = logging_sandbox();
+    let secret = |id, change| vec![step(Action::Secret { id: SecretId::new(id), change })];
+    let mut jobs = Vec::new();
+    for id in ["one", "two"] {
+        let copy = secret(id, SecretChange::Copy { from: HostName::new("a") });
+        jobs.push(quick_job(id, "a", &[], secret(id, SecretChange::Generate { length: 24 })));
+        jobs.push(quick_job(id, "b", &[&format!("{id}@a")], copy));
+    }
+
+    assert!(sandbox.apply(jobs).await.is_complete());
+
+    assert_eq!(requests(&sandbox, "a"), ["session", "lease", "job", "read-secret", "read-secret"]);
+    // A value has no newline, so the next request is on its line.
+    assert_eq!(
+        sandbox.lines("b.login.log").iter().filter(|line| line.starts_with("use_runtime '")).count(),
+        1
+    );
+    let stored =
+        |host| ["one", "two"].map(|id| sandbox.lines(&format!("{host}/state/demo/secrets/{id}")).concat());
+    assert_eq!(stored("a"), stored("b"));
+    assert_ne!(stored("b")[0], stored("b")[1]);
 }
 
 #[tokio::test]

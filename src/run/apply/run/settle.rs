@@ -16,6 +16,7 @@ impl<'a> Run<'a> {
             Finished::Batch { index, batch, session, result, changed, diagnosis, chain } => {
                 self.outcome.changed += changed;
                 let host = self.scheduler.job(index).host.clone();
+                self.soon_idle.remove(&host);
                 match result {
                     Ok(end) => {
                         self.settle_batch(index, &batch, end, *diagnosis);
@@ -54,9 +55,15 @@ impl<'a> Run<'a> {
                 },
                 None => self.scheduler.abandon(index),
             },
-            Finished::Secret { from, id, session, result } => {
+            Finished::Secrets { from, ids, session, result } => {
                 self.idle.extend(session.map(|session| (from.clone(), session)));
-                self.secrets.add(from, id, result);
+                for (index, id) in ids.into_iter().enumerate() {
+                    self.secrets.add(
+                        from.clone(),
+                        id,
+                        result.clone().map(|mut values| values.swap_remove(index)),
+                    );
+                }
             }
         }
     }
