@@ -1,10 +1,18 @@
 # Creates the Docker network of the replica. Arguments: network, bridge, subnet, gateway.
-if gateways=$(docker network inspect -f '{{range .IPAM.Config}}{{.Gateway}}{{end}}' "$network" 2>/dev/null); then
+gateways='' mtu='' exists=false
+# Docker prints the networks that exist, also if it fails. The daemon's MTU applies only to its default bridge.
+format='{{.Name}}={{range .IPAM.Config}}{{.Gateway}}{{end}}={{index .Options "com.docker.network.driver.mtu"}}'
+for found in $(docker network inspect -f "$format" bridge "$network" 2>/dev/null); do
+	case $found in
+	bridge=*) mtu=${found##*=} ;;
+	"$network"=*) gateways=${found#*=} && gateways=${gateways%=*} exists=true ;;
+	esac
+done
+
+if "$exists"; then
 	[ "$gateways" = "$gateway" ] ||
 		fail "the Docker network $network exists with the address $gateways instead of $gateway. Remove it: docker network rm $network"
 else
-	# The daemon's MTU applies only to its default bridge.
-	mtu=$(docker network inspect -f '{{index .Options "com.docker.network.driver.mtu"}}' bridge 2>/dev/null) || mtu=
 	docker network create --subnet "$subnet" --gateway "$gateway" --opt "com.docker.network.bridge.name=$bridge" \
 		${mtu:+--opt "com.docker.network.driver.mtu=$mtu"} "$network" >/dev/null
 fi

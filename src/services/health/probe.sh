@@ -11,7 +11,7 @@ frozen() {
 	done
 }
 for unit in $watched; do frozen "$unit" "/system.slice/$unit"; done
-[ -n "$container" ] || exit 0
+[ -n "$container" ] && [ -d "$STATE" ] || exit 0
 
 find_replica || exit 0
 

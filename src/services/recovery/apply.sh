@@ -3,6 +3,9 @@
 [ -n "$first_for" ] || exec systemctl daemon-reload
 for name in $first_for $unit; do
 	# systemd reads the drop-in of a unit that is not installed yet together with that unit.
-	[ -e "/etc/systemd/system/$name" ] || [ "$(systemctl show -p LoadState "$name")" != LoadState=not-found ] || continue
-	reload_for "$name"
+	for folder in /etc/systemd/system* /run/systemd/* /usr/local/lib/systemd/system /usr/lib/systemd/system /lib/systemd/system; do
+		[ -e "$folder/$name" ] || continue
+		reload_for "$name"
+		break
+	done
 done
