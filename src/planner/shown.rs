@@ -24,8 +24,8 @@ pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
     known.map(|(code, _)| code.to_owned()).collect()
 }
 
-/// Adds a last job that records the findings that are new, except `accepted` ones. A plan that changes nothing else stays as
-/// it is.
+/// Adds a last job for one host that records the findings that are new, except `accepted` ones. A plan that changes nothing else
+/// stays as it is.
 pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeSet<String>) {
     let changes = |job: &&Job| job.steps.iter().any(is_change);
     let first = planning.plan.jobs.iter().find(changes).filter(|_| !planning.is_blocked());
@@ -47,12 +47,12 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         limit: LIMIT,
     };
     // If a job fails, the jobs directly before it are undone. A failed record is no reason for that.
-    let after = planning.plan.jobs.iter().filter(|job| job.undo.is_empty()).map(|job| job.id.clone());
+    let after = planning.plan.jobs.iter().filter(|job| job.host == host && job.undo.is_empty());
     let job = Job {
         id: JobId::new("findings.record", &host),
         stage: StageId(STAGE.to_owned()),
+        after: after.map(|job| job.id.clone()).collect(),
         host,
-        after: after.collect(),
         guards: Vec::new(),
         steps: vec![step],
         undo: Vec::new(),
@@ -132,7 +132,8 @@ mod tests {
         assert!(known_codes(&planning.findings, &facts).is_empty());
         record_findings(&mut planning, &facts, &BTreeSet::new());
         let last = planning.plan.jobs.last().unwrap();
-        assert_eq!((last.id.as_str(), last.after.len()), ("findings.record@etcd1", fresh().plan.jobs.len()));
+        let own = fresh().plan.jobs.iter().filter(|job| job.host == last.host).count();
+        assert_eq!((last.id.as_str(), last.after.len()), ("findings.record@etcd1", own));
 
         let facts = applied(&planning, facts);
         let codes = ["etcd.version-advised-against", "kuboard.licence"].map(str::to_owned);

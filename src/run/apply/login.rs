@@ -11,7 +11,7 @@ use super::{ApplyContext, ApplyOutcome, Explanation, FailedStep, FailureKind, ap
 use crate::event::{Cause, Event, EventSink};
 use crate::host::session::Session;
 use crate::inventory::model::Transfer;
-use crate::plan::model::{Action, Job, Plan, Step, UnitChange};
+use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::HostName;
 use crate::services::common::units;
 
@@ -98,18 +98,9 @@ fn may_cut_off(step: &Step, transfer: Transfer) -> bool {
                 || units::ROUTING.iter().any(|unit| resource.strip_prefix("unit:") == Some(unit.name)))
 }
 
-/// Whether the logins wait for a job. Keepalived adds its address some seconds after its start, and a service that starts needs all
-/// processor time.
+/// Whether the logins wait for a job. Keepalived adds its address some seconds after its start.
 fn comes_first(job: &Job) -> bool {
-    let awaits_start = |pair: &[Step]| {
-        matches!(
-            (&pair[0].action, &pair[1].action),
-            (Action::Unit { change: UnitChange::Start, .. }, Action::Await(_))
-        )
-    };
-
-    job.steps.windows(2).any(awaits_start)
-        || job.steps.iter().any(|step| step.resource.to_string().starts_with("vip:"))
+    job.steps.iter().any(|step| step.resource.to_string().starts_with("vip:"))
 }
 
 async fn locked_out(

@@ -231,8 +231,8 @@ fn schedule(
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty();
     let mut job = builder.job("backup.install", STAGE, host);
     if is_new {
-        // The hosts of a new cluster are idle while its first replica starts.
-        job.after_milestone(Milestone::StoreStarting).after_milestone(Milestone::AuditReady);
+        // The hosts of a new cluster are idle during its first election.
+        job.after_milestone(Milestone::StoreStarting);
     } else {
         job.after_milestone(Milestone::StoreReady);
     }
