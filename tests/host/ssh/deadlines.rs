@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use kuboard_ha::host::HostErrorKind;
 use kuboard_ha::host::session::{Session, SessionOptions};
+use kuboard_ha::host::{HostError, HostErrorKind};
 use kuboard_ha::inventory::model;
 use kuboard_ha::resource::Sha256Digest;
 use kuboard_ha::secret::{Secret, SecretId};
@@ -27,6 +27,14 @@ async fn behind(sshd: &Sshd, wire: &Wire) -> (Site, SessionOptions) {
     let site = Sshd::site(model::Ssh { port: Some(port), ..sshd.settings() }, None);
     let options = site.options("r1");
     (site, options)
+}
+
+/// The error shows which limit ended an upload. A paused clock cannot: it jumps while ssh still fills its buffers, and each write
+/// starts the limit again. Without a limit, the keepalive of ssh ends the upload with another error.
+#[track_caller]
+fn assert_stalled(error: &HostError, limit: Duration) {
+    assert_eq!(error.kind, HostErrorKind::Disconnected, "{error}");
+    assert_eq!(error.message, format!("the host accepted no data for {} s", limit.as_secs()));
 }
 
 #[tokio::test]
@@ -63,16 +71,12 @@ async fn requests_over_a_silent_connection_time_out() {
     tokio::time::pause();
     let in_time = hang::LIMIT + SECOND * 8;
     let (id, value) = (SecretId::new("s"), Secret::new("x".repeat(4 << 20)));
-    let requests = async {
-        tokio::join!(
-            observation.gather("greet you", SECOND),
-            lease.lease(),
-            upload.put_secret(&id, &value),
-            close.close(),
-        )
-    };
-    let (observation, lease, upload, close) = timeout(in_time, requests).await.unwrap();
-    for error in [observation.err(), lease.err(), upload.err(), close.err()] {
+    let requests =
+        async { tokio::join!(observation.gather("greet you", SECOND), lease.lease(), close.close()) };
+    let (answers, upload) = tokio::join!(timeout(in_time, requests), upload.put_secret(&id, &value));
+    assert_stalled(&upload.unwrap_err(), options.deadlines.stall);
+    let (observation, lease, close) = answers.unwrap();
+    for error in [observation.err(), lease.err(), close.err()] {
         assert_eq!(error.unwrap().kind, HostErrorKind::Disconnected);
     }
     // A new session fails as fast, whether it uses the same connection or a new one.
@@ -110,19 +114,18 @@ async fn slow_upload_does_not_time_out() {
     // An upload that stalls times out.
     let bytes = vec![7; 64 * 1024 * 1024];
     let digest = Sha256Digest::of(&bytes);
-    let mut frozen_at = None;
+    let mut is_frozen = false;
     let error = session
         .receive(&site.path("other"), bytes.len() as u64, &digest, &mut bytes.as_slice(), &mut |_| {
-            if frozen_at.is_none() {
+            if !is_frozen {
                 wire.freeze();
                 tokio::time::pause();
-                frozen_at = Some(tokio::time::Instant::now());
+                is_frozen = true;
             }
         })
         .await
         .unwrap_err();
-    assert_eq!(error.kind, HostErrorKind::Disconnected, "{error}");
-    assert!(frozen_at.unwrap().elapsed() < limit * 2, "on the paused clock");
+    assert_stalled(&error, limit);
     tokio::time::resume();
     clock::wait_until("the host has deleted the partial file", || {
         std::fs::read_dir(site.root.path()).unwrap().all(|entry| entry.unwrap().file_name() != "other")
