@@ -6,9 +6,10 @@ use crate::lab::Lab;
 use crate::processes::{self, Processes};
 
 /// Every file with its mode, owner, size and change time. Files of etcd change all the time, so only their mode and owner count. A timer
-/// takes backups, and the first one changes the cluster's directory.
+/// takes backups at any time. They and their records do not count, nor does the change time of the cluster's directory.
 const SCRIPT: &str = r"find /etc /opt /usr/local /root /var/lib/kuboard-ha /var/lib/etcd -printf '%p %y %m %U:%G %s %C@\n' 2>/dev/null |
-    sed -E 's,^((/var/lib/etcd[^ ]*|/var/lib/kuboard-ha/[^/ ]*) . [0-7]+ [0-9:]+) .*,\1,' | grep -v -e '\.tmp ' -e /backups | sort";
+    sed -E 's,^((/var/lib/etcd[^ ]*|/var/lib/kuboard-ha/[^/ ]*) . [0-7]+ [0-9:]+) .*,\1,' |
+    grep -v -e '\.tmp ' -e /backups -e /backup-state -e '/backup-id ' | sort";
 
 /// Files and processes of some hosts.
 #[derive(Debug, PartialEq)]

@@ -62,12 +62,13 @@ pub fn corrupt(lab: &Lab) {
 /// There is no quorum until the others have elected a new leader.
 pub fn leader_wiped(lab: &Lab) {
     let leader = lab.status()["etcd"]["leader"].as_str().unwrap().to_owned();
+    let before = backups(lab);
     let writer = start_writer(&etcd(lab), "leader-wiped");
     lab.exec(&leader, &format!("{KILL}; rm -r {DATA}/member"));
     let status = expect_verdict(lab, "formed", 0);
     expect_reason(&status, &leader, "its data is gone");
     up_repairs(lab, &["--yes"], writer);
-    assert!(!backups(lab).is_empty());
+    assert!(!backups(lab).is_subset(&before));
 }
 
 /// A wiped member starts before `up` runs, with an old unit that has no assertion, while its peers are unreachable. It comes back
@@ -80,10 +81,11 @@ pub fn wiped_and_restarted(lab: &Lab) {
     let status = expect_verdict(lab, "formed", 0);
     expect_reason(&status, "node-2", "restarted with an empty data directory");
     expect_blocked(lab, &MEMBERS, &[]);
+    let before = backups(lab);
     up_repairs(lab, &["--yes"], start_writer(&etcd(lab), "amnesiac-replaced"));
     assert_ne!(old, id(lab, "node-2"), "the member must be replaced");
     assert_eq!(lab.exec("node-2", &format!("ls -d {DATA}/aside-*/member/wal")).lines().count(), 1);
-    assert!(!backups(lab).is_empty());
+    assert!(!backups(lab).is_subset(&before));
 }
 
 /// Whether node-2 panics when it can reach its peers again. If there is an election first, it does not: the new leader does not

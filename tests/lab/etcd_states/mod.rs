@@ -16,6 +16,7 @@ use serde_json::Value;
 use crate::checks::{brief, is_healthy};
 use crate::course::Course;
 use crate::etcd::Etcd;
+use crate::footprint::Footprint;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
 use crate::writer::Writer;
@@ -43,6 +44,7 @@ fn states_of_etcd() {
     course.must("each member gets its own disk", disks);
     course.early("an etcd cluster built by hand is recognised and not changed", foreign::manual_cluster);
     course.must("the printed commands remove it, and `up` builds a new one", foreign::remove_manual_cluster);
+    course.must("the first backup changes only its own files", first_backup);
     course.step("a member boots without its disk", mount::one);
     course.step("the disks of all members are not mounted", mount::all);
     course.step("two of three members are stopped", member::two_stopped);
@@ -85,6 +87,13 @@ fn disks(lab: &Lab) {
         "mkdir -p /srv/disk {DATA} && echo '{DISK}' >>/etc/fstab && systemctl daemon-reload && mount -a"
     );
     lab.exec_all(lab.hosts.keys(), &script);
+}
+
+/// A timer can start it while a later scenario compares footprints.
+fn first_backup(lab: &Lab) {
+    let before = Footprint::of(lab, &["node-1"]);
+    lab.exec("node-1", "systemctl start kuboard-ha-backup");
+    before.assert_unchanged(lab);
 }
 
 /// No acknowledged write of the whole test is lost.
