@@ -21,13 +21,18 @@ pub fn encryption() -> String {
     format!("backup:\n  encrypt_to: {recipient}\n")
 }
 
-/// A timer can start a backup during any fault of a test, and systemd repeats it only after 5 min. This repeats it now.
+/// A timer can start a backup during any fault of a test, and systemd repeats it only after 5 or 15 min. This repeats it now.
 pub fn hasten_retry(lab: &Lab, status: &Value) {
-    let script = "unit=kuboard-ha-backup.service
-        [ \"$(systemctl show -p SubState --value $unit)\" != auto-restart ] || systemctl restart --no-block $unit";
-    if let Some((host, _)) = status["backups"]["failure"].as_str().and_then(|text| text.split_once(": ")) {
+    let backups = &status["backups"];
+    for (unit, kind) in [("kuboard-ha-backup", backups), ("kuboard-ha-audit-log", &backups["audit_log"])] {
+        let Some((host, _)) = kind["failure"].as_str().and_then(|text| text.split_once(": ")) else {
+            continue;
+        };
+        let script = format!(
+            "[ \"$(systemctl show -p SubState --value {unit})\" != auto-restart ] || systemctl restart --no-block {unit}"
+        );
         // The host may be down by now.
-        let _ = lab.try_exec(host, script);
+        let _ = lab.try_exec(host, &script);
     }
 }
 

@@ -373,7 +373,9 @@ impl Lab {
                 return Ok(status);
             }
             crate::backups::hasten_retry(self, &status);
-            Err(format!("{} {}", status["verdict"], status["reasons"]))
+            let state = format!("{} {}", status["verdict"], status["reasons"]);
+            eprintln!("    {state}");
+            Err(state)
         })
     }
 

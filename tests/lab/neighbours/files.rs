@@ -3,6 +3,7 @@
 use crate::checks::{built, converged};
 use crate::course::Course;
 use crate::lab::Lab;
+use crate::poll::until;
 use crate::sequences::kill_at;
 
 const PLANT: &str = include_str!("plant.sh");
@@ -67,13 +68,26 @@ fn prune(lab: &Lab) {
 fn move_data(lab: &Lab) {
     shared_directories(lab);
     lab.inventory.edit("\nquestdb:\n", "\nquestdb:\n  data_dir: /srv/shared\n");
-    lab.exec("node-1", "systemctl stop questdb && mv /var/lib/questdb/db /srv/shared/");
+    during_audit_backup(lab, "systemctl stop questdb && mv /var/lib/questdb/db /srv/shared/");
+    lab.until_status("the backup has failed", |status| status["backups"]["audit_log"]["failure"].is_string());
     lab.run(&["up"]).exits(5).says("questdb.foreign-folder");
 
     lab.inventory.edit("/srv/shared", "/mnt/empty");
     lab.exec("node-1", "mv /srv/shared/db /mnt/empty/");
     built(lab);
+    lab.until_status("the backup works again", |status| status["backups"]["audit_log"]["failure"].is_null());
     assert_unharmed(lab);
+}
+
+/// Runs a command on QuestDB's host while a backup of the audit log is about to pack its copy.
+fn during_audit_backup(lab: &Lab, command: &str) {
+    // The unit finds this tar first. It waits until it is removed.
+    let hold = r#"systemctl stop kuboard-ha-audit-log
+        printf '%s\n' '#!/bin/sh' 'while [ -e "$0" ]; do sleep 0.1; done' 'exec /bin/tar "$@"' >/usr/local/bin/tar
+        chmod 755 /usr/local/bin/tar && systemctl start --no-block kuboard-ha-audit-log"#;
+    lab.exec("node-1", hold);
+    until("the backup packs its copy", || lab.try_exec("node-1", "pgrep -u questdb -x tar"));
+    lab.exec("node-1", &format!("{command} && rm /usr/local/bin/tar"));
 }
 
 fn down(lab: &Lab) {
