@@ -11,7 +11,9 @@ use kuboard_ha::facts::probe::files;
 use kuboard_ha::facts::{Facts, HostState, history};
 use kuboard_ha::secret::SecretId;
 use serde_json::Value;
-use world::released::{FORMAT_3, FORMATS, Format, assert_events_keep_fields, assert_keeps_fields, json};
+use world::released::{
+    FORMAT_3, FORMAT_4, FORMATS, Format, assert_events_keep_fields, assert_keeps_fields, json,
+};
 
 /// The saved facts of the hosts in a state.
 fn facts(format: Format, state: &str) -> String {
@@ -182,58 +184,71 @@ fn events_keep_their_fields() {
 
 #[test]
 fn record_of_down_is_read() {
-    let status = document(FORMAT_3, "stopped", &["status"]);
-    assert_eq!(status["stopped"]["finished"], true, "{status:#}");
+    for format in [FORMAT_3, FORMAT_4] {
+        let status = document(format, "stopped", &["status"]);
+        assert_eq!(status["stopped"]["finished"], true, "{status:#}");
 
-    let plan = document(FORMAT_3, "stopped", &["plan"]);
-    assert!(steps(&plan).any(|(_, step)| step["resource"] == "unit:etcd.service"), "{plan:#}");
+        let plan = document(format, "stopped", &["plan"]);
+        assert!(steps(&plan).any(|(_, step)| step["resource"] == "unit:etcd.service"), "{plan:#}");
+    }
 }
 
 #[test]
 fn finished_operations_do_not_start_again() {
-    let manifest = FORMAT_3.text("stopped/node-1.manifest");
-    assert!(
-        manifest.contains("operation restore:") && manifest.contains("operation rotation:"),
-        "{manifest}"
-    );
+    for format in [FORMAT_3, FORMAT_4] {
+        let manifest = format.text("stopped/node-1.manifest");
+        assert!(
+            manifest.contains("operation restore:") && manifest.contains("operation rotation:"),
+            "{manifest}"
+        );
 
-    let plan = document(FORMAT_3, "stopped", &["plan"]);
-    assert!(!restores_etcd(&plan), "{plan:#}");
-    assert!(steps(&plan).all(|(_, step)| step["resource"] != "secret:sso-secret"), "{plan:#}");
+        let plan = document(format, "stopped", &["plan"]);
+        assert!(!restores_etcd(&plan), "{plan:#}");
+        assert!(steps(&plan).all(|(_, step)| step["resource"] != "secret:sso-secret"), "{plan:#}");
+    }
 }
 
 #[test]
 fn hosts_without_a_ca_get_that_of_the_backup() {
-    let without_ca = facts(FORMAT_3, "running").replace("\"etcd-ca\":", "\"unknown\":");
-    let file = &names(FORMAT_3, "", ".tar.age")[0];
-    let plan =
-        document_of(FORMAT_3, &without_ca, &["up", "--restore", file, "--identity", "test-key.txt"], 0);
+    for format in [FORMAT_3, FORMAT_4] {
+        let without_ca = facts(format, "running").replace("\"etcd-ca\":", "\"unknown\":");
+        let file = &names(format, "", ".tar.age")[0];
+        let plan =
+            document_of(format, &without_ca, &["up", "--restore", file, "--identity", "test-key.txt"], 0);
 
-    let (_, first) = steps(&plan).find(|(_, step)| step["resource"] == "secret:etcd-ca").unwrap();
-    assert!(first["title"].as_str().unwrap().contains("backup"), "{first:#}");
+        let (_, first) = steps(&plan).find(|(_, step)| step["resource"] == "secret:etcd-ca").unwrap();
+        assert!(first["title"].as_str().unwrap().contains("backup"), "{first:#}");
+    }
 }
 
 #[test]
 fn bundle_is_verified() {
-    let check = ["check", "--offline", "--bundle", "bundle/bundle.tar"];
-    run(FORMAT_3, &[&check[..], &["bundle/inventory.yaml"]].concat(), 0);
-    run(FORMAT_3, &[&check[..], &["inventory.yaml"]].concat(), 8);
+    for format in [FORMAT_3, FORMAT_4] {
+        let check = ["check", "--offline", "--bundle", "bundle/bundle.tar"];
+        run(format, &[&check[..], &["bundle/inventory.yaml"]].concat(), 0);
+        run(format, &[&check[..], &["inventory.yaml"]].concat(), 8);
+    }
 }
 
 #[test]
 fn saved_plan_applies_only_to_its_changes() {
-    let up = ["up", "--plan", "saved-plan.json"];
-    let plan = document(FORMAT_3, "planned", &up);
-    assert_eq!(
-        steps(&plan).filter(|(_, step)| step["resource"] == "file:/etc/etcd.env").count(),
-        3,
-        "{plan:#}"
-    );
-    assert!(plan["findings"].to_string().contains("plan.earlier-version"), "{plan:#}");
-    assert!(!plan["jobs"].to_string().contains("haproxy.cfg"), "nobody has reviewed the new files: {plan:#}");
+    for format in [FORMAT_3] {
+        let up = ["up", "--plan", "saved-plan.json"];
+        let plan = document(format, "planned", &up);
+        assert_eq!(
+            steps(&plan).filter(|(_, step)| step["resource"] == "file:/etc/etcd.env").count(),
+            3,
+            "{plan:#}"
+        );
+        assert!(plan["findings"].to_string().contains("plan.earlier-version"), "{plan:#}");
+        assert!(
+            !plan["jobs"].to_string().contains("haproxy.cfg"),
+            "nobody has reviewed the new files: {plan:#}"
+        );
 
-    let refusal = document_of(FORMAT_3, &facts(FORMAT_3, "stopped"), &up, 5);
-    assert_eq!(refusal["findings"][0]["code"], "plan.stale");
+        let refusal = document_of(format, &facts(format, "stopped"), &up, 5);
+        assert_eq!(refusal["findings"][0]["code"], "plan.stale");
+    }
 }
 
 /// Runs the script for off-site copies with an rclone that lists one released name and an earlier copy of this

@@ -14,6 +14,8 @@ use crate::poll::LIMIT;
 use crate::writer::{Watch, Writer};
 use crate::{client_certificate, cold};
 
+/// The commit of the newest release.
+pub const NEWEST: &str = "e818a058";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -32,7 +34,47 @@ fn cluster_of_format_2_keeps_working() {
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_3_keeps_working() {
-    let released = build_released("f350ef61");
+    continue_with_tls_and_a_bundle("f350ef61");
+}
+
+/// Format 4 adds `backup-state/`, the settings of a stopped cluster, and plans that name their start.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_4_keeps_working() {
+    continue_with_tls_and_a_bundle(NEWEST);
+}
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn plan_and_stopped_cluster_of_format_4_are_continued() {
+    let released = build_released(NEWEST);
+    let lab = boot();
+    let file = lab.file("plan.json");
+    let plan = file.to_str().unwrap();
+    lab.run_binary(&released, &["up"]).exits(0);
+
+    let mut course = Course::new(&lab);
+    course.must("a plan of the released version changes the balancers and the replicas", |lab| {
+        lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
+        lab.inventory.edit("\nload_balancer:\n", "\nload_balancer:\n  virtual_router_id: 77\n");
+        lab.run_binary(&released, &["plan", "--out", plan]).exits(0);
+        lab.run(&["up", "--plan", plan]).exits(0);
+        cold::wait_for_login(&lab.floating(), 80);
+    });
+    course.must("up updates the balancers while users log in", |lab| {
+        up_while_users_log_in(lab).exits(0);
+        converged(lab);
+    });
+    course.must("up starts a cluster that the released version has stopped", |lab| {
+        lab.run_binary(&released, &["down", "--yes"]).exits(0);
+        lab.up();
+        converged(lab);
+    });
+    course.end();
+}
+
+fn continue_with_tls_and_a_bundle(commit: &str) {
+    let released = build_released(commit);
     let lab = boot();
     lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  docker: present\n");
@@ -125,7 +167,7 @@ fn continue_cluster(lab: &Lab, released: &str, first_up: &[&str]) {
 }
 
 /// Returns the path of the binary.
-fn build_released(commit: &str) -> String {
+pub fn build_released(commit: &str) -> String {
     let built = Command::new("tests/released/build").arg(commit).stderr(Stdio::inherit()).output().unwrap();
     assert!(built.status.success(), "cannot build the released version");
     String::from_utf8(built.stdout).unwrap().trim().to_owned()
