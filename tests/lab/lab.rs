@@ -298,6 +298,13 @@ impl Lab {
             .unwrap_or_else(|why| panic!("on {host}: {script}: {why}"))
     }
 
+    /// A file of the host's `/proc/net`. Reading it needs no process, while each call of Docker takes 0.1 s of a core.
+    pub fn network_file(&self, host: &str, name: &str) -> PathBuf {
+        let container = format!("kuboard-ha-lab-{}-{host}", self.name);
+        let process = output(docker().args(["inspect", "-f", "{{.State.Pid}}", &container])).unwrap();
+        PathBuf::from(format!("/proc/{}/net/{name}", process.trim()))
+    }
+
     fn shell(&self, host: &str, script: &str) -> Command {
         let container = format!("kuboard-ha-lab-{}-{host}", self.name);
         // Calls Docker directly: `lab exec` takes twice as long, and the tests call this thousands of times.

@@ -1,5 +1,7 @@
 //! Single faults that users must not notice for long: scenarios for other labs, and `make bench-failover`.
 
+pub mod cells;
+mod crossing;
 mod faults;
 mod harm;
 mod table;
@@ -25,6 +27,12 @@ const WITHOUT_KILL: &str = r#"printf '%s\n' '#!/bin/sh' 'case "$*" in *--kill*) 
 #[ignore = "needs root and Docker; a benchmark"]
 fn benchmark_of_faults() {
     table::run();
+}
+
+#[test]
+#[ignore = "needs root and Docker; a benchmark"]
+fn benchmark_of_cells() {
+    crossing::run();
 }
 
 #[test]
@@ -55,6 +63,40 @@ fn benchmark_of_restores() {
 /// The rows to measure: those that match `KUBOARD_HA_FAULTS`, or all.
 fn chosen() -> regex::Regex {
     regex::Regex::new(&std::env::var("KUBOARD_HA_FAULTS").unwrap_or_default()).unwrap()
+}
+
+/// An inventory without QuestDB, which needs more than all other services together.
+fn without_audit_log(inventory: &str) -> String {
+    let questdb = regex::Regex::new(r"(?m)^questdb:\n(  .*\n)+|^  questdb: .*\n").unwrap();
+    questdb.replace_all(inventory, "").replace("\nkuboard:\n", "\nkuboard:\n  audit: disabled\n")
+}
+
+/// Runs `up` of today's version, or of the commit in `KUBOARD_HA_RELEASE`.
+fn up(lab: &Lab) {
+    match std::env::var("KUBOARD_HA_RELEASE") {
+        Ok(commit) => lab.run_binary(&crate::upgrade::build_released(&commit), &["up"]).exits(0),
+        Err(_) => lab.up(),
+    };
+}
+
+/// Starts the balancers again, so that they forget earlier faults and `holder` has the floating address.
+pub fn start_balancers(lab: &Lab, balancers: &[&str], holder: &str) {
+    let hosts: Vec<String> = balancers.iter().map(|host| (*host).to_owned()).collect();
+    let stands_by = include_str!("../../../src/services/load_balancer/stands_by.sh");
+    let wait = format!("fail() {{ exit 1; }}; units=keepalived; until (\n{stands_by}); do sleep 1; done");
+    let take = format!(
+        "systemctl start keepalived; timeout 60 sh -c 'until ip -o address | grep -q {}/; do sleep 0.3; done'",
+        lab.floating()
+    );
+
+    // A busy machine can move the address meanwhile.
+    until(&format!("{holder} holds the address"), || {
+        lab.exec_all(&hosts, "systemctl stop keepalived; systemctl try-restart haproxy");
+        lab.exec(holder, &take);
+        lab.exec_all(&hosts, &format!("systemctl start keepalived; {wait}"));
+        let holders = holders(lab, balancers);
+        if holders == [holder] { Ok(()) } else { Err(format!("{holders:?}")) }
+    });
 }
 
 /// Three hosts that run everything, each with its own disk.
@@ -159,5 +201,6 @@ pub fn lead_on_holder<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
 }
 
 fn lead_on(lab: &Lab, nodes: &[&str], host: &str) {
-    lab.exec(leader(lab, nodes), &format!("etcdctl move-leader {}", member_status(lab, host, 1)));
+    let command = format!("etcdctl move-leader {}", member_status(lab, host, 1));
+    until(&format!("{host} leads"), || lab.try_exec(leader(lab, nodes), &command));
 }
