@@ -232,7 +232,7 @@ fn bundle_is_verified() {
 
 #[test]
 fn saved_plan_applies_only_to_its_changes() {
-    for format in [FORMAT_3] {
+    for format in [FORMAT_3, FORMAT_4] {
         let up = ["up", "--plan", "saved-plan.json"];
         let plan = document(format, "planned", &up);
         assert_eq!(

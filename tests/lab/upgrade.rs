@@ -58,7 +58,7 @@ fn plan_and_stopped_cluster_of_format_4_are_continued() {
         lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
         lab.inventory.edit("\nload_balancer:\n", "\nload_balancer:\n  virtual_router_id: 77\n");
         lab.run_binary(&released, &["plan", "--out", plan]).exits(0);
-        lab.run(&["up", "--plan", plan]).exits(0);
+        lab.run(&["up", "--plan", plan]).exits(0).says("An earlier version");
         cold::wait_for_login(&lab.floating(), 80);
     });
     course.must("up updates the balancers while users log in", |lab| {

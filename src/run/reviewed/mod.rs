@@ -26,26 +26,37 @@ const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff 
 const LISTED: usize = 20;
 
 /// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
-const REVISIONS: [&[&str]; 1] = [&[
-    "/etc/haproxy/haproxy.cfg",
-    "/etc/keepalived/keepalived.conf",
-    "/etc/kuboard-etcd-proxy/haproxy.cfg",
-    units::DOCKER.drop_in,
-    "/opt/kuboard-ha/docker/containerd.toml",
-    "/opt/kuboard-ha/etcd/backup",
-    "/opt/kuboard-ha/etcd/copy-backup",
-    "/opt/kuboard-ha/filter-ports",
-    "/opt/kuboard-ha/questdb/backup",
-    "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
-    "/usr/local/libexec/kuboard-etcd-watch",
-    units::AUDIT_BACKUP.file,
-    units::BACKUP.file,
-    units::BOOT.file,
-    units::DISKS.file,
-    units::ETCD_WATCH.file,
-    units::OUTGOING.file,
-    units::PORTS.file,
-]];
+const REVISIONS: [&[&str]; 2] = [
+    &[
+        "/etc/haproxy/haproxy.cfg",
+        "/etc/keepalived/keepalived.conf",
+        "/etc/kuboard-etcd-proxy/haproxy.cfg",
+        units::DOCKER.drop_in,
+        "/opt/kuboard-ha/docker/containerd.toml",
+        "/opt/kuboard-ha/etcd/backup",
+        "/opt/kuboard-ha/etcd/copy-backup",
+        "/opt/kuboard-ha/filter-ports",
+        "/opt/kuboard-ha/questdb/backup",
+        "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
+        "/usr/local/libexec/kuboard-etcd-watch",
+        units::AUDIT_BACKUP.file,
+        units::BACKUP.file,
+        units::BOOT.file,
+        units::DISKS.file,
+        units::ETCD_WATCH.file,
+        units::OUTGOING.file,
+        units::PORTS.file,
+    ],
+    &[
+        "/etc/haproxy/haproxy.cfg",
+        "/etc/keepalived/keepalived.conf",
+        "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
+        "/usr/local/libexec/kuboard-etcd-watch",
+        units::ETCD.drop_in,
+        units::ETCD_WATCH.file,
+        units::KEEPALIVED.drop_in,
+    ],
+];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -152,7 +163,11 @@ impl SavedPlan {
             }
             *planning = target.plan(&facts);
 
-            let message = "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from.";
+            let message = if self.is_format_3() {
+                "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from."
+            } else {
+                "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version."
+            };
             planning
                 .findings
                 .push(Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(NEXT));
