@@ -282,6 +282,25 @@ fn failed_login_moves_clients_and_other_errors_do_not() {
 
 #[test]
 #[ignore = "needs HAProxy"]
+fn failed_logins_do_not_exclude_most_replicas() {
+    let third = Replica::start();
+    let printed = std::fs::read_to_string("tests/golden/haproxy/external-three.cfg").unwrap();
+    let printed = printed.replace("10.99.16.19:80", &format!("127.0.0.1:{}", third.port));
+    let balancer = Balancer::run(&printed.replace("rise 24", "rise 100000"), "-db");
+
+    assert_eq!(balancer.ask("GET", "/sso/auth", Some(0)), (FAILS, Some(0)));
+    assert_eq!(balancer.serving(), [1]);
+    assert_eq!(balancer.ask("GET", "/sso/auth", Some(1)), (FAILS, Some(1)));
+    assert_eq!(balancer.ask("GET", "/", Some(0)), (200, Some(0)));
+    assert_eq!(balancer.ask("GET", "/", Some(1)), (200, Some(1)));
+
+    // Failed checks still count.
+    balancer.replicas[0].login.store(FAILS, Ordering::SeqCst);
+    until("the first replica is avoided", || balancer.ask("GET", "/", Some(0)).1 != Some(0));
+}
+
+#[test]
+#[ignore = "needs HAProxy"]
 fn only_get_requests_are_retried_on_another_replica() {
     let balancer = Balancer::start();
     let dropped =

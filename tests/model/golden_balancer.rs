@@ -214,6 +214,9 @@ fn configuration_for_an_external_balancer() {
     let mut wanted = inventory("10.99.16.", &["lb-1"]);
     wanted.load_balancer.as_mut().unwrap().hosts.clear();
     golden("haproxy/external.txt", &load_balancer::external_configuration(&wanted));
+    wanted.kuboard.hosts.push(name("lb-2"));
+    let three = load_balancer::external_configuration(&wanted);
+    golden("haproxy/external-three.cfg", three.split_once("\n# nginx").unwrap().0);
 }
 
 #[test]

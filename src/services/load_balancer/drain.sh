@@ -1,7 +1,7 @@
 # Sends new requests to the other replicas. Arguments: replica; entry and id for the manifest; is_optional (skips a HAProxy that does not
 # know the replica); needs_spare; abandon (the script that ends the drain if the run does not).
 #
-# HAProxy uses the servers of `logins` while they are fewer than `replicas`, so the replica leaves only that backend. Its open connections
+# HAProxy uses the servers of `logins` while they are fewer than `replicas`, so the replica does not leave `replicas`. Its open connections
 # stay, and it gets requests again if all other replicas fail. The state `drain` would still accept browsers with its cookie.
 if $is_optional && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 0; fi
 
@@ -26,10 +26,12 @@ printf '%s\n' "$abandon" >"$WORK/at-release.drain-$replica"
 record "$entry" "$id"
 answer=$(admin "set server logins/$replica state maint")
 [ -z "$answer" ] || fail "HAProxy answers: $answer"
+# This backend exists only with three replicas or more.
+admin "set server passing/$replica state maint" >/dev/null
 
 # Open requests get 3 s. Terminals may stay open for hours.
 for _ in 1 2 3 4 5 6 7 8 9 10; do
-	open=$(admin 'show stat' | awk -F , -v replica="$replica" '$1 ~ /^(replicas|logins|working)$/ && $2 == replica { open += $5 } END { print open + 0 }')
+	open=$(admin 'show stat' | awk -F , -v replica="$replica" '$1 ~ /^(replicas|logins|working|passing)$/ && $2 == replica { open += $5 } END { print open + 0 }')
 	[ "$open" != 0 ] || break
 	sleep 0.3
 done
