@@ -23,6 +23,8 @@ use crate::template;
 pub(crate) const UNIT: &str = units::ETCD_WATCH.name;
 pub(super) const UNIT_FILE: &str = units::ETCD_WATCH.file;
 pub(super) const SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
+/// Exists while the watch cannot insert its rule, with the error.
+pub(crate) const ERROR_FILE: &str = "/run/kuboard-etcd-watch.error";
 const STAMP: [&str; 2] = [SCRIPT, UNIT_FILE];
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -52,17 +54,19 @@ fn is_needed(inventory: &Inventory) -> bool {
     inventory.etcd.hosts.len() > 1 && !inventory.uses_etcd_proxy()
 }
 
-fn files(inventory: &Inventory) -> Result<[FileWanted; 2], RenderError> {
+fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], RenderError> {
     let members = inventory.etcd.hosts.iter();
     let addresses: Vec<String> = members.map(|member| inventory.address(member).to_string()).collect();
     let values = context! {
         addresses,
+        own => inventory.address(host).to_string(),
         port => inventory.etcd.client_port,
         container => CONTAINER,
         key => KEY_IN_CONTAINER,
         processes => PROCESSES,
         find_replica => include_str!("process.sh"),
         env_file => ENV_FILE,
+        error_file => ERROR_FILE,
         script => SCRIPT,
     };
     Ok([
@@ -76,7 +80,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     if !is_needed(job.inventory()) {
         return;
     }
-    let files = match files(job.inventory()) {
+    let files = match files(job.inventory(), job.host_name()) {
         Ok(files) => files,
         Err(error) => return job.defect("kuboard.template", &error),
     };
