@@ -10,6 +10,7 @@ mod etcd_watch;
 mod executable;
 mod hang;
 mod interpreters;
+mod judge;
 mod pgwire;
 mod port;
 mod shells;

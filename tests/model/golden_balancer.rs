@@ -176,6 +176,7 @@ fn old_programs_get_only_keywords_that_they_know() {
             assert!(!text.contains(later), "{file}: {later}");
         }
         assert!(!old[CONF].masked().contains("vrrp_startup_delay"));
+        assert!(old[CONF].masked().contains("\nvrrp_track_file rank {"));
     }
 }
 
@@ -191,7 +192,7 @@ fn files_for_forwarded_ports() {
     let direct = files(&forward("10.99.16.20", "{ 6443: [lb-1, lb-2], 80: [lb-1, lb-2] }"), 24, "lb-1");
     golden("keepalived/direct.conf", &direct[CONF].masked());
     golden("keepalived/serves", &direct[MACHINE_SCRIPT].masked());
-    assert_eq!(direct.len(), 2, "only Keepalived: {:?}", direct.keys());
+    assert_eq!(direct.len(), 3, "only Keepalived: {:?}", direct.keys());
     let mut external = forward("10.99.16.20", machines);
     external.load_balancer.as_mut().unwrap().hosts.clear();
     golden("haproxy/forward-external.txt", &load_balancer::external_configuration(&external));

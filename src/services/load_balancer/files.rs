@@ -18,6 +18,7 @@ use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, Part, SecretForm, Sha256Digest};
 use crate::secret::SecretId;
 use crate::services::access::forward;
+use crate::services::common::names::VERDICT_FILES;
 use crate::template;
 
 use super::place::Placement;
@@ -32,6 +33,8 @@ pub(crate) const FULL_HAPROXY: ProgramVersion = ProgramVersion(2, 2, 0);
 const CONDITIONS: ProgramVersion = ProgramVersion(2, 4, 0);
 /// This version of Keepalived has `vrrp_startup_delay`; 2.0.10 of RHEL 8.0 lacks it.
 const STARTUP_DELAY: ProgramVersion = ProgramVersion(2, 0, 19);
+/// This version renamed `vrrp_track_file`, and warns about the former name.
+const TRACK_FILE: ProgramVersion = ProgramVersion(2, 1, 0);
 
 pub(super) const HAPROXY_CFG: &str = "/etc/haproxy/haproxy.cfg";
 pub(super) const CERTIFICATE: &str = "/etc/haproxy/kuboard-ha.pem";
@@ -197,18 +200,20 @@ impl Wanted<'_> {
             .filter(|peer| *peer != host)
             .map(|peer| inventory.address(peer).to_string())
             .collect();
+        let is_older = |version| observed.is_some_and(|host| host.has_older("keepalived", version));
         let values = context! {
             cluster => inventory.cluster.as_str(),
             host => host.as_str(),
-            haproxy_script => if inventory.uses_haproxy() { SCRIPT } else { "" },
+            judge => if self.has_judge() { SCRIPT } else { "" },
+            files => VERDICT_FILES,
+            track_file => if is_older(TRACK_FILE) { "vrrp_track_file" } else { "track_file" },
             machine_script => if inventory.direct_ports().is_empty() { "" } else { MACHINE_SCRIPT },
             interface => place.interface.as_str(),
             device => place.device.as_str(),
             prefix => place.prefix,
             virtual_router_id => balancer.virtual_router_id,
-            compares_replicas => inventory.kuboard.is_present() && !peers.is_empty(),
             source => inventory.address(host).to_string(),
-            has_startup_delay => !observed.is_some_and(|host| host.has_older("keepalived", STARTUP_DELAY)),
+            has_startup_delay => !is_older(STARTUP_DELAY),
             peers,
             address => balancer.address.to_string(),
         };
@@ -255,11 +260,4 @@ pub(super) fn machine_script(
     let content = render(template!("keepalived/serves"), &values)?;
     let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
     Ok(Some(FileWanted { check: Some(check), ..FileWanted::new(MACHINE_SCRIPT, 0o755, content) }))
-}
-
-/// The script that Keepalived runs every second to check HAProxy.
-pub(super) fn script() -> Result<FileWanted, RenderError> {
-    let content = render(template!("keepalived/haproxy-answers"), &context! { health_port => HEALTH_PORT })?;
-    let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
-    Ok(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) })
 }

@@ -1,5 +1,5 @@
-//! The load balancer: HAProxy distributes requests to the replicas, and Keepalived keeps the floating address on a host with a working
-//! HAProxy. Without balancer hosts, the user runs a load balancer, and the plan shows its configuration.
+//! The load balancer: HAProxy distributes requests to the replicas, and Keepalived keeps the floating address on a host that users can
+//! reach. Without balancer hosts, the user runs a load balancer, and the plan shows its configuration.
 
 mod address;
 mod adverts;
@@ -9,6 +9,7 @@ mod departed;
 mod drain;
 mod external;
 mod files;
+mod judge;
 mod packages;
 mod place;
 mod profile;

@@ -219,8 +219,8 @@ fn keepalived(
 ) -> Result<(), RenderError> {
     job.directory(SCRIPT_DIRECTORY, 0o755, "root:root");
     let host = job.host_name().clone();
-    if wanted.inventory.uses_haproxy() {
-        job.file(files::script()?);
+    if wanted.has_judge() {
+        job.file(wanted.judge(&host, &place.device)?);
     }
     if let Some(script) = files::machine_script(wanted.inventory, wanted.balancer, &host)? {
         job.file(script);

@@ -184,14 +184,21 @@ fn new_balancers_are_set_up_in_parallel_and_serving_ones_one_by_one() {
             "balancer.haproxy@lb-2: file:/etc/haproxy/haproxy.cfg its text changed",
             "balancer.haproxy@lb-2: unit:haproxy.service so that it uses its new configuration",
             "balancer.haproxy@lb-2: unit:haproxy.service only a balancer that answers can hold the address",
+            "balancer.keepalived@lb-2: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
+            "balancer.keepalived@lb-2: unit:keepalived.service so that it uses its new configuration",
             "balancer.haproxy@lb-1: file:/etc/haproxy/haproxy.cfg its text changed",
             "balancer.haproxy@lb-1: unit:haproxy.service so that it uses its new configuration",
             "balancer.haproxy@lb-1: unit:haproxy.service only a balancer that answers can hold the address",
+            "balancer.keepalived@lb-1: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
+            "balancer.keepalived@lb-1: unit:keepalived.service so that it uses its new configuration",
             "balancer.address@lb-2: vip:10.99.16.20 browsers and agents use this address",
             "balancer.address@lb-1: vip:10.99.16.20 browsers and agents use this address",
         ]
     );
-    assert_eq!(after(&rolling, "balancer.haproxy@lb-1"), ["balancer.haproxy@lb-2"]);
+    assert_eq!(
+        after(&rolling, "balancer.haproxy@lb-1"),
+        ["balancer.haproxy@lb-2", "balancer.keepalived@lb-2"]
+    );
     assert_eq!(rolling.plan.risk(), Risk::Restart);
 }
 

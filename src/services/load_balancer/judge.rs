@@ -1,0 +1,103 @@
+//! The script with which each balancer decides whether it should hold the floating address. `judge.sh` has the rule.
+
+use std::net::{IpAddr, SocketAddr};
+
+use minijinja::context;
+
+use super::files::{SCRIPT, Wanted};
+use super::{HEALTH_PORT, TLS_PORT};
+use crate::inventory::Inventory;
+use crate::plan::diff::FileWanted;
+use crate::plan::model::Check;
+use crate::render::{RenderError, render};
+use crate::resource::HostName;
+use crate::services::common::names::VERDICT_FILES;
+use crate::shell::quote;
+use crate::template;
+
+/// With more links, a host that loses packets would too often find a perfect one.
+const LINKS: usize = 3;
+
+impl Wanted<'_> {
+    /// Version 1.0 has no such script on balancers without HAProxy, and its saved plans do not write one.
+    pub(super) fn has_judge(self) -> bool {
+        self.inventory.uses_haproxy()
+            || self.observed.is_none_or(|observed| {
+                observed.has_written(SCRIPT) || !observed.capabilities.postponed.contains(SCRIPT)
+            })
+    }
+
+    pub(super) fn judge(self, host: &HostName, device: &str) -> Result<FileWanted, RenderError> {
+        let Self { inventory, balancer, .. } = self;
+        let own = inventory.address(host);
+        let addresses = balancer.hosts.iter().map(|peer| inventory.address(peer));
+        let peers: Vec<IpAddr> = addresses.filter(|peer| *peer != own).collect();
+
+        let mut ports = Vec::new();
+        let mut backends = Vec::new();
+        if inventory.kuboard.is_present() {
+            ports.push(balancer.port);
+            ports.extend(balancer.tls.as_ref().map(|_| TLS_PORT));
+            backends.push("replicas".to_owned());
+        }
+        for (port, _) in inventory.forwarded_ports() {
+            ports.push(port);
+            backends.push(format!("port-{port}"));
+        }
+        ports.extend(inventory.direct_ports());
+
+        let links = links(inventory, own).into_iter();
+        let values = context! {
+            address => in_full(balancer.address),
+            device => quote(device),
+            own => in_full(own),
+            router_id => balancer.virtual_router_id,
+            peers => peers.iter().copied().map(in_full).collect::<Vec<_>>(),
+            place => peers.iter().filter(|peer| **peer < own).count(),
+            ports,
+            direct => inventory.direct_ports(),
+            links => links.map(|link| format!("{}={}", in_full(link.ip()), link.port())).collect::<Vec<_>>(),
+            health_port => HEALTH_PORT,
+            backends,
+            files => VERDICT_FILES,
+            perl => include_str!("survey.pl"),
+            python => include_str!("survey.py"),
+            judge => include_str!("judge.sh").trim_end(),
+        };
+        let content = render(template!("keepalived/haproxy-answers"), &values)?;
+        let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
+        Ok(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) })
+    }
+}
+
+/// Servers on different other hosts, to which a balancer must be able to connect anyway.
+fn links(inventory: &Inventory, own: IpAddr) -> Vec<SocketAddr> {
+    let replica = |host| SocketAddr::new(inventory.address(host), inventory.kuboard.http_port);
+    let forwarded = inventory.load_balancer.iter().flat_map(|balancer| balancer.forward.values()).flatten();
+    let machines = forwarded.map(|machine| SocketAddr::new(machine.address, machine.port));
+
+    let mut links: Vec<SocketAddr> = Vec::new();
+    for server in inventory.kuboard.hosts.iter().map(replica).chain(machines) {
+        if server.ip() != own && links.iter().all(|link| link.ip() != server.ip()) {
+            links.push(server);
+        }
+    }
+    links.truncate(LINKS);
+    links
+}
+
+/// An IPv6 address with all its digits, which perl can read without a module.
+fn in_full(address: IpAddr) -> String {
+    match address {
+        IpAddr::V4(v4) => v4.to_string(),
+        IpAddr::V6(v6) => v6.segments().map(|group| format!("{group:04x}")).join(":"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn surveys_fit_between_apostrophes() {
+        assert!(!concat!(include_str!("survey.pl"), include_str!("survey.py")).contains('\''));
+    }
+}
