@@ -10,6 +10,7 @@ use crate::inventory::Inventory;
 use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::Content;
+use crate::services::common::names::VERDICT_FILES;
 use crate::services::common::units::{self, Restart, Unit};
 use crate::template;
 
@@ -77,6 +78,17 @@ impl Unit {
         if let Restart::With(_, Some(pause)) = self.restart { pause } else { "" }
     }
 
+    /// A command that prints the address under which the unit acts. It reads the unit's own settings, which change with the address.
+    fn own_address(self) -> &'static str {
+        match self {
+            units::ETCD => {
+                r#"printenv ETCD_ADVERTISE_CLIENT_URLS | sed "s/,.*//; s/.*[/[]//; s/]*:[0-9]*$$//""#
+            }
+            units::KEEPALIVED => r#"sed -n "s/^ *[a-z]*cast_src_ip //p" /etc/keepalived/keepalived.conf"#,
+            _ => "",
+        }
+    }
+
     /// The text of its drop-in.
     pub(super) fn drop_in(self, inventory: &Inventory, observed: &HostFacts) -> Result<Content, RenderError> {
         let routes = &observed.capabilities.paths;
@@ -97,6 +109,8 @@ impl Unit {
             is_daemon => self == units::ETCD || !self.pause().is_empty(),
             pause => self.pause(),
             address => address.unwrap_or_default(),
+            own_address => self.own_address(),
+            verdict_files => VERDICT_FILES,
             uses_home => self == units::BACKUP && paths.iter().any(|path| is_in_home(observed, path)),
             writable => writable.join(" "),
         };
@@ -162,8 +176,10 @@ mod tests {
             [Service]
             Restart=always
             RestartSec=1s
+            # A copy of this host with another address must not act as this host. An address that is late at boot gets 20 s in each attempt.
+            ExecStartPre=+/bin/sh -c 'own=$$(sed -n "s/^ *[a-z]*cast_src_ip //p" /etc/keepalived/keepalived.conf); for _ in $$(seq 20); do found=$$(ip -o address show to "$$own") && [ -z "$$found" ] || exit 0; sleep 1; done; echo "this host does not have the address $$own"; exit 1'
             # A killed Keepalived leaves the floating address here, while another host takes it.
-            ExecStopPost=-/bin/sh -c 'ip -o address show to 10.99.16.20 | while read -r _ device _ held _; do ip address del "$$held" dev "$$device"; done'
+            ExecStopPost=-/bin/sh -c 'ip -o address show to 10.99.16.20 | while read -r _ device _ held _; do ip address del "$$held" dev "$$device"; done; rm -f /run/keepalived.kuboard-ha.*'
         "##]].assert_eq(&text);
     }
 }
