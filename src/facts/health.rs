@@ -28,6 +28,28 @@ pub struct HealthFacts {
     pub(crate) frozen: BTreeMap<String, Vec<u32>>,
     /// What is wrong with Kuboard's table in QuestDB.
     pub(crate) audit_table: Option<TableFault>,
+    /// What Keepalived's check finds wrong with this host, or what is wrong with that check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) balancer: Option<BalancerVerdict>,
+    /// Why the watch cannot insert its rule.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) watch_error: Option<String>,
+}
+
+/// A balancer's verdict about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum BalancerVerdict {
+    /// It misses the adverts of the holder, and leaves the address there.
+    Deaf,
+    /// Its connections to other hosts fail now and then.
+    Lossy,
+    /// The check cannot probe the network.
+    Blind,
+    /// The check has given no verdict for some time.
+    Stale,
+    /// Keepalived does not watch the files with the verdict.
+    Unread,
 }
 
 /// What is wrong with a table.

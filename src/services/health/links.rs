@@ -6,6 +6,7 @@ use super::{Fault, Remedy, STEP};
 use crate::event::Cause;
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::resource::HostName;
 use crate::services::load_balancer;
 use crate::shell::{Procedure, TITLE};
@@ -27,6 +28,38 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
             wanted.address
         ),
         cause: load_balancer::no_answer(wanted.address),
+        remedy: Remedy::Warn,
+    })
+}
+
+/// A machine that is not in the inventory answers for the floating address too.
+pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
+    const CODE: &str = "vip.taken";
+    let address = inventory.load_balancer.as_ref()?.address;
+    // Some clouds answer with a hardware address of their own, and deliver to the holder nevertheless.
+    let (host, hardware) =
+        load_balancer::stranger(inventory, facts).filter(|_| !inventory.accept.contains(CODE))?;
+    Some(Fault {
+        host: host.clone(),
+        breaks: None,
+        reason: tr!(
+            "a foreign machine ({hardware}) also answers for {address}",
+            "一台外部机器（{hardware}）也在应答 {address}"
+        ),
+        cause: Cause::new(
+            CODE,
+            tr!(
+                "The machine with the hardware address {hardware} also answers for the floating address {address}, so some \
+                 connections go there.",
+                "硬件地址为 {hardware} 的机器也在应答浮动 IP {address}，部分连接会发往那里。"
+            ),
+            tr!(
+                "remove the address from that machine, or choose a free load_balancer.address. This may show its own address:\n  ip \
+                 neigh show | grep {hardware}",
+                "请从那台机器上删除该地址，或另选一个空闲的 load_balancer.address。下面的命令可能显示它自己的地址：\n  ip neigh show \
+                 | grep {hardware}"
+            ),
+        ),
         remedy: Remedy::Warn,
     })
 }

@@ -4,6 +4,7 @@
 mod audit_table;
 mod availability;
 mod drains;
+mod guards;
 mod links;
 mod probe;
 mod public_password;
@@ -76,9 +77,11 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     faults.extend(replica::faults(inventory, facts));
     faults.extend(drains::faults(facts));
     faults.extend(links::floating_address(inventory, facts));
+    faults.extend(links::stranger(inventory, facts));
     faults.extend(links::cut_off_members(inventory, facts));
     faults.extend(links::peers(inventory, facts));
     faults.extend(audit_table::fault(inventory, facts));
+    faults.extend(guards::faults(inventory, facts));
     faults
 }
 

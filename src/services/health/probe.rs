@@ -37,6 +37,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         ("processes", kuboard::PROCESSES.to_owned()),
         ("key", kuboard::KEY_IN_CONTAINER.to_owned()),
         ("targets", sockets.collect()),
+        ("watch_error", kuboard::WATCH_ERROR.to_owned()),
     ];
     let procedure = Procedure::new(
         "health.probe",
@@ -63,6 +64,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             ["no-rules"] => health.lacks_docker_rules = true,
             ["unreachable", address, port] => health.unreachable.extend(socket(address, port)),
             ["avoided", address, port] => health.avoided.extend(socket(address, port)),
+            ["watch-error", ref words @ ..] => health.watch_error = Some(words.join(" ")),
             _ => {}
         }
     }

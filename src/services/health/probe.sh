@@ -1,5 +1,5 @@
 # Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...),
-# and those of find_replica.
+# watch_error (a file), and those of find_replica.
 
 # frozen NAME CGROUP : prints its processes that a signal has stopped.
 frozen() {
@@ -14,6 +14,7 @@ for unit in $watched; do frozen "$unit" "/system.slice/$unit"; done
 [ -n "$container" ] && [ -d "$STATE" ] || exit 0
 
 find_replica || exit 0
+[ ! -e "$watch_error" ] || { read -r line <"$watch_error" && echo "watch-error $line"; }
 
 while IFS=: read -r _ controllers path; do
 	case $controllers:$path in :/?* | name=systemd:/?*) frozen "$container" "$path" && break ;; esac

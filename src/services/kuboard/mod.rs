@@ -38,7 +38,7 @@ pub(crate) use causes_pull::{pull_cause, registry_unreachable};
 pub use check::retire;
 pub(crate) use docker_archive::folder as docker_folder;
 pub use effects::effects;
-pub(crate) use etcd_watch::UNIT as WATCH_UNIT;
+pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};
 pub use missing_agents::{MISSING as MISSING_AGENTS, is_settled};
 pub use names::{CONTAINER, ENV_FILE, SERVED};
 pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER};

@@ -148,6 +148,22 @@ fn taken(inventory: &Inventory, facts: &Facts, balancer: &LoadBalancer) -> Optio
     Some(Finding::of(None, Severity::Blocked, cause))
 }
 
+/// Another machine that answers for the address beside the balancers: its hardware address, and a balancer that has seen it.
+pub(crate) fn stranger<'f>(inventory: &'f Inventory, facts: &'f Facts) -> Option<(&'f HostName, &'f str)> {
+    let hosts = &inventory.load_balancer.as_ref()?.hosts;
+    // The hardware addresses of an unreachable balancer are unknown.
+    let observed: Vec<&HostFacts> = hosts.iter().map(|host| facts.host(host)).collect::<Option<_>>()?;
+    let address = inventory.load_balancer.as_ref()?.address;
+    if !observed.iter().any(|observed| may_claim(observed, address)) {
+        return None; // reported by `taken`
+    }
+
+    hosts.iter().zip(observed).find_map(|(host, observed)| {
+        let neighbour = observed.balancer.as_ref()?.neighbour.as_deref()?;
+        (!is_own_hardware(facts, neighbour)).then_some((host, neighbour))
+    })
+}
+
 /// A network that answers ARP requests for a new floating address, as clouds do. It ignores Keepalived's announcements.
 fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
     let observed = || balancer.hosts.iter().filter_map(|host| facts.host(host));

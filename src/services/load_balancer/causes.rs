@@ -4,7 +4,10 @@ use std::net::IpAddr;
 
 use crate::diagnosis::{Evidence, plain};
 use crate::event::Cause;
+use crate::facts::health::BalancerVerdict;
+use crate::facts::model::System;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 
 /// The cause if another machine has the floating address.
 pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
@@ -25,8 +28,84 @@ pub(crate) fn no_answer(address: IpAddr) -> Cause {
     Cause::new(
         "vip.no-answer",
         format!("The floating address {address} does not answer on every balancer host."),
-        "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset",
+        "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another \
+         balancer has no such firewall, pass the address on:\n  systemctl stop keepalived",
     )
+}
+
+/// The cause if a standby stays out, because it cannot hear the holder.
+pub(crate) fn no_adverts(holder: &str) -> Cause {
+    Cause::new(
+        "vip.no-adverts",
+        tr!(
+            "The VRRP adverts of {holder} do not reach this balancer reliably. It leaves the floating address there, and would take it a \
+             few seconds late.",
+            "{holder} 的 VRRP 通告不能稳定到达这台负载均衡。它不会抢占浮动 IP，需要接管时会晚几秒。"
+        ),
+        tr!(
+            "allow IP protocol 112 between the two: `kuboard-ha explain vip.no-adverts`. If {holder} loses them, pass the address on, \
+             there:\n  systemctl stop keepalived",
+            "请在两者之间放行 IP 协议 112：`kuboard-ha explain vip.no-adverts`。如果是 {holder} 在丢包，请在那里交出地址：\n  systemctl stop \
+             keepalived"
+        ),
+    )
+}
+
+/// The cause if the connections of a balancer fail now and then.
+pub(crate) fn packet_loss() -> Cause {
+    Cause::new(
+        "balancer.packet-loss",
+        choose(
+            "Connections from this balancer to other hosts fail now and then. It holds the floating address only if no other balancer \
+             does better.",
+            "这台负载均衡到其他主机的连接时常失败。只有在其他负载均衡都不比它好时，它才持有浮动 IP。",
+        ),
+        choose(
+            "check its cable, its port of the switch, and its counters of errors:\n  ip -s link\nif it has etcd's leader and logins fail, end that:\n  systemctl restart etcd",
+            "请检查它的网线、交换机端口和错误计数：\n  ip -s link\n如果 etcd 的 leader 在这台主机上且登录失败，请让它交出 leader：\n  systemctl restart etcd",
+        ),
+    )
+}
+
+/// The cause if Keepalived's check does not work.
+pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
+    let (why, hint) = match verdict {
+        BalancerVerdict::Blind => (
+            choose("Keepalived's check cannot probe the network.", "Keepalived 的检查脚本无法探测网络。"),
+            tr!(
+                "it needs perl or python3, and raw sockets. On the host:\n  {}",
+                "它需要 perl 或 python3，以及原始套接字。在该主机上执行：\n  {}",
+                system.install_command("perl")
+            ),
+        ),
+        BalancerVerdict::Unread => (
+            choose(
+                "Keepalived cannot watch the files of its check.",
+                "Keepalived 无法监视其检查脚本写入的文件。",
+            ),
+            tr!(
+                "with SELinux, update selinux-policy. Or else raise the limit of inotify, on the host:\n  sysctl -w \
+                 fs.inotify.max_user_instances=1024\n  systemctl restart keepalived",
+                "如果启用了 SELinux，请更新 selinux-policy。否则请在该主机上提高 inotify 的上限：\n  sysctl -w \
+                 fs.inotify.max_user_instances=1024\n  systemctl restart keepalived"
+            ),
+        ),
+        _ => (
+            choose(
+                "Keepalived's check has given no result for 15 s.",
+                "Keepalived 的检查脚本已有 15 秒没有给出结果。",
+            ),
+            tr!(
+                "run `kuboard-ha up`. If that does not help, read its log on the host:\n  journalctl -u keepalived -n 30 --no-pager",
+                "请执行 `kuboard-ha up`。如果无效，请在该主机上查看日志：\n  journalctl -u keepalived -n 30 --no-pager"
+            ),
+        ),
+    };
+    let message = tr!(
+        "{why} After a firewall or a bad link, this host may hold the floating address although users cannot reach it.",
+        "{why}出现防火墙或链路故障时，这台主机可能在用户无法访问的情况下仍持有浮动 IP。"
+    );
+    Cause::new("vip.unguarded", message, hint)
 }
 
 /// The cause. The texts are from HAProxy 2.6 and Keepalived 2.2.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::requests::{hex, uses_replica};
 use super::rollout::{STAGE, await_answer};
 use super::{ALONE, HAPROXY, HEALTH_PORT, KEEPALIVED, address, files};
+use crate::facts::health::BalancerVerdict;
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::{Inventory, Service};
@@ -33,7 +34,9 @@ pub(crate) fn holds_address(facts: &Facts, host: &HostName) -> bool {
 /// Whether a balancer would serve users with the floating address.
 pub(crate) fn can_take_address(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
     facts.host(host).is_some_and(|observed| {
-        address::is_active(observed) && (haproxy_answers(observed) || !inventory.uses_haproxy())
+        address::is_active(observed)
+            && observed.health.balancer != Some(BalancerVerdict::Deaf)
+            && (haproxy_answers(observed) || !inventory.uses_haproxy())
     })
 }
 

@@ -28,8 +28,9 @@ use crate::resource::HostName;
 use crate::services::common::units;
 
 pub use address::has_unapplied_address;
+pub(crate) use address::stranger;
 pub use causes::cause;
-pub(crate) use causes::no_answer;
+pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
 pub(crate) use certificate::chain_expiry;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub(crate) use drain::{

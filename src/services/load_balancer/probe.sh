@@ -1,6 +1,7 @@
 # Observes a balancer, quick checks first. Arguments: address and port (the floating address), hex (address as 32 digits, empty for
 # IPv4), health (HAProxy's health port), own (this host's address), known (addresses of the balancers), others (of some hosts), conf (Keepalived's file), kind
-# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address).
+# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address), files
+# (see verdict.sh).
 
 # Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. Both programs let the kernel
 # collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each. Hosts have perl or python3, because apt and dnf need one of them.
@@ -36,7 +37,8 @@ listen() {
 		timeout 5 "$(command -v python3 || echo /usr/libexec/platform-python)" -c "$listen_python" "$own"
 	fi && echo 'listened yes'
 }
-if [ -z "$hex" ] && [ -z "$(recorded "file $conf")" ]; then listen & fi
+is_ours=$(recorded "file $conf")
+if [ -z "$hex" ] && [ -z "$is_ours" ]; then listen & fi
 
 # Peers that are no longer in the inventory. A firewall may block the connection, but the connection also starts an ARP request. If that
 # fails, the host is off.
@@ -48,7 +50,7 @@ peer() {
 	*) echo "peer $1 yes" ;;
 	esac
 }
-if [ -n "$(recorded "file $conf")" ]; then
+if [ -n "$is_ours" ]; then
 	# shellcheck disable=SC2013  # addresses contain no spaces
 	for at in $(awk '/unicast_peer/ { list = 1; next } /}/ { list = 0 } list { print $1 }' "$conf" 2>/dev/null); do
 		case " $known " in *" $at "*) ;; *) peer "$at" & ;; esac
@@ -63,6 +65,7 @@ else
 		at == address && $1 == "/32" && $3 == "LOCAL" { found = 1 }
 		END { print found ? "holds yes" : "holds no" }' /proc/net/fib_trie
 fi
+verdict "$files"
 http_limit=2
 if [ "$kind" != host ]; then
 	runs=$(http_get 127.0.0.1 "$health" /configuration)
@@ -89,11 +92,16 @@ elif at_address "$kind" "$address" "$port"; then
 else
 	echo 'answers no'
 fi
-# The request above made the kernel resolve the hardware address. Only a fresh entry (REACHABLE) counts.
+# The request above made the kernel resolve the hardware address. Only a fresh entry (REACHABLE) counts. A holder never resolves its own
+# address, but its check does. Once the balancers run, an answer from one of them is no news.
 if command -v ip >/dev/null 2>&1; then
-	neighbour=$(ip neigh show to "$address" 2>/dev/null | sed -n 's/.* lladdr \([^ ]*\) .*REACHABLE.*/\1/p')
-	[ -z "$neighbour" ] || echo "neighbour $neighbour"
-	if [ -n "$neighbour" ] && [ -z "$(recorded "file $conf")" ]; then
+	neighbour=$(ip neigh show 2>/dev/null | awk -v address="$address" -v found="$owner" -v ours=" ${is_ours:+$known} " '
+		$4 != "lladdr" { next }
+		$1 == address && /REACHABLE/ && found == "-" { found = $5 }
+		index(ours, " " $1 " ") { is_peer[$5] = 1 }
+		END { if (found != "-" && !(found in is_peer)) print found }')
+	if [ -n "$neighbour" ]; then
+		echo "neighbour $neighbour"
 		# With proxy ARP, gateways and other hosts have the same hardware address. A connection makes the kernel resolve it.
 		for at in $others; do peer "$at" >/dev/null & done
 		wait

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use crate::facts::health::BalancerVerdict;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::service::{Advert, BalancerFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
 use crate::resource::HostName;
+use crate::services::common::names::VERDICT_FILES;
 use crate::shell::{Procedure, TITLE};
 
 use super::files::{self, CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
@@ -64,7 +66,12 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let direct: Vec<String> = inventory.direct_ports().iter().map(u16::to_string).collect();
     let procedure = Procedure::new(
         "balancer.probe",
-        concat!(include_str!("at_address.sh"), include_str!("servers.sh"), include_str!("probe.sh")),
+        concat!(
+            include_str!("at_address.sh"),
+            include_str!("servers.sh"),
+            include_str!("verdict.sh"),
+            include_str!("probe.sh")
+        ),
         [
             ("address", balancer.address.to_string()),
             ("hex", hex(balancer.address)),
@@ -76,6 +83,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             ("known", known.join(" ")),
             ("others", others.join(" ")),
             ("conf", files::KEEPALIVED_CONF.to_owned()),
+            ("files", VERDICT_FILES.to_owned()),
         ],
     );
     requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read });
@@ -105,6 +113,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("runs", value)) => observed.configuration = digest(value),
             Some(("answers", value)) => observed.answers = Observed::Known(value == "yes"),
             Some(("refuses", value)) => observed.refuses = value == "yes",
+            Some(("verdict", value)) => facts.health.balancer = verdict(value),
             Some(("listened", _)) => listened = true,
             Some(("advert", value)) => adverts.extend(advert(value)),
             Some(("peer", value)) => {
@@ -168,6 +177,18 @@ fn server<'r>(columns: &[&str], row: &'r str) -> Option<(&'r str, &'r str, Optio
     };
     let is_up = status.starts_with("UP") || status == "no check";
     Some((backend, name, (!is_up).then_some(why)))
+}
+
+/// `None` for the verdicts that other facts explain better.
+fn verdict(word: &str) -> Option<BalancerVerdict> {
+    match word {
+        "deaf" => Some(BalancerVerdict::Deaf),
+        "lossy" => Some(BalancerVerdict::Lossy),
+        "blind" => Some(BalancerVerdict::Blind),
+        "stale" => Some(BalancerVerdict::Stale),
+        "unread" => Some(BalancerVerdict::Unread),
+        _ => None,
+    }
 }
 
 /// The digest from [`Wanted::digest`], if `text` is one.

@@ -1,0 +1,92 @@
+//! The guards that act in a failover: the check of each balancer, and the watch of each replica. Users notice none of these faults until
+//! the next one comes.
+
+use super::{Fault, Remedy};
+use crate::event::Cause;
+use crate::facts::health::BalancerVerdict;
+use crate::facts::{Facts, HostFacts};
+use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
+use crate::resource::HostName;
+use crate::services::common::units::{ETCD_WATCH, KEEPALIVED};
+use crate::services::{kuboard, load_balancer};
+
+pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let observed =
+        |service: Service| service.hosts(inventory).iter().filter_map(|host| Some((host, facts.host(host)?)));
+
+    let holder =
+        Service::LoadBalancer.hosts(inventory).iter().find(|host| load_balancer::holds_address(facts, host));
+    let holder = holder.map_or(choose("the holder", "持有者"), HostName::as_str);
+
+    let mut faults = Vec::new();
+    faults.extend(
+        observed(Service::LoadBalancer).filter_map(|(host, observed)| balancer(host, observed, holder)),
+    );
+    faults.extend(observed(Service::Kuboard).filter_map(|(host, observed)| watch(host, observed)));
+    faults
+}
+
+fn warning(host: &HostName, reason: String, cause: Cause) -> Fault {
+    Fault { host: host.clone(), breaks: None, reason, cause, remedy: Remedy::Warn }
+}
+
+fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault> {
+    let verdict = observed.health.balancer.filter(|_| observed.runs(KEEPALIVED.name))?;
+    let (reason, cause) = match verdict {
+        BalancerVerdict::Deaf => (
+            tr!(
+                "the balancer on {host} misses the VRRP adverts of {holder}",
+                "{host} 上的负载均衡收不到 {holder} 的 VRRP 通告"
+            ),
+            load_balancer::no_adverts(holder),
+        ),
+        BalancerVerdict::Lossy => (
+            tr!("the balancer on {host} loses packets", "{host} 上的负载均衡在丢包"),
+            load_balancer::packet_loss(),
+        ),
+        BalancerVerdict::Blind | BalancerVerdict::Stale | BalancerVerdict::Unread => (
+            tr!(
+                "the balancer on {host} cannot judge whether users reach it",
+                "{host} 上的负载均衡无法判断用户能否访问它"
+            ),
+            load_balancer::unguarded(verdict, &observed.system),
+        ),
+    };
+    Some(warning(host, reason, cause))
+}
+
+fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
+    if !observed.has_written(ETCD_WATCH.file) || !kuboard::runs(observed) {
+        return None;
+    }
+    let effect = choose(
+        "If an etcd member fails, the replica keeps using it, and a part of the logins fails.",
+        "某个 etcd 成员故障时，副本仍会使用它，部分登录会因此失败。",
+    );
+    let (message, hint) = if observed.runs(ETCD_WATCH.name) {
+        let error = observed.health.watch_error.as_ref()?;
+        let install = observed.system.install_command("iptables");
+        (
+            tr!(
+                "The watch cannot insert its rule in the container: {error}. {effect}",
+                "watch 服务无法在容器内插入规则：{error}。{effect}"
+            ),
+            tr!(
+                "the watch tries again every 5 s. Install what it needs, on {host}:\n  {install}\n  modprobe -a ipt_REJECT xt_comment",
+                "watch 服务每 5 秒重试一次。请在 {host} 上安装它所需的组件：\n  {install}\n  modprobe -a ipt_REJECT xt_comment"
+            ),
+        )
+    } else {
+        let unit = ETCD_WATCH.name;
+        (
+            tr!("{unit} does not run. {effect}", "{unit} 没有运行。{effect}"),
+            choose("`kuboard-ha up` starts it", "`kuboard-ha up` 会启动它").to_owned(),
+        )
+    };
+    let reason = tr!(
+        "the watch on {host} cannot keep the replica from a failed etcd member",
+        "{host} 上的 watch 服务无法让副本避开故障的 etcd 成员"
+    );
+    Some(warning(host, reason, Cause::new("kuboard.unguarded", message, hint)))
+}
