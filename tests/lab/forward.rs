@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 use crate::checks::holders;
 use crate::course::Course;
 use crate::lab::{Image, Lab};
-use crate::net;
 use crate::poll::until;
+use crate::{failover, net};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const GATEWAY: u16 = 7070;
+const FORWARDED: &str = "    6060: [\"node-1:7070\", \"node-2:7070\", \"node-3:7070\"]\n";
 
 #[test]
 #[ignore = "needs root and Docker"]
@@ -24,6 +25,13 @@ fn forwarded_ports_without_haproxy_and_without_keepalived() {
     let mut course = Course::new(&lab);
     course.must("the address exists before the services behind it", before_the_services);
     course.step("the address moves to a host whose services answer", move_to_service);
+    course.step("the address leaves a holder behind a firewall", |lab| behind_firewalls(lab, GATEWAY));
+    course.step("so it does if HAProxy forwards the port", |lab| {
+        lab.inventory.edit("  forward:\n", &format!("  forward:\n{FORWARDED}"));
+        lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
+        behind_firewalls(lab, 6060);
+        lab.inventory.edit(FORWARDED, "");
+    });
     course.step("each host gets its own load balancer on loopback", change_to_loopback);
     course.end();
 }
@@ -78,6 +86,30 @@ fn move_to_service(lab: &Lab) {
     eprintln!("  the service at the address was interrupted for {:.1} s", start.elapsed().as_secs_f64());
     lab.until_status("the failed machine is reported", |status| status["verdict"] == "degraded");
     serve(lab, other);
+}
+
+/// First the holder closes the port. Then it closes all ports as a standby, and VRRP alone would give it the address back.
+fn behind_firewalls(lab: &Lab, port: u16) {
+    let host = NODES[2];
+    failover::start_balancers(lab, &NODES, host);
+    let is_served_by_another = || {
+        let request = || net::get(&lab.floating(), port, "/", Duration::from_secs(3)).map(drop);
+        until("another host serves", || (0..20).try_for_each(|_| request()));
+        until("it is the only holder", || {
+            holders(lab, &[host]).first().map_or(Ok(()), |_| Err(String::new()))
+        });
+    };
+
+    lab.exec(host, &format!("iptables -I INPUT -i eth0 -p tcp --dport {port} -j DROP"));
+    is_served_by_another();
+    lab.exec(host, "iptables -I INPUT -p 112 -j DROP");
+    lab.until_status("the standby stays out", |status| {
+        status["reasons"].to_string().contains("misses the VRRP")
+    });
+    is_served_by_another();
+
+    lab.exec(host, "iptables -D INPUT 1; iptables -D INPUT 1");
+    lab.until_status("healthy", |status| status["verdict"] == "healthy");
 }
 
 fn change_to_loopback(lab: &Lab) {

@@ -4,6 +4,7 @@ pub mod cells;
 mod crossing;
 mod faults;
 mod harm;
+pub mod holder;
 mod table;
 mod users;
 

@@ -37,7 +37,7 @@ pub enum Repair {
     Undo,
 }
 
-pub const FAULTS: [Fault; 26] = [
+pub const FAULTS: [Fault; 30] = [
     // Network
     Fault {
         name: "the kernel forwards no packets",
@@ -94,22 +94,60 @@ pub const FAULTS: [Fault; 26] = [
         repair: Repair::Undo,
     },
     Fault {
-        name: "a firewall hides the floating address",
-        host: "holder",
-        apply: "iptables -I INPUT -i eth0 -p tcp --dport 80 -j DROP",
-        undo: "iptables -D INPUT 1",
-        harm: Harm::Users,
-        words: &["the balancer on"],
-        repair: Repair::Undo,
-    },
-    Fault {
         name: "a firewall drops VRRP",
         host: "standby",
         apply: "iptables -I INPUT -p 112 -j DROP; iptables -I OUTPUT -p 112 -j DROP",
         undo: "iptables -D INPUT 1; iptables -D OUTPUT 1",
         harm: Harm::Redundancy,
-        words: &["is held by"],
+        words: &["misses the VRRP adverts"],
         repair: Repair::Undo,
+    },
+    Fault {
+        name: "a standby loses packets",
+        host: "standby",
+        apply: "iptables -I OUTPUT -o eth0 -p tcp --dport 80 -m statistic --mode random --probability 0.3 -j DROP",
+        undo: "iptables -D OUTPUT 1",
+        harm: Harm::Redundancy,
+        words: &["the balancer on", "loses packets"],
+        repair: Repair::Undo,
+    },
+    // Guards
+    Fault {
+        name: "the watch cannot insert its rule in a new container",
+        host: "node-2",
+        apply: "printf '%s\\n' '#!/bin/sh' 'case \"$*\" in *tcp-reset*) echo no such target >&2; exit 1 ;; esac' 'exec /usr/sbin/iptables \"$@\"' >/usr/local/sbin/iptables
+            chmod +x /usr/local/sbin/iptables; systemctl restart kuboard-etcd-watch; docker restart kuboard",
+        undo: "sed -i /tcp-reset/d /usr/local/sbin/iptables",
+        harm: Harm::Redundancy,
+        words: &["the watch on"],
+        repair: Repair::Undo,
+    },
+    Fault {
+        name: "the watch is stopped",
+        host: "node-2",
+        apply: "systemctl stop kuboard-etcd-watch",
+        undo: "systemctl start kuboard-etcd-watch",
+        harm: Harm::Redundancy,
+        words: &["the watch on"],
+        repair: Repair::Up,
+    },
+    Fault {
+        name: "the check of a balancer cannot probe the network",
+        host: "standby",
+        apply: "ln -s /bin/false /usr/local/bin/perl",
+        undo: "rm /usr/local/bin/perl",
+        harm: Harm::Redundancy,
+        words: &["cannot judge"],
+        repair: Repair::Undo,
+    },
+    Fault {
+        name: "Keepalived cannot run its check",
+        host: "standby",
+        apply: "chmod -x /usr/libexec/keepalived/kuboard-ha-haproxy-answers",
+        undo: "chmod +x /usr/libexec/keepalived/kuboard-ha-haproxy-answers",
+        harm: Harm::Redundancy,
+        words: &["cannot judge"],
+        repair: Repair::Up,
     },
     // Docker
     Fault {

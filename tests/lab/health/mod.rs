@@ -11,6 +11,8 @@ use serde_json::Value;
 
 use crate::checks::{brief, built, holders, is_healthy, leader_and_follower, login};
 use crate::course::Course;
+use crate::failover::cells::Layout;
+use crate::failover::holder;
 use crate::lab::{Image, Lab};
 use crate::pgwire;
 use crate::poll::{until, until_slowly};
@@ -31,6 +33,11 @@ fn status_names_every_fault() {
     for fault in &FAULTS {
         course.step(fault.name, |lab| try_fault(lab, fault));
     }
+    holder::sample(&mut course, Layout::Shared);
+    course.step("one host keeps the address if all balancers have the same fault", holder::same_fault);
+    course.step("a foreign machine with the floating address is named", holder::stranger);
+    course.step("a host with another address starts neither etcd nor Keepalived", holder::clone);
+    course.step("the watch returns after any signal", holder::signals);
     course.end();
 }
 

@@ -11,6 +11,8 @@ mod services;
 mod strict_audit;
 
 use crate::course::Course;
+use crate::failover::cells::Layout;
+use crate::failover::holder;
 use crate::lab::{Image, Lab};
 use crate::predicted;
 
@@ -41,6 +43,7 @@ fn eight_hosts() {
     course.step("status is healthy", again::status);
     course.step("status reports a host that hangs", faults::paused);
     course.step("logins work although the host of a follower is silent", faults::silent_follower);
+    holder::sample(&mut course, Layout::Apart);
     course.step("the host of a member fails during writes, and the member rejoins", faults::member);
     course
         .step("a terminal stays open while etcd loses its leader and its quorum", logins::terminal_survives);
