@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::later;
 use crate::facts::model::{HostFacts, System};
 
-/// Facts that decide which form of a file a host gets.
+/// Facts that decide which form of a file a host gets. It also carries the groups of `facts::later`, where new facts belong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Capabilities {
@@ -20,63 +20,25 @@ pub struct Capabilities {
     pub(crate) selinux_booleans: BTreeMap<String, bool>,
     /// A kernel module that Docker needs and the host lacks.
     pub(crate) missing_module: Option<String>,
-    /// Whether the kernel's packet filter has the present access lists.
-    pub(crate) filters_ports: bool,
     /// The directories and links on the way to the paths that the services use.
     pub(crate) paths: super::probe::paths::PathFacts,
     /// `None` on a host without a replica.
     pub(crate) docker_settings: Option<super::probe::docker_settings::DockerSettings>,
-    /// Whether the network answers ARP requests for the floating address in place of a machine.
-    pub(crate) has_proxy_arp: bool,
-    /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) haproxy_exporter: Option<bool>,
-    /// The processor that the host's copy of Kuboard's image is built for, if the host has another one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) other_image_architecture: Option<String>,
-    /// What the host's copy of that image consists of.
-    pub(crate) image_content: Option<crate::resource::Sha256Digest>,
-    /// Observed only with `questdb.retention`, if Kuboard has created its table.
-    pub(crate) audit_records: Option<AuditRecords>,
-    /// The directories that can grow, on disks that are short of space.
-    pub(crate) directory_sizes: Vec<super::probe::sizes::DirectorySize>,
-    pub(crate) ownership: super::ownership::Ownership,
-    /// How the container of the replica was created, if it exists.
-    pub(crate) replica: Option<super::probe::docker::ReplicaSetup>,
-    /// The address from which the host sees this login come.
-    pub(crate) ssh_client: Option<IpAddr>,
-    /// Whether the kernel has the present rules for outgoing connections.
-    pub(crate) filters_outgoing: bool,
-    /// Connections of containers and of users other than root. They are observed only before those rules change.
-    pub(crate) local_clients: Vec<LocalClient>,
-    /// Whether the user `admin` has the password from Kuboard's manual.
-    pub(crate) has_public_password: bool,
-    /// When the member last wrote to its write-ahead log, in seconds since 1970.
-    pub(crate) etcd_written: u64,
-    /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
-    pub(crate) edited: BTreeMap<String, String>,
+    #[serde(flatten)]
+    pub(crate) etcd: later::Etcd,
+    #[serde(flatten)]
+    pub(crate) questdb: later::Questdb,
+    #[serde(flatten)]
+    pub(crate) kuboard: later::Kuboard,
+    #[serde(flatten)]
+    pub(crate) balancer: later::Balancer,
+    #[serde(flatten)]
+    pub(crate) network: later::Network,
+    #[serde(flatten)]
+    pub(crate) files: later::Files,
     /// Files that stay as they are, because the saved plan of an earlier version does not write them.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,
-}
-
-/// What a retention would do to Kuboard's audit table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum AuditRecords {
-    /// The table lacks this, so QuestDB cannot delete from it.
-    Lacks(String),
-    /// The records before this time in UTC. A damaged table cannot count them.
-    Expired { before: String, count: Option<u64> },
-}
-
-/// A connection from this host that the server cannot tell from one of kuboard-ha.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LocalClient {
-    pub from: IpAddr,
-    pub to: SocketAddr,
-    /// The first process of a container, or a user.
-    pub who: String,
 }
 
 /// What the package manager would do to install a package.
@@ -148,7 +110,7 @@ impl HostFacts {
 
     /// Whether HAProxy is known to have no Prometheus exporter, which is an option of builds since 2.0.
     pub(crate) fn lacks_haproxy_exporter(&self) -> bool {
-        self.capabilities.haproxy_exporter == Some(false)
+        self.capabilities.balancer.haproxy_exporter == Some(false)
             || self.has_older("haproxy", ProgramVersion(2, 0, 0))
     }
 }

@@ -28,7 +28,7 @@ pub(crate) struct Ownership {
 impl HostFacts {
     /// The first names in a directory that belong to other programs; `None` if there are none.
     pub(crate) fn foreign_in(&self, directory: &str) -> Option<&BTreeSet<String>> {
-        self.capabilities.ownership.foreign.get(directory)
+        self.capabilities.files.ownership.foreign.get(directory)
     }
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn probe<'d>(directories: impl Iterator<Item = (&'d str, &'d String)>
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
-    let ownership = &mut facts.capabilities.ownership;
+    let ownership = &mut facts.capabilities.files.ownership;
     ownership.was_mounted = output.lines().any(|line| line == "mounted");
 
     for (directory, name) in output.lines().filter_map(|line| line.rsplit_once('/')) {

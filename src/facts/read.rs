@@ -77,7 +77,7 @@ pub fn read(requests: &FactRequests, text: &str) -> (HostFacts, bool) {
         }
     }
     let edited = changed.iter().filter(|(path, _)| keys.get(*path).is_some_and(|key| key == EDITED));
-    facts.capabilities.edited = edited.map(|(path, time)| (path.clone(), time.to_string())).collect();
+    facts.capabilities.files.edited = edited.map(|(path, time)| (path.clone(), time.to_string())).collect();
     probes(requests, &all, &mut facts);
     units::compare_with_files(&mut facts);
     (facts, all.last().is_some_and(|section| section.name == "end"))
@@ -102,12 +102,13 @@ fn probes(requests: &FactRequests, all: &[Section<'_>], facts: &mut HostFacts) {
         match section.argument {
             "docker" => {
                 facts.docker = docker::docker(&section.lines);
-                facts.capabilities.image_content = docker::image_content(&section.lines);
-                facts.capabilities.other_image_architecture = docker::image_architecture(&section.lines)
-                    .filter(|built| facts.system.arch.is_some_and(|own| own.to_string() != *built));
+                facts.capabilities.kuboard.image_content = docker::image_content(&section.lines);
+                facts.capabilities.kuboard.other_image_architecture =
+                    docker::image_architecture(&section.lines)
+                        .filter(|built| facts.system.arch.is_some_and(|own| own.to_string() != *built));
                 if let (Observed::Known(Some(docker)), Some(request)) = (&mut facts.docker, &requests.docker)
                 {
-                    facts.capabilities.replica =
+                    facts.capabilities.kuboard.replica =
                         request.containers.first().and_then(|name| docker::setup(&section.lines, name));
                     // Of other containers, only the ports matter.
                     docker.containers.retain(|name, _| request.containers.contains(name));

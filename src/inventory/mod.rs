@@ -10,6 +10,7 @@ mod etcd_tls;
 mod forwarding;
 pub mod import;
 mod kubeconfig;
+mod later;
 mod layout;
 mod lookalike;
 mod mask;

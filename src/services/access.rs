@@ -104,7 +104,7 @@ impl Service {
         // Newer versions forget the counter at a daemon-reload, although the list still works.
         let forgets = observed.system.systemd.is_some_and(|version| version >= 253);
         let counts = unit.and_then(|unit| unit.counts_bytes).filter(|counts| *counts || !forgets);
-        observed.capabilities.filters_ports || counts.or(observed.system.cgroup2).unwrap_or(true)
+        observed.capabilities.network.filters_ports || counts.or(observed.system.cgroup2).unwrap_or(true)
     }
 }
 

@@ -48,16 +48,24 @@ fn many(range: std::ops::Range<usize>, line: &dyn Fn(usize) -> String) -> String
     range.map(line).collect::<Vec<_>>().concat()
 }
 
+/// The settings that have no field in their section, so that no other test of the model shows them.
+fn later_settings(loaded: &Loaded) -> String {
+    let model = serde_json::to_value(&loaded.inventory).unwrap();
+    model["kuboard"].get("later").map(|settings| format!("{settings}\n")).unwrap_or_default()
+}
+
 /// The content of a case's text file: each problem or advice with its position, the underlined text and the
 /// hint.
 fn report(text: &str, loaded: &Result<Loaded, Vec<Problem>>) -> String {
     let hint =
         |hint: &Option<String>| hint.as_ref().map(|hint| format!("    hint: {hint}\n")).unwrap_or_default();
     match loaded {
-        Ok(loaded) => loaded.advice.iter().fold("valid\n".to_owned(), |all, advice| {
-            let Advice { line, code, message, hint: next_step } = advice;
-            all + &format!("{line}: {code}: {message}\n{}", hint(next_step))
-        }),
+        Ok(loaded) => {
+            loaded.advice.iter().fold(format!("valid\n{}", later_settings(loaded)), |all, advice| {
+                let Advice { line, code, message, hint: next_step } = advice;
+                all + &format!("{line}: {code}: {message}\n{}", hint(next_step))
+            })
+        }
         Err(problems) => {
             let shown = masked(text, problems);
             problems.iter().fold(String::new(), |all, problem| {

@@ -29,5 +29,5 @@ pub(crate) fn read(output: &str, facts: &mut HostFacts) {
         let bytes = kib.parse::<u64>().ok().map(|kib| kib.saturating_mul(1024));
         Some(DirectorySize { device: device.to_owned(), bytes, path: path.to_owned() })
     });
-    facts.capabilities.directory_sizes.extend(sizes);
+    facts.capabilities.files.directory_sizes.extend(sizes);
 }

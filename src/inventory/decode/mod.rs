@@ -19,7 +19,7 @@ use super::model::{Firewall, Inventory, Mirror, Optional, Packages, Transfer};
 use super::read::{Reading, SectionReader};
 use super::scalar;
 use super::tree::Node;
-use crate::inventory::optional::PrivateSettings;
+use crate::inventory::later::PrivateSettings;
 use crate::language::choose;
 
 const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("present", Packages::Present)];
@@ -51,7 +51,7 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
         root.section("load_balancer").map(|section| balancer::balancer(reading, section, &hosts));
     let kuboard = kuboard::kuboard(reading, root.section_or_empty("kuboard"), &hosts, load_balancer.as_ref());
     let mut kuboard = Optional::new(kuboard, root.node("kuboard").is_some());
-    kuboard.private = PrivateSettings { audit_days, names_docker: kuboard.docker_archive.is_some() };
+    kuboard.later = PrivateSettings { audit_days, names_docker: kuboard.docker_archive.is_some() };
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
     let backup = backup::backup(reading, root.section_or_empty("backup"));
     let monitoring = root.section("monitoring").map(|section| monitoring::monitoring(reading, section));

@@ -96,7 +96,7 @@ pub(super) fn find(
 
 /// Adds the largest directories on this disk, and how to shrink them.
 fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts, mount: &Mount) -> Finding {
-    let sizes = observed.capabilities.directory_sizes.iter();
+    let sizes = observed.capabilities.files.directory_sizes.iter();
     let mut sizes: Vec<_> = sizes.filter(|found| mount.device.as_ref() == Some(&found.device)).collect();
     sizes.sort_by_key(|found| Reverse(found.bytes.unwrap_or(u64::MAX)));
     sizes.truncate(3);

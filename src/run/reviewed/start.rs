@@ -127,7 +127,7 @@ fn file_state(observed: &HostFacts, path: &str) -> Option<String> {
         FileState::Ours { recorded, intact: true } => skeleton(recorded.as_str()),
         FileState::PackageDefault => PACKAGE_DEFAULT.to_owned(),
         FileState::Ours { .. } | FileState::Foreign(_) => {
-            let time = observed.capabilities.edited.get(path).map_or("", String::as_str);
+            let time = observed.capabilities.files.edited.get(path).map_or("", String::as_str);
             format!(
                 "edited {time} {}",
                 Sha256Digest::of(text.as_deref().unwrap_or_default().as_bytes()).short()

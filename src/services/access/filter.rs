@@ -36,7 +36,7 @@ pub(super) fn requests(requests: &mut FactRequests) {
     requests.probes.push(Probe {
         procedure: Procedure::new("access.filter", text, [("filter", SCRIPT.to_owned())]),
         limit: None,
-        parse: |output, facts| facts.capabilities.filters_ports = output.trim() == "loaded",
+        parse: |output, facts| facts.capabilities.network.filters_ports = output.trim() == "loaded",
     });
 }
 
@@ -91,7 +91,7 @@ fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], Rend
 /// Adds the steps that give the present lists to the kernel, if the host has the filter. Returns whether one was needed.
 pub(super) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
     let Some(observed) = job.host().filter(|observed| is_installed(observed)) else { return false };
-    let is_loaded = observed.capabilities.filters_ports && is_active(observed);
+    let is_loaded = observed.capabilities.network.filters_ports && is_active(observed);
     let was_disabled = job.enabled(PORTS_UNIT);
     if !is_loaded {
         let reason = Reason::Needed("so that nftables enforces the access list".to_owned());
@@ -140,13 +140,13 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
     let Some(observed) = facts.host_mut(host) else { return };
     match &step.action {
         Action::Call(call) if call.name == LOAD => {
-            observed.capabilities.filters_ports = true;
+            observed.capabilities.network.filters_ports = true;
             observed.units.entry(PORTS_UNIT.to_owned()).or_default().get_or_insert_default().active =
                 Active::Active;
         }
-        Action::WriteFile { path, .. } if observed.capabilities.filters_ports => {
+        Action::WriteFile { path, .. } if observed.capabilities.network.filters_ports => {
             let is_list = Service::RESTRICTED.iter().any(|service| service.access_file() == *path);
-            observed.capabilities.filters_ports = !is_list && path != SCRIPT;
+            observed.capabilities.network.filters_ports = !is_list && path != SCRIPT;
         }
         _ => {}
     }

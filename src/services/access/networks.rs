@@ -31,7 +31,8 @@ pub(crate) fn why_default_bridge(inventory: &Inventory, observed: &HostFacts) ->
     let lacks_rule = settings.is_some_and(|settings| {
         settings.value("iptables") == Some("false") && !settings.masquerades(&proxy_network())
     });
-    let has_moved = observed.capabilities.replica.as_ref().is_some_and(|replica| replica.network == NETWORK);
+    let has_moved =
+        observed.capabilities.kuboard.replica.as_ref().is_some_and(|replica| replica.network == NETWORK);
 
     let obstacles = [
         (Obstacle::SavedPlan, is_postponed(observed)),
@@ -64,7 +65,7 @@ pub(crate) fn is_on_default_bridge(observed: &HostFacts) -> bool {
 
     // Saved facts of earlier versions do not name its network.
     exists
-        && observed.capabilities.replica.as_ref().map_or_else(
+        && observed.capabilities.kuboard.replica.as_ref().map_or_else(
             || !observed.has_written(units::ETCD_PROXY.file),
             |replica| replica.network != NETWORK,
         )

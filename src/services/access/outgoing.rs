@@ -8,7 +8,8 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::{forward, networks};
-use crate::facts::capabilities::{LocalClient, Offer};
+use crate::facts::capabilities::Offer;
+use crate::facts::later::LocalClient;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::{Facts, HostFacts};
@@ -110,8 +111,8 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
-    facts.capabilities.filters_outgoing = output.starts_with("loaded");
-    facts.capabilities.local_clients = output.lines().filter_map(client).collect();
+    facts.capabilities.network.filters_outgoing = output.starts_with("loaded");
+    facts.capabilities.network.local_clients = output.lines().filter_map(client).collect();
 }
 
 fn client(line: &str) -> Option<LocalClient> {
@@ -149,6 +150,7 @@ pub(crate) fn strangers<'f>(
     };
     observed
         .capabilities
+        .network
         .local_clients
         .iter()
         .filter_map(|client| Some((refusing(client)?.service, client)))
@@ -208,10 +210,9 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     job.enabled(OUTGOING.name);
     job.reloaded_units(OUTGOING.name);
 
-    if !job
-        .host()
-        .is_some_and(|predicted| predicted.capabilities.filters_outgoing && predicted.runs(OUTGOING.name))
-    {
+    if !job.host().is_some_and(|predicted| {
+        predicted.capabilities.network.filters_outgoing && predicted.runs(OUTGOING.name)
+    }) {
         let args = [
             ("unit", OUTGOING.name.to_owned()),
             (TITLE, "keep other containers from etcd and QuestDB".to_owned()),
@@ -279,12 +280,14 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
     let Some(observed) = facts.host_mut(host) else { return };
     match &step.action {
         Action::Call(call) if call.name == LOAD => {
-            observed.capabilities.filters_outgoing = true;
-            observed.capabilities.local_clients.clear();
+            observed.capabilities.network.filters_outgoing = true;
+            observed.capabilities.network.local_clients.clear();
             observed.units.entry(OUTGOING.name.to_owned()).or_default().get_or_insert_default().active =
                 Active::Active;
         }
-        Action::WriteFile { path, .. } if path == SCRIPT => observed.capabilities.filters_outgoing = false,
+        Action::WriteFile { path, .. } if path == SCRIPT => {
+            observed.capabilities.network.filters_outgoing = false
+        }
         _ => {}
     }
 }

@@ -72,7 +72,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             limit: Some(ANSWER_LIMIT),
             parse: |output, facts| {
                 etcd_facts(facts).data = wal::ids(output);
-                facts.capabilities.etcd_written = wal::written(output).unwrap_or_default();
+                facts.capabilities.etcd.etcd_written = wal::written(output).unwrap_or_default();
             },
         },
         Probe {

@@ -52,7 +52,7 @@ pub(crate) fn member_to_save<'a>(builder: &PlanBuilder<'a>) -> Option<(&'a HostN
         let written = view
             .reached
             .filter(|_| view.status().is_none())
-            .map(|observed| observed.capabilities.etcd_written);
+            .map(|observed| observed.capabilities.etcd.etcd_written);
         Reverse((!was_replaced(view, &journal), view.is_healthy(), index, written))
     })?;
     Some((best.host, best.is_healthy()))

@@ -41,7 +41,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     requests.probes.push(Probe {
         procedure: Procedure::new("health.password", include_str!("public_password.sh"), args),
         limit: Some(Duration::from_secs(2)),
-        parse: |output, facts| facts.capabilities.has_public_password = output.contains("public"),
+        parse: |output, facts| facts.capabilities.kuboard.has_public_password = output.contains("public"),
     });
 }
 
@@ -51,7 +51,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
         .hosts
         .keys()
         .filter_map(|host| facts.host(host))
-        .any(|observed| observed.capabilities.has_public_password)
+        .any(|observed| observed.capabilities.kuboard.has_public_password)
     {
         let message = "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.";
         builder.find(

@@ -53,8 +53,12 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let Some(observed) = builder.observed.host(host) else { continue };
         let docker = observed.docker.known().and_then(Option::as_ref);
         let Some(id) = docker.and_then(|docker| docker.images.get(image)) else { continue };
-        let content =
-            observed.capabilities.image_content.as_ref().map_or_else(|| id.clone(), ToString::to_string);
+        let content = observed
+            .capabilities
+            .kuboard
+            .image_content
+            .as_ref()
+            .map_or_else(|| id.clone(), ToString::to_string);
         found.entry(observed.system.arch).or_default().entry(content).or_default().push(host.as_str());
     }
     for ids in found.into_values().filter(|ids| ids.len() > 1) {
@@ -104,11 +108,11 @@ pub fn folder(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let Some(observed) = builder.observed.host(host) else { return };
     let found = observed.directories.get(path).and_then(Option::as_ref);
     let is_private = found.is_some_and(|found| found.mode == 0o700 && found.owner == FOLDER_OWNER);
-    let replica = observed.capabilities.replica.as_ref();
+    let replica = observed.capabilities.kuboard.replica.as_ref();
 
     // Kuboard writes files as root, and their names are not public. So they also stay after `down --delete-data`.
     let is_in_use = replica.is_some_and(|replica| replica.data_dir == *path)
-        || observed.capabilities.ownership.was_mounted && (is_private || replica.is_none())
+        || observed.capabilities.files.ownership.was_mounted && (is_private || replica.is_none())
         || is_private && path.ends_with("/kuboard");
     DataDirectory {
         service: Service::Kuboard,

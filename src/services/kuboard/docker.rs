@@ -211,7 +211,7 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
 fn reports_other_processor(job: &mut JobBuilder<'_, '_>) -> bool {
     let image = &job.inventory().kuboard.image;
     let Some(observed) = job.host() else { return false };
-    let Some(built) = &observed.capabilities.other_image_architecture else { return false };
+    let Some(built) = &observed.capabilities.kuboard.other_image_architecture else { return false };
     let container = observed.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
     if container.is_some_and(|container| container.image == *image) && is_in_use(job.inventory(), observed) {
         return false;

@@ -53,7 +53,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
                 .iter()
                 .find_map(|option| option.strip_prefix(NETWORK_OPTION))
                 .unwrap_or("bridge");
-            observed.capabilities.replica = Some(ReplicaSetup {
+            observed.capabilities.kuboard.replica = Some(ReplicaSetup {
                 network: network.to_owned(),
                 data_dir: inventory.kuboard.data_dir.clone(),
             });

@@ -22,7 +22,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
 
     let exists = observed.addresses.iter().any(|own| own.network() == bridge);
     let has_served = observed.manifest.contains_key(SERVED);
-    let is_client = observed.capabilities.ssh_client.map(Network::from) == Some(*hidden);
+    let is_client = observed.capabilities.network.ssh_client.map(Network::from) == Some(*hidden);
     let blocks = is_client || !has_served && (!exists || inventory.hosts.contains_key(&HostName::new(*name)));
     let (has, cannot) = if exists { ("has", "cannot") } else { ("would get", "could no longer") };
     let message = format!(
@@ -54,6 +54,7 @@ fn needed<'i>(inventory: &'i Inventory, facts: &Facts, observed: &HostFacts) -> 
     });
     let client = observed
         .capabilities
+        .network
         .ssh_client
         .map(Network::from)
         .filter(|client| !is_container_of(observed, client));
@@ -92,7 +93,7 @@ mod tests {
         let mut facts = bare(inventory);
         let observed = facts.host_mut(host).unwrap();
         read(&format!("json {settings}"), observed);
-        observed.capabilities.ssh_client = client.parse().ok();
+        observed.capabilities.network.ssh_client = client.parse().ok();
         observed.addresses.extend(own.map(|(interface, ip)| Address {
             interface: interface.into(),
             ip: ip.parse().unwrap(),

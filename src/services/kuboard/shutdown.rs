@@ -136,7 +136,7 @@ pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {
         (REMOVE, Observed::Known(Some(docker))) => {
             docker.containers.retain(|_, container| container.config.is_none());
             docker.published.retain(|port| port.container != CONTAINER);
-            observed.capabilities.replica = None;
+            observed.capabilities.kuboard.replica = None;
             docker.images.clear();
             docker.digests.clear();
             observed.addresses.retain(|address| address.interface != etcd_proxy::BRIDGE);

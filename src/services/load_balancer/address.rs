@@ -167,7 +167,7 @@ pub(crate) fn stranger<'f>(inventory: &'f Inventory, facts: &'f Facts) -> Option
 /// A network that answers ARP requests for a new floating address, as clouds do. It ignores Keepalived's announcements.
 fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
     let observed = || balancer.hosts.iter().filter_map(|host| facts.host(host));
-    if observed().any(is_ours) || !observed().any(|observed| observed.capabilities.has_proxy_arp) {
+    if observed().any(is_ours) || !observed().any(|observed| observed.capabilities.balancer.has_proxy_arp) {
         return None;
     }
     let message = format!(

@@ -227,7 +227,7 @@ impl Wanted<'_> {
 fn accepts_exporter(observed: &HostFacts) -> bool {
     let is_configured =
         observed.own_text(HAPROXY_CFG).is_some_and(|text| text.contains("prometheus-exporter"));
-    let has_exporter = observed.capabilities.haproxy_exporter.unwrap_or(is_configured);
+    let has_exporter = observed.capabilities.balancer.haproxy_exporter.unwrap_or(is_configured);
     !observed.has_older("haproxy", CONDITIONS) || (has_exporter && !observed.lacks_haproxy_exporter())
 }
 

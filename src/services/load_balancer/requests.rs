@@ -124,7 +124,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("neighbour", value)) => observed.neighbour = Some(value.to_owned()),
             Some(("shared", value)) if observed.neighbour.as_deref() == Some(value) => {
                 observed.neighbour = None;
-                facts.capabilities.has_proxy_arp = true;
+                facts.capabilities.balancer.has_proxy_arp = true;
             }
             Some(("machine", row)) => match row.strip_prefix("# ") {
                 Some(names) => columns = names.split(',').collect(),
@@ -243,7 +243,7 @@ mod tests {
         for (shared, is_proxy) in [("ee:ff:ff:ff:ff:ff", true), ("52:54:00:aa:bb:cc", false)] {
             let mut facts = HostFacts::default();
             read(&format!("neighbour ee:ff:ff:ff:ff:ff\nshared {shared}\n"), &mut facts);
-            assert_eq!(facts.capabilities.has_proxy_arp, is_proxy);
+            assert_eq!(facts.capabilities.balancer.has_proxy_arp, is_proxy);
             assert_eq!(facts.balancer.unwrap().neighbour.is_none(), is_proxy);
         }
     }

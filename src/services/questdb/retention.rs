@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use minijinja::context;
 
-use crate::facts::capabilities::AuditRecords;
 use crate::facts::health::TableFault;
+use crate::facts::later::AuditRecords;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
@@ -53,7 +53,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
-    facts.capabilities.audit_records = output.lines().find_map(|line| {
+    facts.capabilities.questdb.audit_records = output.lines().find_map(|line| {
         if let Some(what) = line.strip_prefix("the table lacks ") {
             return Some(AuditRecords::Lacks(what.to_owned()));
         }
@@ -124,7 +124,7 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "delete") else { return };
     procedure.args.insert(TITLE, format!("delete audit records after {days} days"));
-    let now = match job.host().and_then(|observed| observed.capabilities.audit_records.as_ref()) {
+    let now = match job.host().and_then(|observed| observed.capabilities.questdb.audit_records.as_ref()) {
         Some(AuditRecords::Expired { before, count: Some(count) }) => {
             format!("now the {count} before {before} UTC")
         }
@@ -139,7 +139,7 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize) {
 fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
     let Some(observed) = job.host() else { return };
     let unit = observed.units.get(RETENTION.name).and_then(Option::as_ref);
-    if let Some(AuditRecords::Lacks(what)) = &observed.capabilities.audit_records {
+    if let Some(AuditRecords::Lacks(what)) = &observed.capabilities.questdb.audit_records {
         let message =
             format!("QuestDB cannot delete old audit records, because the table {TABLE} lacks {what}.");
         let hint = "remove questdb.retention. To start an empty audit log, see `kuboard-ha explain questdb.retention`";

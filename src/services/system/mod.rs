@@ -39,7 +39,8 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     if Service::Kuboard.hosts(inventory).contains(host) {
         let procedure = Procedure::new("system.client", "ssh_client\n", []);
         let parse = |output: &str, facts: &mut HostFacts| {
-            facts.capabilities.ssh_client = output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical());
+            facts.capabilities.network.ssh_client =
+                output.trim().parse().ok().map(|ip: IpAddr| ip.to_canonical());
         };
         requests.probes.push(Probe { procedure, limit: None, parse });
 
@@ -54,7 +55,7 @@ fn read(output: &str, facts: &mut HostFacts) {
         if let Some(state) = text.strip_prefix("--> ") {
             capabilities.selinux_booleans.insert(name.to_owned(), state == "on");
         } else if name == "exporter" {
-            capabilities.haproxy_exporter = text.parse().ok();
+            capabilities.balancer.haproxy_exporter = text.parse().ok();
         } else if name == "missing-module" {
             capabilities.missing_module = Some(text.to_owned());
         } else if let Some(version) =

@@ -114,7 +114,7 @@ fn reason() -> Reason {
 
 /// What a step deletes, for the end of its title: `: conf, db`. Paths outside `directory` stay whole.
 fn named(job: &JobBuilder<'_, '_>, kind: &str, directory: &str) -> String {
-    let paths = job.host().and_then(|observed| observed.capabilities.ownership.deletable.get(kind));
+    let paths = job.host().and_then(|observed| observed.capabilities.files.ownership.deletable.get(kind));
     let prefix = format!("{directory}/");
     let names: Vec<&str> =
         paths.into_iter().flatten().map(|path| path.strip_prefix(&prefix).unwrap_or(path)).collect();

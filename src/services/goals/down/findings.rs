@@ -78,7 +78,7 @@ impl DownPlanner<'_, '_> {
         let (witness, observed) =
             reached.rev().max_by_key(|(_, observed)| observed.history.runs.last().map(|run| &run.started))?;
 
-        let applied = observed.capabilities.ownership.applied_hosts.iter();
+        let applied = observed.capabilities.files.ownership.applied_hosts.iter();
         let missing: Vec<&str> = applied
             .filter(|(name, address)| {
                 inventory.hosts.iter().all(|(other, host)| other != *name && host.address != **address)

@@ -27,7 +27,7 @@ pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 
 fn read(output: &str, facts: &mut HostFacts) {
     let leftovers = &mut facts.leftovers;
-    let ownership = &mut facts.capabilities.ownership;
+    let ownership = &mut facts.capabilities.files.ownership;
     let mut applied = Vec::new();
     for line in output.lines() {
         match line.split_once(' ') {

@@ -1,0 +1,32 @@
+//! The place for new settings of any section. The released structs of the inventory cannot get fields, because outside code builds them.
+
+use serde::Serialize;
+
+use super::Inventory;
+
+/// The settings that have no field in their section. The wrapper of the section `kuboard` carries them, because it is private.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) struct PrivateSettings {
+    /// In days.
+    #[serde(rename = "questdb.retention")]
+    pub audit_days: Option<usize>,
+    /// Whether the file has `kuboard.docker_archive`.
+    pub names_docker: bool,
+}
+
+impl PrivateSettings {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Inventory {
+    pub(super) fn later(&self) -> &PrivateSettings {
+        &self.kuboard.later
+    }
+
+    /// For how many days audit records are kept; `None` is forever.
+    pub(crate) fn audit_retention(&self) -> Option<usize> {
+        self.later().audit_days.filter(|_| self.questdb.is_some())
+    }
+}
