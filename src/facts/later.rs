@@ -2,7 +2,7 @@
 //!
 //! Saved facts have the fields of all groups side by side, so a name must be unique among them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
@@ -61,6 +61,9 @@ pub(crate) struct Network {
     pub filters_outgoing: bool,
     /// Connections of containers and of users other than root. They are observed only before those rules change.
     pub local_clients: Vec<LocalClient>,
+    /// The package sources that do not work. They are observed only if a package is needed.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub broken_sources: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -42,6 +42,19 @@ pub(crate) fn read(output: &str) -> BTreeMap<String, Offer> {
     offers
 }
 
+/// The sources that the package manager could not read: URLs for apt, and ids for dnf.
+pub(crate) fn broken_sources(output: &str) -> BTreeSet<String> {
+    let source = |line: &str| {
+        if let Some(rest) = line.strip_prefix("Err:") {
+            return Some(rest.split(' ').skip(1).take(2).collect::<Vec<_>>().join(" "));
+        }
+        let (_, quoted) =
+            ["metadata for repo '", "Release file for "].iter().find_map(|start| line.split_once(start))?;
+        Some(quoted.split(['\'', ' ']).next()?.to_owned())
+    };
+    printable(output).lines().filter_map(source).collect()
+}
+
 fn offer(name: &str, text: &str, runtimes: &[&str]) -> Offer {
     let mut replaced = replaced(text);
     if replaced.is_empty() {
@@ -142,6 +155,15 @@ mod tests {
         ] {
             assert_eq!(read(&format!("@@ p p\n{text}\n"))["p"], expected, "{text}");
         }
+    }
+
+    #[test]
+    fn broken_sources_are_named() {
+        let output = "Err:2 http://old.test/debian bullseye-security Release\n\
+            E: Release file for http://expired.test/InRelease is expired (invalid since 3d).\n\
+            Error: Failed to download metadata for repo 'epel': Cannot download repomd.xml\nE: Unable to locate package p";
+        let expected = ["epel", "http://expired.test/InRelease", "http://old.test/debian bullseye-security"];
+        assert_eq!(Vec::from_iter(broken_sources(output)), expected);
     }
 
     #[test]

@@ -9,17 +9,26 @@ apt_get() {
 refresh() {
 	[ -z "$lists" ] && mkdir -p "$folder/lists/partial" "$folder/lists/archives/partial" || return
 	lists=$folder/lists
-	apt_get update >/dev/null
+	errors=$(apt_get update | grep -E '^(E: |Err:)')
+	return 0
 }
 
-simulate() { output=$(apt_get -s --no-install-recommends install "$@"); }
+simulate() { output=$(apt_get -s --no-install-recommends install "$@") && ! has_dead_source; }
+
+# Whether the simulation takes a package from another source than the distribution's main one, and that source does not deliver it.
+has_dead_source() {
+	[ -z "$lists" ] || return
+	others=$(printf '%s\n' "$output" | sed -n 's/^Inst \([^ ]*\) [^(]*([^ ]* \(.*\) \[[^ ]*\]).*/\1 \2/p' | awk '$2 !~ /^(Debian|Ubuntu):/ && !seen[$2]++ { print $1 }')
+	# shellcheck disable=SC2086  # words
+	[ -n "$others" ] && ! (cd "$folder" && apt_get download $others >/dev/null)
+}
 
 runtimes=$(for runtime in containerd runc; do ! command -v "$runtime" >/dev/null 2>&1 || echo "$runtime"; done)
 printf '%s\n' "$runtimes"
 
 if command -v apt-get >/dev/null 2>&1; then
 	umask 022
-	lists=
+	lists='' errors=''
 	folder=$(mktemp -d /var/tmp/kuboard-ha.XXXXXX) || exit 0
 	trap 'rm -rf "$folder"' EXIT
 	trap 'exit 1' TERM HUP INT
@@ -31,7 +40,7 @@ if command -v apt-get >/dev/null 2>&1; then
 	if [ -z "$runtimes" ] && simulate $packages && ! printf '%s\n' "$output" | grep -q '^Remv '; then is_clear=true; else is_clear=false; fi
 	for package in $packages; do
 		"$is_clear" || simulate "$package" || { refresh && simulate "$package"; }
-		printf '@@ %s %s\n%s\n' "$package" "$package" "$output"
+		printf '@@ %s %s\n%s\n%s\n' "$package" "$package" "$output" "$errors"
 	done
 elif ! { command -v dnf || command -v yum || command -v zypper; } >/dev/null 2>&1; then
 	for package in $packages; do printf '@@ %s %s\nno package manager\n' "$package" "$package"; done

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::event::Cause;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{HostFacts, System};
+use crate::language::tr;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, Severity};
 use crate::resource::ResourceId;
@@ -35,6 +36,7 @@ impl JobBuilder<'_, '_> {
 fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
     let name = local_name(&host.system, package);
     let install = host.system.install_command(name);
+    let broken = host.capabilities.network.broken_sources.iter().cloned().collect::<Vec<_>>().join(", ");
     match host.offer(package) {
         Offer::Version(_) | Offer::Unknown => None,
         Offer::Conflicts(others) => Some(Cause::new(
@@ -51,6 +53,14 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
                 "Installing {name} would upgrade OpenSSL, but not sshd, which may then refuse every login."
             ),
             "upgrade both together on the host, then run `kuboard-ha up`:\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
+        )),
+        Offer::Missing if !broken.is_empty() => Some(Cause::new(
+            "package.unavailable",
+            tr!(
+                "This host cannot install {name}. These package sources are broken, and no other has it: {broken}.",
+                "这台主机无法安装 {name}。以下软件源不可用，其他软件源中也没有它：{broken}。"
+            ),
+            other_source(&host.system, name),
         )),
         Offer::Missing => Some(Cause::new(
             "package.unavailable",

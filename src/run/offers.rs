@@ -41,6 +41,7 @@ pub(super) async fn ask(
         for (host, answer) in join_all(questions).await {
             if let (Some(observed), Ok(answer)) = (facts.host_mut(host), answer) {
                 observed.capabilities.offers.extend(offers::read(&answer.text));
+                observed.capabilities.network.broken_sources.extend(offers::broken_sources(&answer.text));
             }
         }
     }

@@ -330,11 +330,19 @@ apt_add() {
 apt_install() {
 	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 	set -- apt-get -q -y --no-remove --no-install-recommends -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 install "$@"
-	"$@" || {
-		patiently dpkg --configure -a
-		patiently apt-get -q -o Acquire::Retries=3 update
-		patiently "$@"
-	}
+	"$@" && return
+	patiently dpkg --configure -a
+	apt_said=$(patiently apt-get -q -o Acquire::Retries=3 update 2>&1) || true
+	(patiently "$@") && return
+
+	# apt keeps the old list of a broken source, and prefers its packages. New lists have only the sources that work.
+	apt_errors=$(printf '%s\n' "$apt_said" | grep -E '^(E: |Err:|W: Failed)') || exit 1
+	apt_lists=$(mktemp -d /var/tmp/kuboard-ha.XXXXXX)
+	mkdir -p "$apt_lists/partial" && chmod 755 "$apt_lists"
+	apt-get -q -o "Dir::State::Lists=$apt_lists" update >/dev/null 2>&1 || true
+	if (patiently "$@" -o "Dir::State::Lists=$apt_lists"); then apt_errors=; fi
+	rm -rf "$apt_lists"
+	[ -z "$apt_errors" ] || fail "a package source is broken: $apt_errors"
 }
 
 # patiently COMMAND... : retries for two minutes while another process, such as unattended upgrades, holds the
@@ -353,10 +361,10 @@ patiently() {
 	printf '%s\n' "$patient_output"
 }
 
-# rpm_install NAME DNF_OPTION [ZYPPER_OPTION] : uses the package manager of RHEL, SUSE and compatible systems.
+# rpm_install NAME DNF_OPTION [ZYPPER_OPTION] : uses the package manager of RHEL, SUSE and compatible systems. dnf skips broken sources.
 rpm_install() {
 	if rpm_manager=$(command -v dnf || command -v yum); then
-		"$rpm_manager" install "$2" --exclude=podman-docker --setopt=install_weak_deps=0 "$1"
+		"$rpm_manager" install "$2" --exclude=podman-docker --setopt=install_weak_deps=0 '--setopt=*.skip_if_unavailable=1' "$1"
 	else
 		zypper --non-interactive install ${3:+"$3"} "$1"
 	fi

@@ -286,7 +286,7 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
                 Active::Active;
         }
         Action::WriteFile { path, .. } if path == SCRIPT => {
-            observed.capabilities.network.filters_outgoing = false
+            observed.capabilities.network.filters_outgoing = false;
         }
         _ => {}
     }

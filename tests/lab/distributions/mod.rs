@@ -112,6 +112,19 @@ fn blocked(lab: &Lab) {
     }
     lab.exec(RHEL, commands(hint(&check, RHEL, "package.breaks-sshd", "keepalived"))[0]);
     lab.exec(KUBERNETES, &commands(hint(&check, KUBERNETES, "firewall.ports", "firewalld")).join("\n"));
+    // This source stays broken, and `up` installs from the other one.
+    lab.exec(
+        RHEL,
+        "printf '%s\\n' '[gone]' baseurl=file:///srv/gone gpgcheck=0 skip_if_unavailable=0 >/etc/yum.repos.d/gone.repo",
+    );
+    lab.exec(RHEL, "mv /etc/yum.repos.d/lab.repo /root/");
+    hint(
+        &lab.run(&["check", "-o", "json"]).exits(5).document(),
+        RHEL,
+        "package.unavailable",
+        "no other has it: gone",
+    );
+    lab.exec(RHEL, "mv /root/lab.repo /etc/yum.repos.d/");
     let check = lab.run(&["check", "-o", "json"]).exits(0).document();
     hint(&check, RHEL, "docker.archive", "Docker 18.09.0 is too old");
     hint(&check, KUBERNETES, "docker.archive", "would remove or replace containerd.io");
