@@ -2,6 +2,8 @@
 
 use super::Evidence;
 use crate::event::Cause;
+use crate::facts::certificate::{DAY, LIFETIME};
+use crate::language::{choose, tr};
 
 /// From this clock difference on, in milliseconds, one replica rejects the login tokens of another.
 pub const HARMFUL_MS: i64 = 5000;
@@ -15,6 +17,28 @@ pub fn skewed(milliseconds: i64, effect: &str) -> Cause {
         format!("The clock of this host is {seconds}.{rest} s {side} the other hosts: {effect}."),
         "turn on time synchronisation (install chrony if there is none):\n  timedatectl set-ntp true",
     )
+}
+
+/// The cause if a host with this offset in milliseconds would reject a certificate that is made now. Those are valid from a day ago.
+pub(crate) fn invalid_certificates(milliseconds: i64) -> Option<Cause> {
+    const MARGIN: u64 = 3600;
+    let seconds = milliseconds.unsigned_abs() / 1000;
+    let (hours, days) = (seconds / 3600, seconds / DAY);
+    let difference = match milliseconds {
+        ..0 if seconds > DAY - MARGIN => tr!("{hours} h behind", "慢 {hours} 小时"),
+        0.. if seconds > LIFETIME / 2 => tr!("{days} days ahead of", "快 {days} 天"),
+        _ => return None,
+    };
+
+    let message = tr!(
+        "The clock of this host is {difference} the machine that runs kuboard-ha. New certificates would not be valid here.",
+        "这台主机的时钟比运行 kuboard-ha 的机器{difference}，新签发的证书在这里无效。"
+    );
+    let hint = choose(
+        "compare `date -u` on both machines. On the one that is wrong, turn on time synchronisation:\n  timedatectl set-ntp true",
+        "请比较两台机器上 `date -u` 的输出，并在时间不对的那台上开启时间同步：\n  timedatectl set-ntp true",
+    );
+    Some(Cause::new("host.clock", message, hint))
 }
 
 /// A service rejects certificates because of the clock, or its log reports clock drift.

@@ -7,6 +7,7 @@ use super::super::USER;
 use super::super::jobs::MOMENT;
 use super::super::member_view::MemberView;
 use super::Listeners;
+use crate::diagnosis::clock;
 use crate::facts::Facts;
 use crate::facts::certificate::{CertificateFacts, LIFETIME};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -175,7 +176,8 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
     let inventory = builder.inventory;
     let from = holder(builder)?;
     let address = inventory.etcd.hosts.contains(host).then(|| inventory.address(host));
-    let reason = reason_to_issue(&builder.facts, host, &from, address);
+    let reason = reason_to_issue(&builder.facts, host, &from, address)
+        .filter(|reason| may_issue(builder, host, reason));
     if let Some(finding) = expiry(builder.observed, host) {
         builder.find(finding);
     }
@@ -188,6 +190,25 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
     let ports = format!("{} {}\n", inventory.etcd.client_port, inventory.etcd.peer_port);
     job.file(FileWanted::new(&ports_file(inventory), 0o600, Content::text(ports)));
     Some(job.done())
+}
+
+/// Reports the clocks for which a new certificate would not be valid. A renewal can wait, so it is left out and does not block.
+fn may_issue(builder: &mut PlanBuilder<'_>, host: &HostName, reason: &Reason) -> bool {
+    let is_renewal = matches!(reason, Reason::Differs(why) if why == LAST_THIRD);
+    let severity = if is_renewal { Severity::Warning } else { Severity::Blocked };
+
+    let mut are_clocks_right = true;
+    for reader in builder.inventory.etcd.hosts.iter().chain([host]) {
+        if let Some(cause) = builder
+            .observed
+            .host(reader)
+            .and_then(|observed| clock::invalid_certificates(observed.system.clock_offset))
+        {
+            builder.find(Finding::of(Some(reader), severity, cause));
+            are_clocks_right = false;
+        }
+    }
+    are_clocks_right || !is_renewal
 }
 
 /// Adds the jobs that give a member its certificates, after the job that creates its user. etcd reads its own certificate again for each
