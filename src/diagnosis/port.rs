@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::Evidence;
 use crate::event::Cause;
+use crate::language::{choose, tr};
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
@@ -21,7 +22,36 @@ const ALLOCATED: &str = "port is already allocated";
 /// Shown for a process without a known name.
 pub const UNKNOWN_PROCESS: &str = "an unknown process";
 
+/// The line in which a wait reports an HTTP status below 500. A service that is still starting answers with 5xx, or not at all.
+fn final_answer<'e>(evidence: &'e Evidence, after: &str) -> Option<&'e str> {
+    let line = evidence.output.last()?;
+    let status = line.split_once(after)?.1.trim_start_matches("HTTP/1.0 ").trim_start_matches("HTTP/1.1 ");
+    leading_number(status).filter(|status| (200..500).contains(status))?;
+    line.split(", see: ").next()
+}
+
+/// Whether a wait gets an answer that will not change.
+pub(crate) fn has_final_answer(evidence: &Evidence) -> bool {
+    [" answers ", " does not work: "].iter().any(|words| final_answer(evidence, words).is_some())
+}
+
+fn stranger(evidence: &Evidence) -> Option<Cause> {
+    let line = super::plain(final_answer(evidence, " answers ")?);
+    let message = tr!(
+        "Another server answers in place of Kuboard: {line}. It may be an ingress or a Kubernetes service.",
+        "应答的不是 Kuboard，而是其他服务：{line}。可能是 Ingress 或 Kubernetes Service。"
+    );
+    let hint = choose(
+        "set kuboard.http_port and load_balancer.port to a free port. `kuboard-ha check` names a NAT rule that takes this one",
+        "请把 kuboard.http_port 和 load_balancer.port 改为空闲的端口。`kuboard-ha check` 会指出占用该端口的 NAT 规则",
+    );
+    Some(Cause::new("port.taken", message, hint).temporary())
+}
+
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
+    if let Some(cause) = stranger(evidence) {
+        return Some(cause);
+    }
     let in_use_of = ["address already in use", ALLOCATED, "[98] could not bind socket"];
     if let Some(line) = evidence.line_outside(&in_use_of) {
         return in_use(evidence, line);

@@ -16,8 +16,7 @@ output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
 	connected "$agent_port" "$image_port" $processes
 	try agent "$address" "$agent_port"
 	ask "$address" "$http_port" /kuboard-resources/version.json
-	answer=${answer#* }
-	[ "${answer%%[!0-9]*}" != 200 ] || echo "<web>"
+	case ${answer#* } in *text/html*) ;; 200*) echo "<web>" ;; esac
 	logs_in
 	case $? in
 	0) echo "<login>" ;;

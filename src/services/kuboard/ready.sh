@@ -12,7 +12,7 @@ output=$(timeout 8 bash -c "$http_ask$opens$soon$reached"'
 	answers() {
 		ask "$address" "$http_port" /kuboard-resources/version.json
 		answer=${answer#* }
-		answer=${answer%%[!0-9]*}
+		case $answer in 200*text/html*) answer="200 with a foreign page" ;; *) answer=${answer%%[!0-9]*} ;; esac
 		[ "$answer" = 200 ] || not_yet "http://$address:$http_port answers ${answer:-nothing}" || return
 		opens "$address" "$agent_port" || not_yet "the agent port $address:$agent_port accepts no connection" || return
 	}

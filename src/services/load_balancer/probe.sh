@@ -83,6 +83,7 @@ for at in $direct; do
 done
 if [ "$kind" = kuboard ]; then
 	case $(http_get "$address" "$port" /kuboard-resources/version.json) in
+	'HTTP/1.'[01]' 200'*text/html*) echo 'answers no' ;;
 	'HTTP/1.'[01]' 200'*) echo 'answers yes' ;;
 	*'x-kuboard-ha: audit-log-down'*) printf 'answers no\nrefuses yes\n' ;;
 	*) echo 'answers no' ;;
