@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
+use super::Observed;
 use super::ownership::Ownership;
 use super::probe::docker::ReplicaSetup;
 use super::probe::sizes::DirectorySize;
@@ -38,6 +39,9 @@ pub(crate) struct Kuboard {
     pub replica: Option<ReplicaSetup>,
     /// Whether the user `admin` has the password from Kuboard's manual.
     pub has_public_password: bool,
+    /// The names that the replica needs.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, Resolution>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +78,16 @@ pub(crate) struct Files {
     pub ownership: Ownership,
     /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
     pub edited: BTreeMap<String, String>,
+}
+
+/// The addresses of a name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Resolution {
+    /// In the host's `/etc/hosts`.
+    pub in_file: Option<IpAddr>,
+    /// From the name servers of the container.
+    pub in_dns: Observed<Option<IpAddr>>,
 }
 
 /// What a retention would do to Kuboard's audit table.

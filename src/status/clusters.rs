@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::facts::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::services::clusters::answers_to_replica;
 use crate::services::kuboard::has_agent;
 
 /// A Kubernetes cluster that Kuboard has or that the inventory lists.
@@ -44,7 +45,7 @@ pub fn clusters_status(inventory: &Inventory, facts: &Facts) -> Vec<KubernetesSt
             .kuboard
             .hosts
             .iter()
-            .filter_map(|host| Some((host, facts.host(host)?.apiservers.get(name)?)));
+            .filter_map(|host| Some((host, answers_to_replica(inventory, facts.host(host)?, name)?)));
         let mut status = KubernetesStatus {
             name: name.clone(),
             imported: (!members.is_empty()).then(|| imported.contains(name)),
@@ -54,7 +55,7 @@ pub fn clusters_status(inventory: &Inventory, facts: &Facts) -> Vec<KubernetesSt
             apiservers: BTreeMap::new(),
         };
         for (host, answers) in hosts {
-            for (url, answer) in answers {
+            for (url, answer) in &answers {
                 let why = match answer {
                     ApiserverAnswer::Version(version) => {
                         status.version = Some(version.clone());

@@ -51,6 +51,7 @@ fn kubernetes_clusters_are_imported() {
         Poison::new(&[words[0], words[1], stored, token]).assert_not_leaked(lab, &REPLICAS, &watch);
     });
     course.step("a replica that does not start with the import file gets a new container", crash);
+    course.step("a name that only /etc/hosts has works in the replicas", hosts_file);
     course.step("an apiserver dies", apiserver_dies);
     course.step("a cluster leaves the inventory", removed);
     course.end();
@@ -124,6 +125,61 @@ fn opens(lab: &Lab, cluster: &str) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// Imports a cluster by the name that KubeKey writes, and removes it again.
+fn hosts_file(lab: &Lab) {
+    let before = lab.inventory.text();
+    lab.exec_all(REPLICAS.map(str::to_owned).iter(), "cp /etc/hosts /root/hosts");
+    let set_entry = |line: &str| {
+        lab.exec_all(
+            REPLICAS.map(str::to_owned).iter(),
+            &format!("{{ cat /root/hosts; echo '{line}'; }} >/etc/hosts"),
+        )
+    };
+    let entry = format!("{} lb.kubesphere.local", lab.address(MASTER));
+    let named = "clusters:\n  named:\n    kubeconfig: { file: prod.kubeconfig }\n    apiservers: [https://lb.kubesphere.local:6443]\n";
+    lab.inventory.edit("clusters:\n", named);
+    let up = || lab.run(&["up", "--yes", "-o", "plain"]);
+
+    set_entry("127.0.0.1 lb.kubesphere.local");
+    lab.run(&["check"]).exits(5).says("lb.kubesphere.local in clusters.named.apiservers means loopback");
+    set_entry(&entry);
+    up().exits(0);
+    converged(lab);
+    opens(lab, "named");
+
+    // Version 1.0 created the containers without the entry.
+    set_entry("");
+    up().exits(0);
+    set_entry(&entry);
+    let status = lab.status();
+    assert!(
+        status["reasons"].to_string().contains("no apiserver of named answers the replicas"),
+        "{status:#}"
+    );
+    up().exits(0);
+    opens(lab, "named");
+
+    lab.inventory.edit("lb.kubesphere.local", lab.address(MASTER));
+    let unchanged = up().exits(0);
+    unchanged.says("nothing changed");
+    unchanged.says("clusters.named has changed since its import");
+    opens(lab, "named");
+
+    // Kuboard's web page deletes these keys.
+    let remove = "for kind in Cluster ClusterToken; do etcdctl del --prefix /kind/Kubernetes$kind/cluster/named/; done";
+    lab.exec("node-1", remove);
+    let forget = "sed -i '/^imported named /d' /var/lib/kuboard-ha/kuboard/manifest";
+    unchanged.says(forget);
+    lab.exec_all(REPLICAS.map(str::to_owned).iter(), forget);
+    set_entry("");
+    assert!(!up().exits(0).transcript().contains("has changed since"));
+    opens(lab, "named");
+
+    lab.exec("node-1", remove);
+    lab.inventory.write(&before);
+    converged(lab);
 }
 
 /// Stores a token as the released version did, and runs the commands of the hint. The next `up` imports the cluster again.

@@ -10,7 +10,7 @@ curl -sSf "http://$mirror/etcd-v3.5.6-linux-$(dpkg --print-architecture).tar.gz"
 
 sign() { # NAME SUBJECT USAGE DAYS
 	openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout "$1.key" -out "$1.csr" -subj "$2"
-	printf 'subjectAltName=IP:%s\nextendedKeyUsage=%s\n' "$address" "$3" >"$1.ext"
+	printf 'subjectAltName=IP:%s,DNS:lb.kubesphere.local\nextendedKeyUsage=%s\n' "$address" "$3" >"$1.ext"
 	openssl x509 -req -in "$1.csr" -CA ca.crt -CAkey ca.key -CAcreateserial -days "$4" -extfile "$1.ext" -out "$1.crt"
 }
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ca.key -out ca.crt -days 30 -subj /CN=kubernetes

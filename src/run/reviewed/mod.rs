@@ -14,7 +14,7 @@ use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
 use crate::services::common::units;
-use crate::services::{backup, clusters};
+use crate::services::{backup, clusters, kuboard};
 
 use start::Start;
 pub(crate) use tag::{pulls_tag, resolve_tag};
@@ -26,7 +26,7 @@ const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff 
 const LISTED: usize = 20;
 
 /// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
-const REVISIONS: [&[&str]; 2] = [
+const REVISIONS: [&[&str]; 3] = [
     &[
         "/etc/haproxy/haproxy.cfg",
         "/etc/keepalived/keepalived.conf",
@@ -56,6 +56,8 @@ const REVISIONS: [&[&str]; 2] = [
         units::ETCD_WATCH.file,
         units::KEEPALIVED.drop_in,
     ],
+    // That of the container.
+    &[kuboard::resolver::HOSTS_FILE],
 ];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.

@@ -9,15 +9,19 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
 use super::import::fingerprint;
-use super::{PENDING, entry};
+use super::{PENDING, apiservers_entry, entry};
 use crate::codes::IMPORT_WAITS;
-use crate::event::day;
+use crate::event::{Cause, day};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
+use crate::secret::SecretId;
+use crate::services::common::usage::hosts_that_served;
+use crate::services::kuboard::resolver::{Server, Unusable, has_proxy};
 use crate::services::load_balancer::NOTICE;
 
 /// The minor versions of Kubernetes 1 that Kuboard v3 supports.
@@ -56,8 +60,20 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
         }
         let is_version = |answer: &ApiserverAnswer| matches!(answer, ApiserverAnswer::Version(_));
         let works = answers.keys().any(|(_, answer)| is_version(answer));
+        let unusable = unusable_names(builder, name);
+        let is_new = hosts_that_served(inventory, builder.observed).is_empty();
+        for (_, cause) in &unusable {
+            let finding =
+                Finding::of(None, if is_new { Severity::Blocked } else { Severity::Warning }, cause.clone());
+            if is_new || imported.contains(name) {
+                builder.find(finding);
+            } else {
+                builder.find_obstacle(finding);
+            }
+        }
         let problems: Vec<Finding> = answers
             .iter()
+            .filter(|((url, _), _)| unusable.iter().all(|(other, _)| other != url))
             .filter_map(|((url, answer), hosts)| problem(name, url, answer, &joined(hosts)))
             .collect();
         for finding in problems {
@@ -78,8 +94,75 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
             let finding = refused(builder, name, &cluster.apiservers);
             builder.find(finding);
         }
+        if imported.contains(name)
+            && let Some(finding) = changed(builder, name, &cluster.apiservers)
+        {
+            builder.find(finding);
+        }
     }
     left_inventory(builder, imported);
+}
+
+/// Whether Kuboard would store an apiserver that a replica cannot use. A later change of the entry would have no effect.
+pub(super) fn has_unusable_name(builder: &PlanBuilder<'_>, name: &str) -> bool {
+    !unusable_names(builder, name).is_empty()
+}
+
+/// The apiservers whose name means loopback, or works only on the hosts. One that no host can resolve is simply unreachable.
+fn unusable_names<'a>(builder: &PlanBuilder<'a>, name: &str) -> Vec<(&'a String, Cause)> {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let answers_a_host = |url: &String| {
+        let mut answers = inventory
+            .kuboard
+            .hosts
+            .iter()
+            .filter_map(|host| facts.host(host)?.apiservers.get(name)?.get(url));
+        answers.any(|answer| matches!(answer, ApiserverAnswer::Version(_)))
+    };
+    let unusable = |url: &'a String| {
+        let (cause, why) = Server::of_apiserver(name, url)?.obstacle(inventory, facts)?;
+        (why == Unusable::Loopback || answers_a_host(url) && !has_proxy(inventory)).then_some((url, cause))
+    };
+    inventory
+        .clusters
+        .get(name)
+        .into_iter()
+        .flat_map(|cluster| &cluster.apiservers)
+        .filter_map(unusable)
+        .collect()
+}
+
+/// Reports an entry that differs from what Kuboard got. Kuboard reads a cluster only once.
+fn changed(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Option<Finding> {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let print = facts.supplied.get(&SecretId::kubeconfig(name))?;
+    let mut hosts = Vec::new();
+    for (host, observed) in inventory.kuboard.hosts.iter().filter_map(|host| Some((host, facts.host(host)?)))
+    {
+        let Some(imported) = observed.manifest.get(&entry(name)) else { continue };
+        // Version 1.0 did not record the apiservers. The kubeconfig has the first one.
+        let has_apiservers =
+            observed.manifest.get(&apiservers_entry(name)).is_none_or(|list| *list == apiservers.join(","));
+        if imported == PENDING || imported == print.as_str() && has_apiservers {
+            return None;
+        }
+        hosts.push(host);
+    }
+    if hosts.is_empty() {
+        return None;
+    }
+
+    let message = tr!(
+        "clusters.{name} has changed since its import. That has no effect: Kuboard keeps the apiservers and credentials that it got.",
+        "clusters.{name} 在导入后有改动，但不会生效：Kuboard 仍使用导入时的 apiserver 和凭据。"
+    );
+    let hint = tr!(
+        "edit {name} on Kuboard's web page, or remove it there for a new import. Then run this on {}, and `kuboard-ha up`:\n  {}",
+        "请在 Kuboard 页面上修改 {name}，或将它移除以便重新导入。然后在 {} 上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
+        joined(&hosts),
+        manual::forget(inventory, &[&entry(name)])
+    );
+    Some(Finding::cluster(Severity::Warning, "kubernetes.entry-changed", message).hint(hint))
 }
 
 /// `kuboard-1 and kuboard-2`.

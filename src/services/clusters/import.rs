@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-use super::{PENDING, credentials, decoded_tokens, entry, findings, has_clusters, restart};
+use super::{PENDING, apiservers_entry, credentials, decoded_tokens, entry, findings, has_clusters, restart};
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
@@ -51,7 +51,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     };
     let mut missing: BTreeMap<HostName, Vec<&String>> = BTreeMap::new();
     for name in inventory.clusters.keys().filter(|name| !imported.contains(*name)) {
-        if findings::is_refused(builder, name) {
+        if findings::is_refused(builder, name) || findings::has_unusable_name(builder, name) {
             continue;
         }
         if let Some(host) = host_for(builder, name) {
@@ -141,6 +141,9 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
             Risk::None,
             PREPARE,
         );
+    }
+    for (name, cluster) in inventory.clusters.iter().filter(|(name, _)| names.contains(name)) {
+        job.record(&apiservers_entry(name), &cluster.apiservers.join(","));
     }
     let mut new_entries = restart::entries(inventory, host);
     new_entries.retain(|entry| job.record(entry, PENDING));

@@ -12,6 +12,7 @@ pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
 pub(crate) use import::APISERVERS;
 pub use import::{effects, plan};
+pub(crate) use probe::answers_to_replica;
 pub use probe::requests;
 
 use crate::facts::manifest::IMPORTED;
@@ -30,6 +31,11 @@ fn credentials<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
 /// The manifest entry on the host of the replica that imported a cluster: [`PENDING`], or the fingerprint of its kubeconfig.
 fn entry(name: &str) -> String {
     format!("{IMPORTED}{name}")
+}
+
+/// The manifest entry on the same host with the apiservers that the cluster was imported with.
+fn apiservers_entry(name: &str) -> String {
+    format!("apiservers {name}")
 }
 
 /// Removes the records of finished imports. They describe data that was replaced, so `up` must import missing clusters again.

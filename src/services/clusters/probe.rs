@@ -1,5 +1,6 @@
 //! Observes the apiservers from the hosts of the replicas.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use crate::facts::requests::{FactRequests, Probe};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
 use crate::resource::HostName;
+use crate::services::kuboard::resolver::{Server, has_proxy};
 use crate::shell::{Procedure, SUPPLIED};
 
 /// Adds what to observe on the host of a replica.
@@ -38,6 +40,25 @@ fn read(output: &str, facts: &mut HostFacts) {
         let answers = facts.apiservers.entry(cluster.to_owned()).or_default();
         answers.insert(url.to_owned(), answer(exit, status, text.trim()));
     }
+}
+
+/// The answers that a host got, without those that its replica cannot get because of a name.
+pub(crate) fn answers_to_replica(
+    inventory: &Inventory,
+    observed: &HostFacts,
+    cluster: &str,
+) -> Option<BTreeMap<String, ApiserverAnswer>> {
+    let mut answers = observed.apiservers.get(cluster)?.clone();
+    for (url, answer) in &mut answers {
+        if let Some(server) = Server::of_apiserver(cluster, url)
+            && let Some(why) = server.unusable(observed)
+            && !has_proxy(inventory)
+            && matches!(answer, ApiserverAnswer::Version(_))
+        {
+            *answer = ApiserverAnswer::Failure(why.describe(&server));
+        }
+    }
+    Some(answers)
 }
 
 /// What the exit status of curl, the status of the answer, and the answer or curl's error mean.

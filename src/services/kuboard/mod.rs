@@ -22,6 +22,7 @@ mod profile;
 mod read;
 mod replica;
 mod requests;
+pub(crate) mod resolver;
 mod rollback;
 mod shutdown;
 mod state;

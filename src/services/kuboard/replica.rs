@@ -22,7 +22,9 @@ use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
 use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
 use crate::services::kuboard::turn::Turn;
-use crate::services::kuboard::{audit_log, check, content, docker, engine_settings, etcd_watch, network};
+use crate::services::kuboard::{
+    audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver,
+};
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
 
@@ -181,6 +183,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
         );
     }
     job.record(SERVED, "yes");
+    resolver::record(job);
     job.forget(
         &Service::Kuboard.adopted(),
         Reason::Needed("the container of the user is replaced".to_owned()),
@@ -278,6 +281,8 @@ fn without_overrides(inventory: &Inventory, host: &HostName, observed: Option<&H
     if observed.is_some_and(|observed| why_default_bridge(inventory, observed).is_some()) {
         spec.options.retain(|option| !option.starts_with(NETWORK_OPTION));
     }
+    let entries = observed.into_iter().flat_map(resolver::entries);
+    spec.options.extend(entries.map(|entry| format!("--add-host={entry}")));
     spec
 }
 
@@ -307,6 +312,8 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
             "its environment"
         } else if network::moves(inventory, observed) {
             "its network"
+        } else if resolver::differs(observed) {
+            "its names from /etc/hosts"
         } else {
             "its options"
         };

@@ -15,7 +15,7 @@ use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, IMAGE_AGENT_PORT, folder_key,
 };
 use crate::services::kuboard::read::{read, read_manual};
-use crate::services::kuboard::{content, docker_archive, etcd_watch};
+use crate::services::kuboard::{content, docker_archive, etcd_watch, resolver};
 use crate::shell::{Procedure, TITLE, UNLESS};
 
 /// The name of the wait for a working replica.
@@ -40,7 +40,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.files.insert(ADMIN_FILE.to_owned(), FileRequest::default());
     etcd_watch::requests(requests);
     docker_archive::requests(inventory, requests);
-    requests.probes.push(docker_settings::probe());
+    requests.probes.extend([docker_settings::probe(), resolver::probe(inventory)]);
     requests.units.insert(BOOT_UNIT.to_owned(), Vec::new());
     let docker = requests.docker.get_or_insert_with(DockerRequest::default);
     docker.containers.insert(CONTAINER.to_owned());

@@ -1,0 +1,289 @@
+//! The names that a replica needs. Its container knows only DNS, so it gets the entries for them from the `/etc/hosts` of its host.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use url::Url;
+
+use super::names::{CONTAINER, KEY_IN_CONTAINER};
+use super::requests::PROCESSES;
+use super::state::runs;
+use crate::event::Cause;
+use crate::facts::later::Resolution;
+use crate::facts::requests::Probe;
+use crate::facts::{Facts, HostFacts, Observed};
+use crate::inventory::Inventory;
+use crate::inventory::model::EnvValue;
+use crate::language::tr;
+use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::model::{Finding, Reason, Severity};
+use crate::resource::HostName;
+use crate::services::common::usage::{hosts_that_served, login_type};
+use crate::shell::Procedure;
+
+pub(crate) const HOSTS_FILE: &str = "/etc/hosts";
+/// Manifest entry with the `NAME:ADDRESS` pairs that the container has got.
+const PASSED: &str = "kuboard names";
+/// By login type: the variables with the address of its provider.
+const PROVIDERS: [(&str, &str); 5] = [
+    ("github", "GITHUB_HOSTNAME"),
+    ("gitlab", "GITLAB_BASE_URL"),
+    ("ldap", "LDAP_HOST"),
+    ("oidc", "OIDC_ISSUER"),
+    ("oidc", "UPSTREAM_OIDC_ISSUER"),
+];
+
+/// A server to which the replica connects.
+pub(crate) struct Server {
+    /// A name in lower case, or an address.
+    host: String,
+    port: Option<u16>,
+    /// Where the inventory has it.
+    key: String,
+}
+
+/// Why a replica cannot use a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unusable {
+    /// In the container, that is the container itself.
+    Loopback,
+    Unknown,
+    /// Only `/etc/hosts` has it, and the present container has not got it.
+    NotPassed,
+}
+
+impl Server {
+    /// Reads a URL, or `HOST[:PORT]`.
+    pub(crate) fn new(text: &str, key: String) -> Option<Self> {
+        let url = if text.contains("://") { Url::parse(text) } else { Url::parse(&format!("tcp://{text}")) }
+            .ok()?;
+        let host = url.host_str()?.trim_matches(['[', ']']).to_lowercase();
+        let is_plain = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte));
+        (is_plain && !host.starts_with('-')).then(|| Self { host, port: url.port_or_known_default(), key })
+    }
+
+    pub(crate) fn of_apiserver(cluster: &str, url: &str) -> Option<Self> {
+        Self::new(url, format!("clusters.{cluster}.apiservers"))
+    }
+
+    /// Why the replica on this host cannot use its name.
+    pub(crate) fn unusable(&self, observed: &HostFacts) -> Option<Unusable> {
+        let found = observed.capabilities.kuboard.names.get(&self.host)?;
+        let in_dns = found.in_dns.known().copied().flatten();
+        if in_dns.is_some_and(|address| !is_local(address)) {
+            None
+        } else if found.in_file.is_some_and(|address| !is_local(address)) {
+            (runs(observed) && !passed(observed).contains_key(self.host.as_str()))
+                .then_some(Unusable::NotPassed)
+        } else if found.in_file.or(in_dns).is_some() {
+            Some(Unusable::Loopback)
+        } else {
+            found.in_dns.known().map(|_| Unusable::Unknown)
+        }
+    }
+
+    /// The cause if a new container could not use its name on some host, and its kind.
+    pub(crate) fn obstacle(&self, inventory: &Inventory, facts: &Facts) -> Option<(Cause, Unusable)> {
+        let hosts_with = |why: Unusable| {
+            let hosts =
+                inventory.kuboard.hosts.iter().filter(|host| {
+                    facts.host(host).and_then(|observed| self.unusable(observed)) == Some(why)
+                });
+            Some(hosts.map(HostName::as_str).collect::<Vec<_>>().join(", ")).filter(|hosts| !hosts.is_empty())
+        };
+        let Self { host: name, key, .. } = self;
+
+        let (why, message) = if let Some(hosts) = hosts_with(Unusable::Loopback) {
+            (
+                Unusable::Loopback,
+                tr!(
+                    "{name} in {key} means loopback on {hosts}. In a replica, that is the container itself.",
+                    "{key} 中的 {name} 在 {hosts} 上解析为回环地址，在副本中它指向容器自身。"
+                ),
+            )
+        } else {
+            let hosts = hosts_with(Unusable::Unknown)?;
+            (
+                Unusable::Unknown,
+                tr!(
+                    "The replicas on {hosts} cannot resolve {name} in {key}: neither DNS nor /etc/hosts has it.",
+                    "{hosts} 上的副本无法解析 {key} 中的 {name}：DNS 和 /etc/hosts 中都没有该名称。"
+                ),
+            )
+        };
+        let hint = tr!(
+            "write the server's address in the network into {key}. Or add it to /etc/hosts on these hosts, then run `kuboard-ha up`:\n  ADDRESS {name}",
+            "请在 {key} 中填写该服务器在网络中的地址；或在这些主机的 /etc/hosts 中添加下面一行，然后执行 `kuboard-ha up`：\n  ADDRESS {name}"
+        );
+        Some((Cause::new("kuboard.name", message, hint), why))
+    }
+}
+
+impl Unusable {
+    pub(crate) fn describe(self, server: &Server) -> String {
+        let name = &server.host;
+        match self {
+            Self::Loopback => tr!("{name} means loopback in the replica", "{name} 在副本中指向回环地址"),
+            Self::Unknown => tr!("the replica cannot resolve {name}", "副本无法解析 {name}"),
+            Self::NotPassed => tr!(
+                "the replica cannot resolve {name} until `kuboard-ha up` passes it on from /etc/hosts",
+                "副本无法解析 {name}，`kuboard-ha up` 会从 /etc/hosts 传入该名称"
+            ),
+        }
+    }
+}
+
+fn is_local(address: IpAddr) -> bool {
+    address.is_loopback() || address.is_unspecified()
+}
+
+fn variables(inventory: &Inventory, is_wanted: impl Fn(&str) -> bool) -> Vec<Server> {
+    let server = |(name, value): (&String, &EnvValue)| match value {
+        EnvValue::Text(text) if is_wanted(name) => Server::new(text, format!("kuboard.env.{name}")),
+        _ => None,
+    };
+    inventory.kuboard.env.iter().filter_map(server).collect()
+}
+
+fn providers(inventory: &Inventory) -> Vec<Server> {
+    let kind = login_type(inventory);
+    let mut servers = variables(inventory, |name| PROVIDERS.contains(&(kind, name)));
+    if kind == "github" && servers.is_empty() {
+        let public = ["https://github.com", "https://api.github.com"].into_iter();
+        servers
+            .extend(public.filter_map(|url| Server::new(url, "kuboard.env.KUBOARD_LOGIN_TYPE".to_owned())));
+    }
+    servers
+}
+
+fn is_proxy(variable: &str) -> bool {
+    ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].contains(&variable.to_uppercase().as_str())
+}
+
+/// A proxy resolves the names of the servers behind it.
+pub(crate) fn has_proxy(inventory: &Inventory) -> bool {
+    inventory.kuboard.env.keys().any(|name| is_proxy(name))
+}
+
+fn apiservers(inventory: &Inventory) -> impl Iterator<Item = Server> {
+    inventory.clusters.iter().flat_map(|(name, cluster)| {
+        cluster.apiservers.iter().filter_map(|url| Server::of_apiserver(name, url))
+    })
+}
+
+/// All servers but the apiservers, about which `clusters` reports.
+fn own_servers(inventory: &Inventory) -> Vec<Server> {
+    let mut servers = Vec::from_iter(Server::new(&inventory.kuboard.url, "kuboard.url".to_owned()));
+    servers.extend(providers(inventory));
+    servers.extend(variables(inventory, is_proxy));
+    servers
+}
+
+/// The apiservers and login providers to which the replica on a host connects without a proxy.
+pub(crate) fn direct_servers(inventory: &Inventory, observed: &HostFacts) -> Vec<SocketAddr> {
+    let socket = |server: Server| {
+        let found = observed.capabilities.kuboard.names.get(&server.host);
+        let resolved = found.and_then(|found| {
+            found.in_file.filter(|address| !is_local(*address)).or(*found.in_dns.known()?)
+        });
+        let address = server.host.parse().ok().or(resolved).filter(|address| !is_local(*address))?;
+        Some(SocketAddr::new(address, server.port?))
+    };
+    if has_proxy(inventory) {
+        return Vec::new();
+    }
+    apiservers(inventory).chain(providers(inventory)).filter_map(socket).collect()
+}
+
+pub(super) fn probe(inventory: &Inventory) -> Probe {
+    let servers = own_servers(inventory).into_iter().chain(apiservers(inventory));
+    let mut names: Vec<String> =
+        servers.map(|server| server.host).filter(|host| host.parse::<IpAddr>().is_err()).collect();
+    names.sort();
+    names.dedup();
+
+    let args = [
+        ("names", names.join(" ")),
+        ("entry", PASSED.to_owned()),
+        ("container", CONTAINER.to_owned()),
+        ("key", KEY_IN_CONTAINER.to_owned()),
+        ("processes", PROCESSES.to_owned()),
+    ];
+    let text = concat!(include_str!("process.sh"), include_str!("resolver.sh"));
+    Probe {
+        procedure: Procedure::new("kuboard.names", text, args),
+        limit: Some(Duration::from_secs(2)),
+        parse: read,
+    }
+}
+
+fn read(output: &str, facts: &mut HostFacts) {
+    let names = &mut facts.capabilities.kuboard.names;
+    for line in output.lines() {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let [source, name, addresses @ ..] = words.as_slice() else { continue };
+        // Containers have IPv6 only on request.
+        let addresses = addresses.iter().filter_map(|address| address.parse::<IpAddr>().ok());
+        let best = addresses.min_by_key(|address| (is_local(*address), address.is_ipv6()));
+        match (*source, names.get_mut(*name)) {
+            ("file", _) => {
+                names.insert((*name).to_owned(), Resolution { in_file: best, ..Resolution::default() });
+            }
+            ("dns", Some(found)) => found.in_dns = Observed::Known(best),
+            _ => {}
+        }
+    }
+}
+
+fn passed(observed: &HostFacts) -> BTreeMap<&str, &str> {
+    let pairs = observed.manifest.get(PASSED).into_iter().flat_map(|pairs| pairs.split(' '));
+    pairs.filter_map(|pair| pair.split_once(':')).collect()
+}
+
+/// The `NAME:ADDRESS` pairs for a new container. A name stays when it leaves the inventory, because an imported cluster may still have it.
+pub(super) fn entries(observed: &HostFacts) -> Vec<String> {
+    let mut entries: BTreeMap<&str, String> =
+        passed(observed).into_iter().map(|(name, address)| (name, address.to_owned())).collect();
+    if !observed.capabilities.postponed.contains(HOSTS_FILE) {
+        for (name, found) in &observed.capabilities.kuboard.names {
+            match found.in_file.filter(|address| !is_local(*address)) {
+                Some(address) => entries.insert(name, address.to_string()),
+                None => entries.remove(name.as_str()),
+            };
+        }
+    }
+    entries.into_iter().map(|(name, address)| format!("{name}:{address}")).collect()
+}
+
+/// Whether the present container has other entries.
+pub(super) fn differs(observed: &HostFacts) -> bool {
+    observed.manifest.get(PASSED).map_or("", String::as_str) != entries(observed).join(" ")
+}
+
+/// Records the entries, after the container has got them.
+pub(super) fn record(job: &mut JobBuilder<'_, '_>) {
+    let entries = job.host().map(entries).unwrap_or_default();
+    if entries.is_empty() {
+        job.forget(PASSED, Reason::Needed("/etc/hosts no longer has these names".to_owned()));
+    } else {
+        job.record(PASSED, &entries.join(" "));
+    }
+}
+
+/// A name may come into DNS later, so only loopback blocks, and only a new Kuboard.
+pub(super) fn report(builder: &mut PlanBuilder<'_>) {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let is_new = hosts_that_served(inventory, facts).is_empty();
+    for (cause, why) in own_servers(inventory).iter().filter_map(|server| server.obstacle(inventory, facts)) {
+        match why {
+            Unusable::Loopback if is_new => builder.find(Finding::of(None, Severity::Blocked, cause)),
+            Unusable::Unknown if has_proxy(inventory) => {}
+            _ => builder.find(Finding::of(None, Severity::Warning, cause)),
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "resolver_tests.rs"]
+mod tests;
