@@ -13,6 +13,7 @@ use crate::shell::{quote, without_comments};
 pub const LISTENED: &str = "listened";
 
 const FUNCTIONS: &str = include_str!("connections.sh");
+pub(crate) const LARGE_PACKETS: &str = include_str!("large_packets.sh");
 
 /// A connection that was tested.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -74,9 +75,15 @@ impl ConnectionRequests {
 
     /// Tests all connections of the host at once.
     pub fn test_script(&self) -> String {
-        let mut text = without_comments(FUNCTIONS);
+        self.script_with_listeners(&BTreeSet::new())
+    }
+
+    /// The same, where only the listener of the test may answer on these ports.
+    pub(crate) fn script_with_listeners(&self, listeners: &BTreeSet<(IpAddr, u16)>) -> String {
+        let mut text = without_comments(LARGE_PACKETS) + &without_comments(FUNCTIONS);
         for (host, address, port) in &self.connect {
-            let _ = writeln!(text, "connect {host} {address} {port} &");
+            let test = if listeners.contains(&(*address, *port)) { "greet" } else { "connect" };
+            let _ = writeln!(text, "{test} {host} {address} {port} &");
         }
         if let Some(ContainerRequests { own, bridge, network, ports }) = &self.from_container
             && let Some((gateway, container)) = network.first_and_last_host()
@@ -125,6 +132,19 @@ impl ConnectionRequests {
         };
         output.lines().filter_map(result).collect()
     }
+}
+
+/// The ports in the output of a test on which a stranger has answered.
+pub(crate) fn strangers(output: &str) -> impl Iterator<Item = (HostName, u16)> {
+    output.lines().filter_map(|line| {
+        let (host, port) = line.strip_prefix("stranger ")?.split_once(' ')?;
+        Some((HostName::new(host), port.parse().ok()?))
+    })
+}
+
+/// The addresses in the output of a test to which only small packets get through.
+pub(crate) fn narrow_paths(output: &str) -> impl Iterator<Item = IpAddr> {
+    output.lines().filter_map(|line| line.strip_prefix("narrow ")?.parse().ok())
 }
 
 /// Ends the listening processes whose ids [`ConnectionRequests::listen_script`] printed.

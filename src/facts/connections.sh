@@ -4,14 +4,14 @@
 # The program that listens, under a name by which an observation knows it. Linux shows 15 characters of a name.
 listener=/run/kuboard-ha-test
 
-# Answers on the ports until stop_listening, at most 15 s. Prints the process ids.
+# Repeats what arrives on the ports until stop_listening, at most 15 s. Prints the process ids.
 start_listening() {
 	end_leftovers
 	ln -sf "$(command -v systemd-socket-activate)" "$listener" || return 0
 	printf '%s\n' "$listen" | while read -r address port; do
 		[ -n "$port" ] || continue
 		case $address in *:*) address="[$address]" ;; esac
-		timeout 15 "$listener" --accept -l "$address:$port" /bin/true </dev/null >/dev/null 2>&1 &
+		timeout 15 "$listener" --accept --inetd -l "$address:$port" /bin/cat </dev/null >/dev/null 2>&1 &
 		echo "$!"
 	done
 }
@@ -45,6 +45,23 @@ try_connect() {
 connect() {
 	if try_connect "$2" "$3"; then result=yes; else result=no; fi
 	printf 'tcp %s %s %s\n' "$1" "$3" "$result"
+}
+
+# greet HOST ADDRESS PORT: the same for a port with our listener, whose answer alone counts. Also prints `stranger HOST PORT` if something
+# else accepts the connection, and `narrow ADDRESS` if only small packets get through.
+greet() {
+	# shellcheck disable=SC2016  # bash expands its own arguments
+	said=$(timeout 3 bash -c 'until { exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null; do sleep 0.03; done
+		echo open
+		echo "kuboard-ha $$" >&3 && read -r -u 3 line && [ "$line" = "kuboard-ha $$" ] || exit
+		echo ours
+		printf "%01600d\n" 0 >&3 && read -r -t 1 -u 3 && echo large' - "$2" "$3")
+	case $said in *ours*) result=yes ;; *) result=no ;; esac
+	printf 'tcp %s %s %s\n' "$1" "$3" "$result"
+	case $said in
+	open) echo "stranger $1 $3" ;;
+	*ours) if is_narrow "$2" "$3"; then echo "narrow $2"; fi ;;
+	esac
 }
 
 # connect_from_container BRIDGE GATEWAY/PREFIX CONTAINER/PREFIX ADDRESS PORT...: connects to this host as a container on this bridge does.

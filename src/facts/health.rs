@@ -18,7 +18,7 @@ pub struct HealthFacts {
     pub(crate) avoided: BTreeSet<SocketAddr>,
     /// Whether the container runs, but its connections could not be tested.
     pub(crate) is_untested: bool,
-    /// Whether Docker's firewall rules are missing. Only read if something is unreachable.
+    /// Whether Docker runs, but its firewall rules are missing.
     pub(crate) lacks_docker_rules: bool,
     /// Whether the container runs, but the kernel forwards no packets for it.
     pub(crate) lacks_forwarding: bool,

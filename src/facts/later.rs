@@ -11,6 +11,7 @@ use super::Observed;
 use super::ownership::Ownership;
 use super::probe::docker::ReplicaSetup;
 use super::probe::sizes::DirectorySize;
+use super::rules::Ruleset;
 use crate::resource::Sha256Digest;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +69,18 @@ pub(crate) struct Network {
     /// The package sources that do not work. They are observed only if a package is needed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub broken_sources: BTreeSet<String>,
+    /// `None` if they could not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rules: Option<Ruleset>,
+    /// The ports on which something else has answered in place of the listener of a test.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub strangers: BTreeSet<u16>,
+    /// The hosts to which only small packets get through.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub loses_large: BTreeSet<IpAddr>,
+    /// What the machine that runs kuboard-ha got at Kuboard's public port; `None` if it is not needed for that test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer_to_user: Option<Answer>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +101,15 @@ pub(crate) struct Resolution {
     pub in_file: Option<IpAddr>,
     /// From the name servers of the container.
     pub in_dns: Observed<Option<IpAddr>>,
+}
+
+/// Who has answered on a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Answer {
+    Ours,
+    Other,
+    Nothing,
 }
 
 /// What a retention would do to Kuboard's audit table.

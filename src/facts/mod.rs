@@ -18,6 +18,7 @@ pub(crate) mod ownership;
 pub mod probe;
 pub mod read;
 pub mod requests;
+pub(crate) mod rules;
 pub mod script;
 pub mod service;
 pub mod shutdown;

@@ -209,6 +209,11 @@ impl<'a> PlanBuilder<'a> {
         self.jobs.iter().filter(changes).map(|job| job.host.clone()).collect()
     }
 
+    /// The highest risk of the steps so far.
+    pub(crate) fn risk(&self) -> Risk {
+        self.jobs.iter().flat_map(|job| &job.steps).map(|step| step.risk).max().unwrap_or(Risk::None)
+    }
+
     /// All jobs so far.
     pub fn job_ids(&self) -> Vec<JobId> {
         self.jobs.iter().map(|job| job.id.clone()).collect()

@@ -55,6 +55,17 @@ impl Network {
         self.prefix == width(self.base)
     }
 
+    /// The highest address.
+    pub(crate) fn last(&self) -> IpAddr {
+        let mask = |width: u32| u128::MAX.checked_shr(128 - width + u32::from(self.prefix)).unwrap_or(0);
+        match self.base {
+            IpAddr::V4(v4) => {
+                Ipv4Addr::from(u32::from(v4) | u32::try_from(mask(32)).unwrap_or_default()).into()
+            }
+            IpAddr::V6(v6) => Ipv6Addr::from(u128::from(v6) | mask(128)).into(),
+        }
+    }
+
     /// Whether it contains all addresses of `other`.
     pub fn contains(&self, other: &Self) -> bool {
         self.base.is_ipv4() == other.base.is_ipv4()

@@ -250,7 +250,7 @@ impl Cluster for Hosts<'_> {
         }
         if self.options.test_network {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
-            facts.connections = network::test(&mut self.sessions, self.target.inventory, &facts).await;
+            network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
         }
         if self.record.is_none() && self.target.goal.applies_inventory() {
             self.undone = self.target.undone_changes(&facts);

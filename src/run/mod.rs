@@ -8,6 +8,7 @@ mod certificates;
 mod command_state;
 mod converge;
 mod disk_speed;
+mod entrance;
 pub mod files;
 mod given_up;
 mod history;

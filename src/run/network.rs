@@ -1,33 +1,96 @@
 //! Tests the connections that services will need between the hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::facts::connections::{Channel, ConnectionRequests, ConnectionTest, LISTENED, stop_listening};
-use crate::facts::model::Facts;
+use super::entrance::ask_listener;
+use crate::facts::connections::{
+    Channel, ConnectionRequests, ConnectionTest, LISTENED, narrow_paths, stop_listening, strangers,
+};
+use crate::facts::later::Answer;
+use crate::facts::model::{Facts, HostState};
 use crate::host::session::Session;
 use crate::inventory::Inventory;
 use crate::planner::network::requests;
 use crate::resource::HostName;
+use crate::services::network::socket_to_test;
 
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Tests every needed connection from the host that will use it. A host that does not answer in time has no results.
-pub async fn test(
-    sessions: &mut BTreeMap<HostName, Session>,
-    inventory: &Inventory,
-    facts: &Facts,
-) -> Vec<ConnectionTest> {
+/// The results of one attempt.
+#[derive(Default)]
+struct Results {
+    tests: Vec<ConnectionTest>,
+    /// The ports on which something else has answered in place of our listener.
+    strangers: BTreeSet<(HostName, u16)>,
+    /// Each host with the addresses to which only its small packets get through.
+    narrow: Vec<(HostName, IpAddr)>,
+    /// What this machine got at the public port of these hosts.
+    answers: Vec<(HostName, Answer)>,
+}
+
+/// Tests every needed connection from the host that will use it, and adds the results to the facts. A host that does not answer in
+/// time has none.
+pub async fn test(sessions: &mut BTreeMap<HostName, Session>, inventory: &Inventory, facts: &mut Facts) {
     let requests = requests(inventory, facts);
-    let first = attempt(sessions, &requests, ListenerStart::WithTests).await;
-    if first.iter().all(|test| test.works) {
-        return first;
+    let mut results = attempt(sessions, inventory, &requests, ListenerStart::WithTests).await;
+    if !results.is_clean() {
+        // Busy hosts can miss each other, so only what fails twice counts.
+        let first = std::mem::replace(
+            &mut results,
+            attempt(sessions, inventory, &requests, ListenerStart::First).await,
+        );
+        results.tests.retain(|test| test.works || first.tests.contains(test));
+        results.strangers.retain(|stranger| first.strangers.contains(stranger));
     }
-    // Busy hosts can miss each other, so only a connection that fails twice is blocked.
-    let second = attempt(sessions, &requests, ListenerStart::First).await;
-    second.into_iter().filter(|test| test.works || first.contains(test)).collect()
+
+    for (host, state) in &mut facts.hosts {
+        let HostState::Reached(observed) = state else { continue };
+        let network = &mut observed.capabilities.network;
+        network.strangers.extend(of_host(&results.strangers, host));
+        network.loses_large.extend(of_host(&results.narrow, host));
+        network.answer_to_user = of_host(&results.answers, host).next().or(network.answer_to_user);
+    }
+    facts.connections = results.tests;
+}
+
+fn of_host<'r, T: Copy + 'r>(
+    pairs: impl IntoIterator<Item = &'r (HostName, T)>,
+    host: &HostName,
+) -> impl Iterator<Item = T> {
+    pairs.into_iter().filter(move |(name, _)| name == host).map(|(_, value)| *value)
+}
+
+impl Results {
+    fn is_clean(&self) -> bool {
+        self.tests.iter().all(|test| test.works) && self.strangers.is_empty()
+    }
+}
+
+/// Connects from this machine to the listeners that stand for Kuboard.
+async fn ask_entrances(
+    inventory: &Inventory,
+    requests: &BTreeMap<HostName, ConnectionRequests>,
+    results: &mut Results,
+) {
+    let ask = |(host, requests): (&HostName, &ConnectionRequests)| {
+        let port = socket_to_test(inventory, host)?.port();
+        let host = host.clone();
+        requests
+            .listen
+            .iter()
+            .any(|(_, listened)| *listened == port)
+            .then_some(async move { (ask_listener(inventory, &host, port).await, host, port) })
+    };
+    for (answer, host, port) in join_all(requests.iter().filter_map(ask)).await {
+        if answer == Answer::Other {
+            results.strangers.insert((host.clone(), port));
+        }
+        results.answers.push((host, answer));
+    }
 }
 
 /// When the listeners of a test start.
@@ -41,9 +104,10 @@ enum ListenerStart {
 /// Tests all connections once, at the same time.
 async fn attempt(
     sessions: &mut BTreeMap<HostName, Session>,
+    inventory: &Inventory,
     requests: &BTreeMap<HostName, ConnectionRequests>,
     start: ListenerStart,
-) -> Vec<ConnectionTest> {
+) -> Results {
     let run = async |scripts: BTreeMap<HostName, String>, sessions: &mut BTreeMap<HostName, Session>| {
         let running = sessions.iter_mut().filter_map(|(host, session)| {
             let script = scripts.get(host)?.clone();
@@ -55,7 +119,9 @@ async fn attempt(
     let listening = requests.iter().filter(|(_, requests)| !requests.listen.is_empty());
     let listen: BTreeMap<_, _> =
         listening.map(|(host, requests)| (host.clone(), requests.listen_script())).collect();
-    let tests = requests.iter().map(|(host, requests)| (host.clone(), requests.test_script()));
+    let listeners = requests.values().flat_map(|requests| &requests.listen).copied().collect();
+    let tests =
+        requests.iter().map(|(host, requests)| (host.clone(), requests.script_with_listeners(&listeners)));
     let (listening, outputs) = if start == ListenerStart::First {
         (run(listen, sessions).await, run(tests.collect(), sessions).await)
     } else {
@@ -66,11 +132,18 @@ async fn attempt(
         listening.retain(|host, _| listen.contains_key(host));
         (listening, outputs)
     };
-    let results: Vec<_> =
-        outputs.iter().flat_map(|(host, output)| requests[host].read(host, output)).collect();
+
+    let mut results = Results::default();
+    for (host, output) in &outputs {
+        results.tests.extend(requests[host].read(host, output));
+        results.strangers.extend(strangers(output));
+        results.narrow.extend(narrow_paths(output).map(|address| (host.clone(), address)));
+    }
+    ask_entrances(inventory, requests, &mut results).await;
+
     let stop: BTreeMap<_, _> =
         listening.iter().map(|(host, ids)| (host.clone(), stop_listening(ids))).collect();
-    if results.iter().all(|test| test.works) {
+    if results.is_clean() {
         for (host, session) in sessions {
             if let Some(script) = stop.get(host) {
                 // The next request notices a lost connection, and the listeners end by themselves.
@@ -90,5 +163,7 @@ async fn attempt(
         Channel::Vrrp => has_sent(&test.from),
         Channel::Tcp(_) | Channel::Container(_) => listened(&test.to),
     };
-    results.into_iter().filter(|test| test.works || is_proven(test)).collect()
+    results.tests.retain(|test| test.works || is_proven(test));
+    results.strangers.retain(|(host, _)| listened(host));
+    results
 }

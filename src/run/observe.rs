@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Target;
+use super::entrance::ask_kuboard;
 use crate::facts::history;
 use crate::facts::model::HostFacts;
 use crate::facts::read::{parts, read, was_busy};
@@ -50,7 +51,10 @@ pub async fn gather(
     }
     let text = format!("patience={patience}\n{}{}", supplied(&requests, target), script(&requests));
     let limit = LIMIT * patience;
-    let observation = session.gather(&text, limit).await?;
+    let host = session.host().clone();
+    let (observation, answer) =
+        tokio::join!(session.gather(&text, limit), ask_kuboard(target.inventory, &host));
+    let observation = observation?;
     let (mut facts, complete) = read(&requests, &observation.text);
     if !complete {
         let last = last_line(&observation.text);
@@ -63,6 +67,7 @@ pub async fn gather(
             ),
         ));
     }
+    facts.capabilities.network.answer_to_user = answer;
     facts.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
     facts.lease = observation.holder.map(|holder| holder.describe(session.time()));
     let (parts, was_busy) = (parts(&observation.text), was_busy(&observation.text));

@@ -27,6 +27,7 @@ pub(crate) mod health;
 pub mod kuboard;
 pub mod load_balancer;
 pub(crate) mod monitoring;
+pub(crate) mod network;
 pub mod questdb;
 pub(crate) mod recovery;
 pub(crate) mod system;
@@ -54,6 +55,7 @@ pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     monitoring::requests(inventory, host, &mut requests);
     backup::requests(inventory, host, &mut requests);
     clusters::requests(inventory, host, &mut requests);
+    network::requests(inventory, host, &mut requests);
     health::requests(inventory, host, &mut requests);
     common::directories::requests(inventory, host, &mut requests);
     recovery::requests(inventory, host, &profiles, &mut requests);

@@ -14,8 +14,8 @@ use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
 use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
-use crate::services::health;
 use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
+use crate::services::{health, network};
 use crate::status::{ClusterState, FurtherBackups, PortStatus, Status, Verdict};
 
 const EMPTIED: &str = "etcd has no user of Kuboard any more: its data was deleted, so logins fail";
@@ -32,6 +32,9 @@ pub(super) fn assess(
         hosts(status, &mut reasons);
         for fault in health::faults(inventory, facts) {
             reasons.add(Verdict::Degraded, fault.summary());
+        }
+        if network::locks_users_out(inventory, &network::problems(inventory, facts)) {
+            reasons.add(Verdict::Down, "users cannot reach Kuboard");
         }
         disks(status, inventory, &mut reasons);
         etcd(status, logins_work(facts, availability), &mut reasons);

@@ -26,9 +26,10 @@ const LAYERS: [&[&str]; 12] = [
 ];
 
 /// The modules of `services` from top to bottom. Each imports only from those after it.
-const FLOORS: [&str; 14] = [
+const FLOORS: [&str; 15] = [
     "goals",
     "health",
+    "network",
     "backup",
     "clusters",
     "monitoring",

@@ -63,12 +63,7 @@ fn blocked(lab: &Lab) {
         }
         let hint = found["hint"].as_str().unwrap();
         let commands: Vec<&str> = hint.lines().filter(|line| line.starts_with("  ")).collect();
-        // Enabling a firewall has removed the rules of Docker, which already ran.
-        lab.exec(host, &format!("{}\nsystemctl restart docker", commands.join("\n")));
-        if package == "nftables" {
-            assert!(hint.contains("the next boot removes them"), "{hint}");
-            lab.exec(host, "{ echo flush ruleset; nft list table inet filter; } >/etc/nftables.conf");
-        }
+        lab.exec(host, &commands.join("\n"));
     }
     leave_test(lab, "node-1");
     lab.run(&["check"]).exits(0);

@@ -263,7 +263,7 @@ mod tests {
             "nginx listens on port 80.",
         );
         expect_test::expect![[r#"
-            阻止     服务所需的端口被其他进程占用。
+            阻止     服务所需的端口被其他进程或 NAT 规则占用。
                      etcd3: nginx listens on port 80. [port.taken]
                      建议：stop it
         "#]]

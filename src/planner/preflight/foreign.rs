@@ -7,7 +7,7 @@ use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
-use crate::services::Service;
+use crate::services::{Service, network};
 
 use super::installed::Placed;
 
@@ -84,7 +84,7 @@ fn has_foreign_data(observed: &HostFacts, service: Service) -> bool {
 }
 
 /// Drops findings that a more serious finding about the same host explains. Their hints would set aside the
-/// files and data of another cluster one by one.
+/// files and data of another cluster one by one. A firewall explains the connections that fail.
 pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
     const EXPLAINED: [&str; 6] = [
         "file.foreign",
@@ -101,8 +101,10 @@ pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
         .filter(|finding| is_other_cluster(finding))
         .map(|finding| finding.host.clone())
         .collect();
+    let has_firewall = findings.iter().any(|finding| finding.code == network::BLOCKED);
     let explained = |finding: &Finding| {
         hosts_of_others.contains(&finding.host) && EXPLAINED.contains(&finding.code.as_str())
+            || has_firewall && !finding.blocks() && network::SYMPTOMS.contains(&finding.code.as_str())
     };
     findings.into_iter().filter(|finding| !explained(finding)).collect()
 }

@@ -5,10 +5,10 @@ use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::model::Firewall;
 use crate::inventory::{Inventory, Service};
 use crate::plan::model::{Finding, Severity};
-use crate::planner::network::allow_port;
 use crate::profile::overlap;
-use crate::resource::{HostName, Network};
+use crate::resource::HostName;
 use crate::services::monitoring::{CONFIGURATION, PROXY};
+use crate::services::network::allow_port;
 
 pub(super) fn find(
     inventory: &Inventory,
@@ -37,9 +37,9 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.
 fn firewall(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: u16) -> Option<Finding> {
     let firewall = observed.system.firewall.as_deref().filter(|_| inventory.firewall == Firewall::Check)?;
-    let sources = inventory.scrapers(host).iter().map(Network::to_string).collect();
+    let sources = inventory.scrapers(host).into_iter().collect();
     let message = format!("{firewall} is active on this host and may block port {port} for monitoring.from.");
-    let commands = allow_port(firewall, port, sources).join("\n  ");
+    let commands = allow_port(observed, port, sources).join("\n  ");
     let hint = format!("if Prometheus cannot connect, run on {host}:\n  {commands}");
     Some(Finding::on(host, Severity::Note, "monitoring.firewall", message).hint(hint))
 }

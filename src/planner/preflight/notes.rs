@@ -7,12 +7,12 @@ use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
-use crate::planner::network::allow_port;
 use crate::resource::{HostName, Network};
 use crate::services::Service;
 use crate::services::access::networks::{Obstacle, why_default_bridge};
 use crate::services::access::{AccessList, PORTS_RULES, PORTS_UNIT, filter, outgoing};
 use crate::services::common::names::proxy_network;
+use crate::services::network::allow_port;
 use crate::shell::quote;
 
 /// The code of the finding about ports that are open to everyone.
@@ -50,14 +50,12 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
             format!("add a rule of yours that masquerades {own}, then run `kuboard-ha up`"),
         ),
         Obstacle::Firewall => {
-            let firewall = observed.system.firewall.as_deref();
             let services =
                 Service::RESTRICTED.into_iter().filter(|service| service.hosts(inventory).contains(host));
-            let allow = services.filter_map(|service| {
-                Some(allow_port(firewall?, service.client_port(inventory), [own.to_string()].into()))
-            });
+            let allow = services
+                .flat_map(|service| allow_port(observed, service.client_port(inventory), [own].into()));
             let commands: Vec<String> =
-                allow.flatten().chain([manual::forget(inventory, &[REPLICA_NETWORK])]).collect();
+                allow.chain([manual::forget(inventory, &[REPLICA_NETWORK])]).collect();
             (
                 "is blocked by a firewall",
                 format!(

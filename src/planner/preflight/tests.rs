@@ -10,7 +10,7 @@ use crate::facts::model::{
 };
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;
-use crate::inventory::sample::{host, manual};
+use crate::inventory::sample::{host, manual, single};
 use crate::plan::model::{Finding, Severity};
 use crate::planner::lint::wrappable;
 use crate::planner::network::requests;
@@ -322,13 +322,17 @@ fn firewall_hint_has_the_commands_of_that_firewall() {
     let balancer = [("etcd1", Channel::Tcp(80)), ("lb-2", Channel::Vrrp)];
     let firewalld = opening(&manual(), "lb-1", Some("firewalld"), &balancer);
     assert!(
-        firewalld.contains("--add-port=80/tcp") && firewalld.contains("rule protocol value=\"vrrp\" accept'")
+        firewalld.contains("destination address=10.99.16.20 port port=80 protocol=tcp accept'")
+            && firewalld.contains("source address=10.99.16.19 protocol value=vrrp accept'")
     );
     let nftables = opening(&manual(), "lb-1", Some("nftables"), &balancer);
-    assert!(nftables.contains("nft insert rule inet filter input tcp dport 80 accept"), "{nftables}");
-    assert!(nftables.contains("ip saddr '{ 10.99.16.19 }' meta l4proto 112 accept"), "{nftables}");
+    assert!(
+        nftables.contains("nft insert rule inet filter input ip daddr 10.99.16.20 tcp dport 80 accept"),
+        "{nftables}"
+    );
+    assert!(nftables.contains("ip saddr 10.99.16.19 meta l4proto 112 accept"), "{nftables}");
     assert!(opening(&manual(), "etcd1", None, &etcd).contains("between the hosts"));
-    let container = opening(&manual(), "kuboard-1", Some("ufw"), &[("kuboard-1", Channel::Container(2379))]);
+    let container = opening(&single(), "box", Some("ufw"), &[("box", Channel::Container(2379))]);
     assert!(container.contains("from 169.254.79.0/29 to any port 2379"), "{container}");
 }
 
@@ -339,8 +343,8 @@ fn only_connections_of_new_services_are_tested() {
     assert_eq!(bare.len(), inventory.hosts.len());
     assert_eq!(
         bare[&name("etcd1")].connect.len(),
-        6,
-        "two ports of two members, and port 80 of two balancers"
+        8,
+        "two ports of each member, and port 80 of two balancers"
     );
     assert_eq!(bare[&name("kuboard-1")].connect.len(), 4, "three members and QuestDB");
     assert_eq!(bare[&name("lb-1")].vrrp.as_ref().unwrap().1.len(), 1);

@@ -87,6 +87,14 @@ pub fn container_networks(inventory: &Inventory, observed: &HostFacts) -> BTreeS
         .map_or_else(|| [proxy_network()].into(), |_| default_networks(observed))
 }
 
+/// The bridge and the networks of the present container, or else of a new one.
+pub(crate) fn in_use(inventory: &Inventory, observed: &HostFacts) -> (&'static str, BTreeSet<Network>) {
+    if is_on_default_bridge(observed) {
+        return (DEFAULT_BRIDGE, default_networks(observed));
+    }
+    (bridge_on(inventory, observed), container_networks(inventory, observed))
+}
+
 /// Whether those networks are certain. The default bridge may be missing while Docker is stopped.
 pub(super) fn has_bridge(inventory: &Inventory, observed: &HostFacts) -> bool {
     why_default_bridge(inventory, observed).is_none()

@@ -1,6 +1,6 @@
 //! Judges every service on each of its hosts.
 
-use super::faults;
+use super::observed_faults;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
@@ -31,7 +31,7 @@ pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability
         }
     }
 
-    for fault in faults(inventory, facts) {
+    for fault in observed_faults(inventory, facts) {
         if let Some(broken) = fault.breaks.and_then(|key| all.services.get_mut(&key)) {
             broken.faults.push(fault.reason);
         }

@@ -19,7 +19,8 @@ use crate::inventory::{Inventory, Service};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Reason, Risk, Severity, Step};
 use crate::resource::{HostName, ResourceId};
-use crate::services::etcd;
+use crate::services::network::{self, Harm, Problem};
+use crate::services::{etcd, kuboard};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use availability::availability;
@@ -67,12 +68,40 @@ enum Remedy {
     Confirm(Procedure),
     /// Changes nothing, because a change would make it worse.
     Block,
+    /// Only the user can repair the network. It blocks as [`blocks_run`] decides.
+    Network(Harm),
+    /// Nothing: another fault is its cause, and has the finding.
+    OfAnother,
     /// Only warns. The jobs of a service may repair it.
     Warn,
 }
 
-/// All faults that the facts show.
+/// All faults that the facts show, those of the network first.
 pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
+    let mut problems = network::problems(inventory, facts);
+    problems.retain(|problem| match problem.harm {
+        Harm::Optional => false,
+        Harm::Latent | Harm::Fails => !inventory.accept.contains(&problem.cause.code),
+        Harm::FailsUp => true,
+    });
+
+    let mut observed = observed_faults(inventory, facts);
+    for fault in &mut observed {
+        if problems.iter().any(|problem| problem.explains(&fault.host, &fault.cause.code)) {
+            fault.remedy = Remedy::OfAnother;
+        }
+    }
+
+    let locks_out = network::locks_users_out(inventory, &problems);
+    let fault = |problem: Problem| {
+        let remedy =
+            if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
+        Fault { host: problem.host, breaks: None, reason: problem.reason, cause: problem.cause, remedy }
+    };
+    problems.into_iter().map(fault).chain(observed).collect()
+}
+
+fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     let mut faults = frozen(facts);
     faults.extend(replica::faults(inventory, facts));
     faults.extend(drains::faults(facts));
@@ -104,7 +133,12 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     for (number, fault) in faults.into_iter().enumerate() {
         let reason = fault.summary();
         let Fault { host, cause, remedy, .. } = fault;
-        let severity = if matches!(remedy, Remedy::Block) { Severity::Blocked } else { Severity::Warning };
+        let blocks = match remedy {
+            Remedy::Network(harm) => blocks_run(builder, harm, is_idle),
+            Remedy::OfAnother => continue,
+            _ => matches!(remedy, Remedy::Block),
+        };
+        let severity = if blocks { Severity::Blocked } else { Severity::Warning };
         builder.find(Finding::of(Some(&host), severity, cause.clone()));
         let resource = ResourceId::new(STAGE, &cause.code);
         let action = match remedy {
@@ -117,6 +151,16 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         job.step(resource, action, Reason::Differs(reason), Risk::None, LIMIT);
         job.done();
     }
+}
+
+/// A problem of the network lets repairs pass that stop nothing. A restart would end the connections that are older than the problem.
+fn blocks_run(builder: &PlanBuilder<'_>, harm: Harm, is_idle: bool) -> bool {
+    let replicas = &builder.inventory.kuboard.hosts;
+    let is_stopped = !replicas.is_empty()
+        && replicas
+            .iter()
+            .all(|host| builder.observed.host(host).is_some_and(|observed| !kuboard::runs(observed)));
+    is_stopped || harm == Harm::FailsUp || harm == Harm::Fails && (is_idle || builder.risk() > Risk::None)
 }
 
 /// Applies the effects of a step.

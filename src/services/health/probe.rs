@@ -61,7 +61,6 @@ fn read(output: &str, facts: &mut HostFacts) {
             }
             ["forwards", value] => health.lacks_forwarding = value == "0",
             ["untested"] => health.is_untested = true,
-            ["no-rules"] => health.lacks_docker_rules = true,
             ["unreachable", address, port] => health.unreachable.extend(socket(address, port)),
             ["avoided", address, port] => health.avoided.extend(socket(address, port)),
             ["watch-error", ref words @ ..] => health.watch_error = Some(words.join(" ")),

@@ -36,6 +36,3 @@ done
 # The rules of the watch.
 timeout 1 nsenter --net="$process/ns/net" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' |
 	sed -n 's/.* -d \([^/]*\).* --dport \([0-9]*\) .*kuboard-ha.*/avoided \1 \2/p'
-# Since version 29, Docker can use nftables directly.
-rules=$(timeout 1 sh -c 'iptables -w -t nat -S POSTROUTING && iptables -w -S FORWARD') || exit 0
-case $rules in *MASQUERADE*DOCKER*) ;; *) nft list table ip docker-bridges >/dev/null || echo no-rules ;; esac

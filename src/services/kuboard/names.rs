@@ -49,6 +49,11 @@ pub fn socket(ip: IpAddr, port: u16) -> String {
     std::net::SocketAddr::new(ip, port).to_string()
 }
 
+/// The port in the container behind a published one.
+pub(crate) fn port_in_image(inventory: &Inventory, published: u16) -> u16 {
+    if published == inventory.kuboard.http_port { IMAGE_PORT } else { IMAGE_AGENT_PORT }
+}
+
 /// The container of a replica. It publishes its ports on the host's own address only, so that a balancer on the same host can use
 /// them on the floating address.
 pub fn container(inventory: &Inventory, host: &HostName, system: &System) -> ContainerSpec {

@@ -64,7 +64,7 @@ pub const FAULTS: [Fault; 30] = [
         undo: "iptables -D DOCKER-USER 1",
         harm: Harm::Users,
         words: &["Kuboard", "QuestDB on node-1"],
-        repair: Repair::Names("kuboard.unreachable-neighbour"),
+        repair: Repair::Names("firewall.ports"),
     },
     Fault {
         name: "a container cannot reach one member",

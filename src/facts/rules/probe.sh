@@ -1,0 +1,99 @@
+# Prints the rules of the kernel's packet filter, and the files that load them. Arguments: iptables (or ip6tables), addresses and ports (of
+# our services).
+# Bytes for each program. The whole observation may have 4 MiB.
+limit=500000
+
+# Prints the chains of `filter` and `nat` that a packet to our ports can reach. A Kubernetes node has thousands of others.
+print_iptables() {
+	echo "program $1"
+	{ timeout 3 "$1-save" || echo failed; } | awk -v ours=" $addresses $ports " -v limit="$limit" '
+		function is_foreign(i) {
+			for (i = 3; i < NF; i++) {
+				value = $(i + 1)
+				is_one = $i == "-d" && sub(/\/(32|128)$/, "", value) || $i == "--dport" && value !~ /:/
+				if (is_one && $(i - 1) != "!" && !index(ours, " " value " ")) return 1
+			}
+		}
+		function show(chain, i, count, targets) {
+			if (!(chain in rules) || chain in shown) return
+			shown[chain]
+			if ((size += length(rules[chain])) < limit) printf "%s", rules[chain]
+			count = split(jumps[chain], targets)
+			for (i = 1; i <= count; i++) show(table " " targets[i])
+		}
+		/^\*/ { table = $0; print }
+		/^failed/ { print "incomplete" }
+		table != "*filter" && table != "*nat" { next }
+		/^:/ && ($2 != "-" || $1 == ":DOCKER") { print }
+		/^-A/ && !((table == "*nat" || $2 ~ /^KUBE-/) && is_foreign()) {
+			rules[table " " $2] = rules[table " " $2] $0 "\n"
+			for (i = 3; i < NF; i++) if ($i == "-j" || $i == "-g") jumps[table " " $2] = jumps[table " " $2] " " $(i + 1)
+		}
+		/^COMMIT/ { for (i = split("DOCKER-USER POSTROUTING PREROUTING OUTPUT FORWARD INPUT", entries); i; i--) show(table " " entries[i]) }
+		END { if (size >= limit) print "incomplete" }'
+}
+
+# ask_nft [-j] COMMAND : firewalld brings the library of nftables, but not its program.
+ask_nft() {
+	if command -v nft >/dev/null 2>&1; then
+		timeout 3 nft "$@"
+	elif is_active firewalld.service; then
+		timeout 3 /usr/bin/python3 -c 'import nftables, sys
+nft = nftables.Nftables()
+nft.set_json_output(len(sys.argv) > 2)
+status, output, _ = nft.cmd(sys.argv[-1])
+print(output)
+sys.exit(status)' "$@"
+	fi
+}
+
+! is_active docker.service || echo docker
+printed=
+if command -v "$iptables-save" >/dev/null 2>&1; then
+	printed=$(print_iptables "$iptables")
+	printf '%s\n' "$printed"
+	# The kernel has two packet filters, and a container such as kube-proxy may use the older one.
+	# shellcheck disable=SC3013  # dash, bash and busybox have -ef
+	if [ "$(command -v "$iptables")" -ef "$(command -v "$iptables-legacy")" ]; then
+		printed=
+	elif command -v "$iptables-legacy-save" >/dev/null 2>&1 && read -r _ <"/proc/net/${iptables%tables}_tables_names"; then
+		print_iptables "$iptables-legacy"
+	fi
+fi
+
+{ ask_nft 'list tables' || echo failed; } | while read -r word family name; do
+	case "$family:$printed
+" in "${iptables%tables}:"*"
+*$name
+"*) continue ;; esac
+	case $word:$family:$name in
+	*:docker-bridges) echo docker-nftables ;;
+	*:kuboard_ha | *:kuboard_ha_outgoing) ;;
+	failed:* | *:kube-proxy | *:calico) echo incomplete ;;
+	*:inet:* | *:"${iptables%tables}":*)
+		if json=$(ask_nft -j "list table $family $name") && [ "${#json}" -lt "$limit" ]; then
+			printf 'nft %s\n' "$json"
+			limit=$((limit - ${#json}))
+		else
+			echo incomplete
+		fi
+		;;
+	esac
+done
+
+if is_active nftables.service; then
+	for file in /etc/sysconfig/nftables.conf /etc/nftables.conf; do
+		[ -f "$file" ] || continue
+		echo "nftables-file $file"
+		sed -nE 's/^[[:space:]]*(add )?(flush ruleset|include|table [^{;]*).*/declares \2/p' "$file"
+		break
+	done
+fi
+case $iptables in iptables) file=/etc/iptables/rules.v4 ;; *) file=/etc/iptables/rules.v6 ;; esac
+for file in "$file" "/etc/sysconfig/$iptables"; do
+	if [ -f "$file" ]; then echo "iptables-file $file"; fi
+done
+for file in /usr/share/netfilter-persistent/plugins.d/90-docker /etc/systemd/system/*tables.service.d/docker.conf; do
+	if [ -f "$file" ]; then echo restarts-docker; fi
+done
+echo end

@@ -1,0 +1,80 @@
+//! The way of users to Kuboard. A second balancer tests it. Without one, the machine that runs kuboard-ha does.
+
+use std::net::SocketAddr;
+
+use super::evidence::stands_for;
+use super::path::{Passage, Paths};
+use super::table::{floating_hosts, to_host};
+use super::{Connection, Problem};
+use crate::facts::later::Answer;
+use crate::facts::{HostFacts, Observed};
+use crate::inventory::Inventory;
+use crate::inventory::model::Firewall;
+use crate::language::{choose, tr};
+use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
+
+/// Where the machine that runs kuboard-ha should open Kuboard on this host.
+pub(crate) fn socket_to_test(inventory: &Inventory, host: &HostName) -> Option<SocketAddr> {
+    if inventory.firewall == Firewall::Off || floating_hosts(inventory).len() > 1 {
+        return None;
+    }
+    let entrance =
+        to_host(inventory, host).into_iter().find(|connection| connection.is_entrance(inventory))?;
+    Some(SocketAddr::new(entrance.address, entrance.port?))
+}
+
+/// Whether no entrance is left.
+pub(crate) fn locks_users_out(inventory: &Inventory, problems: &[Problem]) -> bool {
+    let balancers = floating_hosts(inventory);
+    let hosts = if balancers.is_empty() { &inventory.kuboard.hosts } else { balancers };
+    let is_closed =
+        |host: &HostName| problems.iter().any(|problem| problem.closes_entrance && problem.host == *host);
+    !hosts.is_empty() && hosts.iter().all(is_closed)
+}
+
+fn answers_locally(observed: &HostFacts, entrance: &Connection<'_>) -> bool {
+    let answers = if entrance.is_published {
+        observed.kuboard.as_ref().map(|replica| &replica.web)
+    } else {
+        observed.balancer.as_ref().map(|balancer| &balancer.answers)
+    };
+    answers == Some(&Observed::Known(true))
+}
+
+/// Whether Kuboard answers on its host, and something else answers the machine that runs kuboard-ha.
+pub(super) fn has_stranger(inventory: &Inventory, observed: &HostFacts, connection: &Connection<'_>) -> bool {
+    observed.capabilities.network.answer_to_user == Some(Answer::Other)
+        && connection.is_entrance(inventory)
+        && answers_locally(observed, connection)
+}
+
+/// The note about an entrance that no machine could test, although the rules of its host leave it open.
+pub(super) fn untested<'f>(paths: &'f Paths<'f>, entrance: &Connection<'f>) -> Option<Finding> {
+    let (_, host) = entrance.to?;
+    let observed = paths.facts.host(host)?;
+    let tests = &paths.facts.connections;
+    let has_passed = observed.capabilities.network.answer_to_user? == Answer::Ours
+        || tests.iter().any(|test| test.works && stands_for(test, entrance));
+    // Otherwise nothing has listened, and that has its own finding.
+    let could_answer = answers_locally(observed, entrance) || !tests.is_empty();
+    if has_passed || !could_answer {
+        return None;
+    }
+
+    let socket = SocketAddr::new(entrance.address, entrance.port?);
+    let rules = if paths.passages(entrance).iter().all(Passage::passes_for_certain) {
+        choose("The rules of the host admit them", "主机的规则允许用户访问")
+    } else {
+        choose("The rules of the host may admit only some of them", "主机的规则可能只允许部分用户访问")
+    };
+    let message = tr!(
+        "No machine could test whether users reach {socket}. {rules}, and a firewall in the network is not known.",
+        "没有机器能测试用户是否能访问 {socket}。{rules}，网络中的防火墙情况未知。"
+    );
+    let hint = tr!(
+        "while Kuboard runs, test it on the machine of a user:\n  curl http://{socket}/kuboard-resources/version.json",
+        "Kuboard 运行时，请在用户的机器上测试：\n  curl http://{socket}/kuboard-resources/version.json"
+    );
+    Some(Finding::on(host, Severity::Note, "firewall.untested", message).hint(hint))
+}

@@ -1,0 +1,176 @@
+//! One table of the connections that a cluster needs, and one explanation of those that are broken.
+//!
+//! Real connections show that a path fails. The rules of the hosts show where, and they judge the paths that nothing can test.
+
+mod commands;
+mod entrance;
+mod evidence;
+mod firewall;
+mod mtu;
+mod nat;
+mod opening;
+mod path;
+mod table;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use entrance::{locks_users_out, socket_to_test};
+pub(crate) use evidence::{is_installed, is_new};
+pub(crate) use firewall::allow_port;
+pub(crate) use table::{Connection, Origin, connections};
+
+use self::path::{Passage, Paths};
+use crate::event::Cause;
+use crate::facts::later::Network;
+use crate::facts::requests::FactRequests;
+use crate::facts::{Facts, rules};
+use crate::inventory::Inventory;
+use crate::inventory::model::Firewall;
+use crate::inventory::ports::ports;
+use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
+use crate::services::kuboard;
+
+pub(crate) const BLOCKED: &str = "firewall.ports";
+const TAKEN: &str = "port.taken";
+/// The findings about single connections. They only repeat a problem of the network.
+pub(crate) const SYMPTOMS: [&str; 7] = [
+    "balancer.packet-loss",
+    "balancer.replica-unused",
+    "etcd.peers-unreachable",
+    "kuboard.unreachable-neighbour",
+    "vip.no-adverts",
+    "vip.no-answer",
+    "vip.two-holders",
+];
+
+/// A cause in the network of one host.
+pub(crate) struct Problem {
+    pub host: HostName,
+    /// For `status`; it names the host.
+    pub reason: String,
+    pub cause: Cause,
+    pub harm: Harm,
+    /// Whether users cannot open Kuboard through this host.
+    pub closes_entrance: bool,
+}
+
+/// What a problem does, from least to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Harm {
+    /// The cluster works without these connections.
+    #[default]
+    Optional,
+    /// They are needed, but none was seen to fail.
+    Latent,
+    Fails,
+    /// A service that `up` has yet to install would not work.
+    FailsUp,
+}
+
+impl Problem {
+    /// Whether a finding with this code only repeats the problem.
+    pub fn explains(&self, host: &HostName, code: &str) -> bool {
+        // The commands for a firewall restore Docker's rules too.
+        let restores =
+            self.cause.code == BLOCKED && self.host == *host && code == kuboard::missing_rules().code;
+        restores || self.harm >= Harm::Fails && SYMPTOMS.contains(&code)
+    }
+}
+
+pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    let ports = ports(inventory, host);
+    let floating = inventory.load_balancer.as_ref().map(|balancer| balancer.address);
+    let addresses: Vec<_> = [inventory.address(host)].into_iter().chain(floating).collect();
+
+    requests.probes.push(rules::probe(&addresses, &ports.iter().map(|port| port.number).collect()));
+    requests.probes.extend(mtu::probe(inventory, host));
+}
+
+pub(crate) fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
+    let mut problems = mtu::problems(inventory, facts);
+    let has_suspects = |network: &Network| network.rules.is_some() || !network.strangers.is_empty();
+    if facts.connections.is_empty() && !any_host(facts, has_suspects) {
+        return problems;
+    }
+
+    let paths = Paths::new(inventory, facts);
+    let (taken, connections) = nat::problems(&paths, connections(inventory, facts));
+    let mut blocked = match inventory.firewall {
+        Firewall::Check => firewall::problems(&paths, &connections),
+        Firewall::Off => Vec::new(),
+    };
+    for missing in inventory
+        .kuboard
+        .hosts
+        .iter()
+        .filter_map(|host| firewall::missing_docker_rules(&paths, &connections, host))
+    {
+        match blocked.iter_mut().find(|problem| problem.explains(&missing.host, &missing.cause.code)) {
+            Some(problem) => {
+                problem.harm = problem.harm.max(missing.harm);
+                problem.closes_entrance |= missing.closes_entrance;
+            }
+            None => problems.push(missing),
+        }
+    }
+    problems.extend(taken.into_iter().chain(blocked));
+    problems
+}
+
+fn any_host(facts: &Facts, test: impl Fn(&Network) -> bool) -> bool {
+    facts
+        .hosts
+        .keys()
+        .filter_map(|host| facts.host(host))
+        .any(|observed| test(&observed.capabilities.network))
+}
+
+/// The findings that do not depend on the plan. `health` decides about the others.
+pub(crate) fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
+    let problems = problems(inventory, facts);
+    let mut findings = Vec::new();
+    if any_host(facts, |network| network.answer_to_user.is_some()) {
+        let paths = Paths::new(inventory, facts);
+        let open = inventory
+            .hosts
+            .keys()
+            .filter(|host| problems.iter().all(|problem| problem.host != **host || !problem.closes_entrance));
+        let entrances = open
+            .flat_map(|host| table::to_host(inventory, host))
+            .filter(|connection| connection.is_entrance(inventory));
+        findings.extend(entrances.filter_map(|entrance| entrance::untested(&paths, &entrance)));
+    }
+
+    for Problem { host, cause, harm, .. } in problems {
+        match harm {
+            Harm::FailsUp => findings.push(Finding::of(Some(&host), Severity::Blocked, cause)),
+            Harm::Optional => findings.push(Finding::of(Some(&host), Severity::Warning, cause)),
+            Harm::Latent | Harm::Fails => {}
+        }
+    }
+    findings
+}
+
+/// Whether a test from `client` to a listener says something about a connection. The rules may treat that listener differently, because
+/// it is neither in a container nor at the floating address.
+pub(crate) fn is_testable(
+    inventory: &Inventory,
+    facts: &Facts,
+    connection: &Connection<'_>,
+    client: &HostName,
+) -> bool {
+    let Some((_, host)) = connection.to.filter(|_| connection.is_public) else { return true };
+    let paths = Paths::new(inventory, facts);
+    let test = Connection {
+        from: Origin::Host(client),
+        address: inventory.address(host),
+        ..connection.past_docker()
+    };
+
+    if connection.is_published {
+        paths.passages(&test).iter().all(Passage::passes_for_certain)
+    } else {
+        paths.stops(&test).is_empty() || !paths.stops(connection).is_empty()
+    }
+}

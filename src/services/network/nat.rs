@@ -1,0 +1,141 @@
+//! Ports that NAT takes although no process listens on them, as for an ingress or a service of Kubernetes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use super::entrance::has_stranger;
+use super::evidence::{is_installed, works};
+use super::path::Paths;
+use super::table::Connection;
+use super::{Harm, Problem, TAKEN};
+use crate::event::Cause;
+use crate::facts::HostFacts;
+use crate::facts::rules::Stop;
+use crate::inventory::Inventory;
+use crate::inventory::ports::{Port, ports};
+use crate::language::{choose, tr};
+use crate::resource::HostName;
+use crate::services::kuboard;
+
+/// One taken port of a host.
+#[derive(Default)]
+struct Taken<'f> {
+    addresses: BTreeSet<IpAddr>,
+    rule: Option<Stop<'f>>,
+    harm: Harm,
+    closes_entrance: bool,
+}
+
+/// The problems, and the connections that they leave for other causes.
+pub(super) fn problems<'f>(
+    paths: &'f Paths<'f>,
+    connections: Vec<Connection<'f>>,
+) -> (Vec<Problem>, Vec<Connection<'f>>) {
+    let inventory = paths.inventory;
+    let mut taken: BTreeMap<(&HostName, u16), Taken<'_>> = BTreeMap::new();
+    for connection in connections.iter().filter(|connection| !connection.address.is_loopback()) {
+        let (Some((service, host)), Some(port)) = (connection.to, connection.port) else { continue };
+        let Some(observed) = paths.facts.host(host) else { continue };
+        let rule = rule(paths, connection);
+        let is_new = !is_installed(service, inventory, host, observed);
+
+        let may_translate = || paths.before_nat(connection).is_some_and(|nat| !nat.passes_for_certain());
+        // The test connects to the host's own address, also in place of the floating one.
+        let is_answered = if observed.capabilities.network.strangers.contains(&port) {
+            connection.address == inventory.address(host) || may_translate()
+        } else {
+            has_stranger(inventory, observed, connection) && may_translate()
+        };
+        let is_translated = rule.as_ref().is_some_and(|rule| rule.is_certain)
+            && (is_new || works(inventory, paths.facts, connection) != Some(true));
+        if !is_answered && !is_translated || has_foreign_container(observed, port) {
+            continue;
+        }
+
+        let found = taken.entry((host, port)).or_default();
+        found.addresses.insert(connection.address);
+        found.rule = found.rule.take().or(rule);
+        found.closes_entrance |= connection.is_entrance(inventory);
+        found.harm = found.harm.max(match connection.is_optional {
+            _ if is_new => Harm::FailsUp,
+            true => Harm::Optional,
+            false => Harm::Fails,
+        });
+    }
+
+    let is_free = |connection: &Connection<'_>| {
+        connection.to.zip(connection.port).is_none_or(|((_, host), port)| !taken.contains_key(&(host, port)))
+    };
+    let problems = taken.iter().map(|((host, port), taken)| problem(inventory, host, *port, taken)).collect();
+    (problems, connections.into_iter().filter(is_free).collect())
+}
+
+/// The rule that takes the port. kube-proxy rejects the port of a service that has no pods.
+fn rule<'f>(paths: &'f Paths<'f>, connection: &Connection<'f>) -> Option<Stop<'f>> {
+    let translations = paths.before_nat(connection)?.verdict()?.stops;
+    let rejections = paths.arrival(connection)?.verdict()?.stops;
+    let of_kubernetes = rejections
+        .into_iter()
+        .filter(|stop| stop.chain.starts_with("KUBE-") && stop.chain.ends_with("SERVICES"));
+    translations.into_iter().chain(of_kubernetes).next()
+}
+
+/// Such a container has its own finding.
+fn has_foreign_container(observed: &HostFacts, port: u16) -> bool {
+    let mut published = observed.docker.known().into_iter().flatten().flat_map(|docker| &docker.published);
+    published.any(|found| found.port == port && found.container != kuboard::CONTAINER)
+}
+
+fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>) -> Problem {
+    let at = taken.addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(choose(" and ", " 和 "));
+    let (message, search) = match &taken.rule {
+        Some(Stop { table, chain, .. }) => (
+            tr!(
+                "Port {port} on {at} is taken by a rule in the chain {chain}, as for an ingress or a Kubernetes service. No connection would reach our service.",
+                "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接到不了我们的服务。"
+            ),
+            if table.is_nftables() {
+                "nft list ruleset".to_owned()
+            } else {
+                format!("{}-save", table.program)
+            },
+        ),
+        None => (
+            tr!(
+                "A stranger answers on port {port} of {at} through NAT. It may be an ingress or a Kubernetes service.",
+                "{at} 的端口 {port} 经 NAT 转到了其他服务，可能是 Ingress 或 Kubernetes Service。"
+            ),
+            "kubectl get services,pods -A -o wide".to_owned(),
+        ),
+    };
+
+    let needed = ports(inventory, host);
+    let keys: Vec<String> = needed
+        .iter()
+        .filter(|needed| needed.number == port && taken.addresses.contains(&needed.address))
+        .filter_map(key)
+        .collect();
+    let keys = Vec::from_iter(BTreeSet::from_iter(keys)).join(choose(" and ", " 和 "));
+    let way_out = if keys.is_empty() {
+        choose("use another host", "请换一台主机").to_owned()
+    } else {
+        tr!("set {keys} to a free port", "请把 {keys} 改为空闲的端口")
+    };
+    let hint = tr!(
+        "{way_out}, or free this port. To find its owner:\n  {search} | grep -w {port}",
+        "{way_out}，或释放该端口。查找占用者：\n  {search} | grep -w {port}"
+    );
+
+    Problem {
+        host: host.clone(),
+        reason: tr!("NAT takes port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
+        cause: Cause::new(TAKEN, message, hint),
+        harm: taken.harm,
+        closes_entrance: taken.closes_entrance,
+    }
+}
+
+/// The key that sets the number of a port. Ports with a name have a fixed one.
+fn key(port: &Port) -> Option<String> {
+    port.name.is_none().then(|| port.key.replace('/', "."))
+}

@@ -1,0 +1,169 @@
+use expect_test::expect;
+
+use super::*;
+use crate::facts::later::Answer;
+use crate::facts::model::Address;
+use crate::inventory::sample::{manual, single};
+use crate::plan::goal::Goal;
+use crate::planner::lint::wrappable;
+use crate::status::sample::{host, well};
+use crate::status::{Verdict, status};
+
+const REPLIES: &str = "-A INPUT -i lo -j ACCEPT\n-A INPUT -m state --state ESTABLISHED -j ACCEPT";
+
+/// A cluster that has run, and one host with these rules.
+fn with_rules(inventory: &Inventory, name: &str, output: &str) -> Facts {
+    let mut facts = well(inventory);
+    for name in inventory.hosts.keys() {
+        let observed = facts.host_mut(name).unwrap();
+        observed.addresses =
+            vec![Address { interface: "eth0".to_owned(), ip: inventory.address(name), prefix: 24 }];
+        observed.manifest.insert(crate::services::kuboard::SERVED.to_owned(), "yes".to_owned());
+        for service in crate::inventory::Service::on(inventory, name) {
+            observed
+                .manifest
+                .insert(format!("file {}", service.profile(inventory, name).configuration), String::new());
+        }
+    }
+    rules::read(&format!("{output}\nend"), facts.host_mut(&host(name)).unwrap());
+    facts
+}
+
+fn only(inventory: &Inventory, facts: &Facts) -> Problem {
+    let mut problems = problems(inventory, facts);
+    assert_eq!(problems.len(), 1, "{:?}", problems.iter().map(|problem| &problem.cause).collect::<Vec<_>>());
+    assert_eq!(wrappable(&problems[0].cause.hint), [""; 0]);
+    problems.remove(0)
+}
+
+#[test]
+fn single_host_that_forwards_nothing_is_down() {
+    let table = r#"{"nftables":[{"table":{"family":"inet","name":"filter"}},{"chain":{"name":"forward","type":"filter","hook":"forward","policy":"drop"}}]}"#;
+    let file = "nftables-file /etc/nftables.conf\ndeclares flush ruleset\ndeclares table inet filter ";
+    let inventory = single();
+    let facts = with_rules(&inventory, "box", &format!("nft {table}\n{file}"));
+
+    expect![[r#"
+        on box:
+          nft_allow() { nft "insert rule $* accept" && sed -i "\$a insert rule $* accept" /etc/nftables.conf; }
+          nft_allow inet filter forward ip daddr 172.17.0.0/16 tcp dport 80
+          nft_allow inet filter forward ip daddr 172.17.0.0/16 tcp dport 10081
+          nft_allow inet filter forward ip saddr 172.17.0.0/16 ct state established,related
+          sed -i 's|^\s*flush ruleset|table inet filter; delete table inet filter|' /etc/nftables.conf
+        `flush ruleset` is replaced, because it would delete Docker's rules at each reload"#]].assert_eq(&only(&inventory, &facts).cause.hint);
+    let planning = crate::planner::plan(&inventory, &facts, &Goal::Converge);
+    assert!(planning.findings.iter().any(|finding| finding.code == BLOCKED && finding.blocks()));
+    assert_eq!(status(&inventory, &facts, &planning).verdict, Verdict::Down);
+}
+
+#[test]
+fn table_that_the_file_lacks_is_not_written_to_it() {
+    let table = r#"{"nftables":[{"table":{"family":"ip","name":"own"}},{"chain":{"name":"out","type":"filter","hook":"forward","policy":"drop"}}]}"#;
+    let facts = with_rules(&single(), "box", &format!("nft {table}\nnftables-file /etc/nftables.conf"));
+    let hint = only(&single(), &facts).cause.hint;
+    assert!(
+        hint.contains("nft insert rule ip own out") && !hint.contains("/etc/") && hint.contains("next boot"),
+        "{hint}"
+    );
+}
+
+#[test]
+fn standby_with_a_closed_public_port_is_reported() {
+    let rules = "*filter\n:INPUT ACCEPT\n-A INPUT -i eth0 -p tcp --dport 80 -j DROP\niptables-file /etc/sysconfig/iptables";
+    let problem = only(&manual(), &with_rules(&manual(), "lb-2", rules));
+    assert_eq!((problem.harm, problem.closes_entrance), (Harm::Latent, true));
+    expect![[r#"
+        on lb-2:
+          allow() { iptables -I "$@" -j ACCEPT && sed -i "/^\*filter/,/^COMMIT/s|^:$1 .*|&\n-I $* -j ACCEPT|" /etc/sysconfig/iptables; }
+          allow INPUT -d 10.99.16.20 -p tcp --dport 80"#]].assert_eq(&problem.cause.hint);
+    assert!(!locks_users_out(&manual(), &[problem]));
+}
+
+#[test]
+fn closed_agent_port_only_warns() {
+    let facts = with_rules(
+        &manual(),
+        "kuboard-1",
+        "*filter\n:FORWARD ACCEPT\n-A DOCKER-USER -p tcp --dport 10081 -j DROP",
+    );
+    let problem = only(&manual(), &facts);
+    assert_eq!((problem.harm, problem.cause.code.as_str()), (Harm::Optional, "firewall.clients"));
+}
+
+#[test]
+fn firewall_that_admits_the_network_is_no_problem() {
+    let rules = format!("*filter\n:INPUT DROP\n{REPLIES}\n-A INPUT -s 10.99.16.0/24 -j ACCEPT");
+    for name in manual().hosts.keys() {
+        assert!(problems(&manual(), &with_rules(&manual(), name.as_str(), &rules)).is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn firewall_off_still_finds_nat() {
+    let inventory = Inventory { firewall: Firewall::Off, ..single() };
+    let rules = "*filter\n:INPUT DROP\n*nat\n:PREROUTING ACCEPT\n-A PREROUTING -p tcp --dport 80 -j REDIRECT";
+    let problem = only(&inventory, &with_rules(&inventory, "box", rules));
+    assert_eq!((problem.cause.code.as_str(), problem.closes_entrance), (TAKEN, true));
+}
+
+#[test]
+fn foreign_answer_is_blamed_only_on_a_host_that_may_translate() {
+    let codes = |rules: &str| {
+        let mut facts = with_rules(&single(), "box", &format!("*nat\n:PREROUTING ACCEPT\n{rules}"));
+        facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(Answer::Other);
+        problems(&single(), &facts).into_iter().map(|problem| problem.cause.code).collect::<Vec<_>>()
+    };
+    assert_eq!(codes("-A PREROUTING -m set --match-set ports dst -j REDIRECT"), [TAKEN]);
+    assert_eq!(codes(""), [""; 0]);
+}
+
+#[test]
+fn entrance_that_no_machine_reaches_gets_a_note() {
+    let mut facts = with_rules(&single(), "box", "");
+    let mut codes = |answer| {
+        facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(answer);
+        findings(&single(), &facts).into_iter().map(|finding| finding.code).collect::<Vec<_>>()
+    };
+    assert_eq!(codes(Answer::Nothing), ["firewall.untested"]);
+    assert_eq!(codes(Answer::Ours), [""; 0]);
+}
+
+#[test]
+fn small_mtu_is_reported_on_the_host_that_all_paths_share() {
+    let (inventory, mut facts) = (manual(), with_rules(&manual(), "etcd1", ""));
+    for (from, to) in [("etcd1", "etcd2"), ("etcd2", "etcd1"), ("etcd3", "etcd2"), ("kuboard-1", "etcd2")] {
+        facts
+            .host_mut(&host(from))
+            .unwrap()
+            .capabilities
+            .network
+            .loses_large
+            .insert(inventory.address(&host(to)));
+    }
+    assert_eq!(
+        only(&inventory, &facts).reason,
+        "large packets between etcd2 and etcd1, etcd3, kuboard-1 are lost (MTU)"
+    );
+}
+
+#[test]
+fn manual_lists_each_port_of_the_table() {
+    let mut inventory = manual();
+    inventory.kuboard.audit = crate::inventory::model::Audit::Strict;
+    let facts = Facts::default();
+    let crosses_network =
+        |connection: &&Connection<'_>| connection.from.host() != connection.to.map(|(_, host)| host);
+    for page in [include_str!("../../../docs/security.md"), include_str!("../../../docs/zh-CN/security.md")] {
+        let first_cells: Vec<&str> =
+            page.lines().filter_map(|line| line.strip_prefix("| ")?.split('|').next()).collect();
+        for connection in connections(&inventory, &facts).iter().filter(crosses_network) {
+            let number = connection.port.unwrap_or(112).to_string();
+            assert!(
+                first_cells
+                    .iter()
+                    .any(|cell| cell.split(|c: char| !c.is_ascii_digit()).any(|word| word == number)),
+                "{connection:?}"
+            );
+        }
+    }
+}
