@@ -137,9 +137,10 @@ pub fn clone(lab: &Lab) {
 pub fn signals(lab: &Lab) {
     let main = "systemctl show -p MainPID --value kuboard-etcd-watch";
     for signal in ["TERM", "HUP", "INT", "KILL"] {
-        let before = lab.exec(NODES[1], &format!("pid=$({main}); kill -{signal} $pid; echo $pid"));
+        let pid = lab.exec(NODES[1], &format!("{main} | grep -vx 0")).trim().to_owned();
+        // bash goes on after SIGINT if the child for which it waits ends normally.
         until(&format!("a new watch after SIG{signal}"), || {
-            lab.try_exec(NODES[1], &format!("{main} | grep -vx -e 0 -e {}", before.trim()))
+            lab.try_exec(NODES[1], &format!("kill -{signal} {pid}; {main} | grep -vx -e 0 -e {pid}"))
         });
     }
     healthy(lab);
