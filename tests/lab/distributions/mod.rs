@@ -140,6 +140,8 @@ fn runtime(lab: &Lab) -> String {
 fn build(lab: &Lab) {
     let before = runtime(lab);
     kill_at(lab, &["up"], "kuboard.docker@node-2");
+    // The other hosts finish the installation of their packages.
+    lab.until_status("no run holds a lock", |status| status["running"].is_null());
     built(lab);
     assert_eq!(runtime(lab), before);
     assert_eq!(lab.exec(KUBERNETES, "ctr -n moby containers ls -q"), "");
