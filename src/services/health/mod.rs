@@ -153,7 +153,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     }
 }
 
-/// A problem of the network lets repairs pass that stop nothing. A restart would end the connections that are older than the problem.
+/// Repairs that stop nothing still run. Restarts do not, because connections from before the problem may be all that still works.
 fn blocks_run(builder: &PlanBuilder<'_>, harm: Harm, is_idle: bool) -> bool {
     let replicas = &builder.inventory.kuboard.hosts;
     let is_stopped = !replicas.is_empty()

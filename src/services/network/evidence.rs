@@ -104,12 +104,13 @@ fn from_host(
 
 /// Whether `up` has yet to install a service on a host at one of its ends.
 pub(crate) fn is_new(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) -> bool {
-    let hosts = connection.from.host().into_iter().chain(connection.to.map(|(_, host)| host));
-    hosts.filter_map(|host| Some((host, facts.host(host)?))).any(|(host, observed)| {
-        Service::on(inventory, host)
-            .into_iter()
-            .any(|service| !is_installed(service, inventory, host, observed))
-    })
+    let mut hosts = connection.from.host().into_iter().chain(connection.to.map(|(_, host)| host));
+    hosts.any(|host| lacks_service(inventory, facts, host))
+}
+
+pub(super) fn lacks_service(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
+    let Some(observed) = facts.host(host) else { return false };
+    Service::on(inventory, host).into_iter().any(|service| !is_installed(service, inventory, host, observed))
 }
 
 pub(crate) fn is_installed(

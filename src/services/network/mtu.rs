@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::evidence::is_installed;
+use super::evidence::lacks_service;
 use super::path::interface_of;
 use super::{Harm, Problem};
 use crate::event::Cause;
@@ -76,13 +76,7 @@ pub(super) fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
 }
 
 fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&HostName]) -> Problem {
-    let is_new = peers.iter().chain([&host]).any(|end| {
-        facts.host(end).is_some_and(|observed| {
-            Service::on(inventory, end)
-                .into_iter()
-                .any(|service| !is_installed(service, inventory, end, observed))
-        })
-    });
+    let is_new = peers.iter().chain([&host]).any(|end| lacks_service(inventory, facts, end));
     let names = peers.iter().map(|peer| peer.as_str()).collect::<Vec<_>>().join(", ");
     let peer = inventory.address(peers.first().unwrap_or(&host));
     let card = facts
@@ -95,14 +89,14 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
         "这台主机与 {names} 之间的大包会丢失，小包可以到达。链路的 MTU 小于主机的 MTU。"
     );
     let mut hint = tr!(
-        "correct the MTU of the switch or VPN, or lower that of {card} on {host} and in its network configuration. This tests and sets 1400:\n  \
+        "correct the MTU of the switch or VPN, or lower that of {card} in the network configuration of {host}. To try 1400 now:\n  \
          ping -c 3 -M do -s 1372 {peer}\n  ip link set {card} mtu 1400",
         "请修正交换机或 VPN 的 MTU，或在 {host} 上调低 {card} 的 MTU 并写入网络配置。下面的命令测试并设为 1400：\n  \
          ping -c 3 -M do -s 1372 {peer}\n  ip link set {card} mtu 1400"
     );
     if !is_new && inventory.etcd.hosts.contains(host) {
         hint += choose(
-            "\nopen connections keep their size, so then restart the member there:\n  systemctl restart etcd",
+            "\nopen connections keep the old packet size. Then restart the member there:\n  systemctl restart etcd",
             "\n已建立的连接仍使用原来的包大小，因此随后请重启该主机上的成员：\n  systemctl restart etcd",
         );
     }
