@@ -14,6 +14,7 @@ pub mod facts;
 pub mod host;
 pub mod inventory;
 mod language;
+mod limits;
 pub mod plan;
 pub mod planner;
 pub mod profile;

@@ -5,11 +5,9 @@ use std::time::Duration;
 use super::Profile;
 use crate::facts;
 use crate::facts::requests::{DockerRequest, FactRequests, Probe};
+use crate::limits;
 use crate::secret::SECRET_WORDS;
 use crate::shell::Procedure;
-
-/// How long each probe may take.
-const LIMIT: Duration = Duration::from_secs(4);
 
 pub(super) const UNITS: &str = "evidence.units";
 pub(super) const CONTAINER: &str = "evidence.container";
@@ -28,7 +26,7 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
         let args = args.iter().cloned().chain([("secret_words", SECRET_WORDS.join("|"))]).collect();
         Probe {
             procedure: Procedure { name, text, args, reader: None },
-            limit: Some(LIMIT),
+            limit: Some(limits::PROBE),
             parse: |_, _| (),
         }
     };

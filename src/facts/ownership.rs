@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::facts::model::HostFacts;
 use crate::facts::requests::Probe;
+use crate::limits;
 use crate::resource::HostName;
 use crate::secret::names_secret;
 use crate::shell::Procedure;
@@ -37,7 +37,7 @@ pub(crate) fn probe<'d>(directories: impl Iterator<Item = (&'d str, &'d String)>
     let directories = directories.map(|(kind, path)| format!("{kind}={path} ")).collect();
     let procedure = Procedure::new("ownership", include_str!("ownership.sh"), [("directories", directories)]);
 
-    Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read }
+    Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

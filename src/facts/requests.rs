@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::facts::model::HostFacts;
+use crate::limits;
 use crate::resource::Content;
 use crate::secret::mask_variables;
 use crate::shell::Procedure;
@@ -67,7 +68,7 @@ pub struct HttpRequest {
 
 impl HttpRequest {
     /// The time limit of a request. All requests of a host run at the same time.
-    pub const LIMIT: Duration = Duration::from_secs(2);
+    pub const LIMIT: Duration = limits::ANSWER;
 }
 
 impl FactRequests {

@@ -1,15 +1,13 @@
 //! Files that a user installed by hand and kuboard-ha takes over.
 
-use std::time::Duration;
-
 use crate::facts::model::{FileFact, FileState, Observed};
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk};
 use crate::resource::ResourceId;
 
 /// The recorded key of such a file, until kuboard-ha replaces it.
 pub const ADOPTED: &str = "adopted";
-const LIMIT: Duration = Duration::from_secs(30);
 
 impl JobBuilder<'_, '_> {
     /// A file of the user that kuboard-ha may replace from now on. A copy of it stays beside it.
@@ -20,6 +18,6 @@ impl JobBuilder<'_, '_> {
         }
         let action = Action::Adopt { path: path.to_owned() };
         let reason = Reason::Needed("a user installed it by hand".to_owned());
-        self.step(ResourceId::new("file", path), action, reason, Risk::Replace, LIMIT);
+        self.step(ResourceId::new("file", path), action, reason, Risk::Replace, limits::QUICK);
     }
 }

@@ -2,19 +2,14 @@
 //! differ, and a finding if something is in its place that kuboard-ha did not create. Knows no service.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::facts::model::{FileFact, FileState, Observed};
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::effects::sysctl_content;
 use crate::plan::model::{Action, Check, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, Content, ResourceId, Sha256Digest};
 use crate::secret::mask_variables;
-
-const MOMENT: Duration = Duration::from_secs(30);
-const UNPACKING: Duration = Duration::from_secs(600);
-/// For a host that downloads the archive itself. Uploads have their own limits.
-const TRANSFER: Duration = Duration::from_secs(1800);
 
 /// A file as it should be.
 #[derive(Clone, Debug)]
@@ -45,7 +40,7 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let action = Action::User { name: name.to_owned(), home: home.to_owned() };
-        self.step(ResourceId::new("user", name), action, Reason::Missing, Risk::None, MOMENT);
+        self.step(ResourceId::new("user", name), action, Reason::Missing, Risk::None, limits::QUICK);
         true
     }
 
@@ -74,7 +69,7 @@ impl JobBuilder<'_, '_> {
             Some(_) => return false,
         };
         let action = Action::MakeDir { path: path.to_owned(), mode, owner: owner.to_owned() };
-        self.step(ResourceId::new("directory", path), action, reason, Risk::None, MOMENT);
+        self.step(ResourceId::new("directory", path), action, reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -85,7 +80,7 @@ impl JobBuilder<'_, '_> {
         }
         let action = Action::Stage { artifact: artifact.clone() };
         let resource = ResourceId::new("artifact", format!("{}-{}", artifact.product, artifact.version));
-        self.step(resource, action, Reason::Missing, Risk::None, TRANSFER);
+        self.step(resource, action, Reason::Missing, Risk::None, limits::DATA);
         true
     }
 
@@ -93,7 +88,7 @@ impl JobBuilder<'_, '_> {
     pub fn unstage(&mut self, sha256: Sha256Digest) {
         let resource = ResourceId::new("archive", sha256.as_str());
         let reason = Reason::Needed("no longer needed".to_owned());
-        self.step(resource, Action::Unstage { sha256 }, reason, Risk::None, MOMENT);
+        self.step(resource, Action::Unstage { sha256 }, reason, Risk::None, limits::QUICK);
     }
 
     /// Whether `directory` contains an unpacked archive that was not changed since.
@@ -124,7 +119,7 @@ impl JobBuilder<'_, '_> {
             members: members.iter().map(|member| (*member).to_owned()).collect(),
             program,
         };
-        self.step(ResourceId::new("directory", directory), action, reason, Risk::None, UNPACKING);
+        self.step(ResourceId::new("directory", directory), action, reason, Risk::None, limits::INSTALL);
         true
     }
 
@@ -143,7 +138,7 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let action = Action::Link { path: path.to_owned(), target: target.to_owned() };
-        self.step(ResourceId::new("link", path), action, reason, Risk::None, MOMENT);
+        self.step(ResourceId::new("link", path), action, reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -184,7 +179,7 @@ impl JobBuilder<'_, '_> {
         let resource = ResourceId::new("file", &wanted.path);
         let FileWanted { path, mode, owner, content, check } = wanted;
         let action = Action::WriteFile { path, mode, owner, content, check };
-        self.step(resource, action, reason, Risk::None, MOMENT);
+        self.step(resource, action, reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -195,7 +190,13 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let action = Action::Remove { path: path.to_owned() };
-        self.step(ResourceId::new("file", path), action, Reason::Differs(why.to_owned()), Risk::None, MOMENT);
+        self.step(
+            ResourceId::new("file", path),
+            action,
+            Reason::Differs(why.to_owned()),
+            Risk::None,
+            limits::QUICK,
+        );
         true
     }
 
@@ -231,7 +232,7 @@ impl JobBuilder<'_, '_> {
             (false, _) => Reason::Differs(differing.join(", ")),
         };
         let action = Action::Sysctl { path: path.to_owned(), settings };
-        self.step(ResourceId::new("sysctl", path), action, reason, Risk::None, MOMENT);
+        self.step(ResourceId::new("sysctl", path), action, reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -242,7 +243,7 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let reason = Reason::Needed("so that it starts at boot".to_owned());
-        self.unit(unit, UnitChange::Enable, &[], reason, Risk::None, MOMENT);
+        self.unit(unit, UnitChange::Enable, &[], reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -253,7 +254,7 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let reason = Reason::Needed("the unit files have changed".to_owned());
-        self.unit(unit, UnitChange::DaemonReload, &[], reason, Risk::None, MOMENT);
+        self.unit(unit, UnitChange::DaemonReload, &[], reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -267,7 +268,7 @@ impl JobBuilder<'_, '_> {
         };
         let entries = BTreeMap::from([(entry.to_owned(), value.to_owned())]);
         let resource = ResourceId::new("manifest", entry.replace(' ', "/"));
-        self.step(resource, Action::Record { entries }, reason, Risk::None, MOMENT);
+        self.step(resource, Action::Record { entries }, reason, Risk::None, limits::QUICK);
         true
     }
 
@@ -277,7 +278,7 @@ impl JobBuilder<'_, '_> {
             return false;
         }
         let resource = ResourceId::new("manifest", entry.replace(' ', "/"));
-        self.step(resource, Action::Forget { entry: entry.to_owned() }, reason, Risk::None, MOMENT);
+        self.step(resource, Action::Forget { entry: entry.to_owned() }, reason, Risk::None, limits::QUICK);
         true
     }
 

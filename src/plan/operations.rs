@@ -1,9 +1,9 @@
 //! Steps that record operations on the hosts.
 
 use crate::facts::operations::{Journal, OperationRecord};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk};
-use crate::plan::secrets::MOMENT;
 use crate::resource::ResourceId;
 
 impl JobBuilder<'_, '_> {
@@ -19,7 +19,7 @@ impl JobBuilder<'_, '_> {
         if self.host().and_then(|observed| observed.manifest.get(&entry)) != Some(&value) {
             let resource = ResourceId::new("manifest", format!("operation/{}", record.kind.as_str()));
             let action = Action::Record { entries: [(entry, value)].into() };
-            self.step(resource, action, Reason::Needed(why.to_owned()), risk, MOMENT);
+            self.step(resource, action, Reason::Needed(why.to_owned()), risk, limits::QUICK);
         }
         if let Some(entry) = record.format_2_entry() {
             self.forget(&entry, Reason::Needed("the new record replaces it".to_owned()));

@@ -1,16 +1,13 @@
 //! Packages of the distribution: a step if the host can install them, a finding with its commands if not.
 
-use std::time::Duration;
-
 use crate::event::Cause;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{HostFacts, System};
 use crate::language::tr;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, Severity};
 use crate::resource::ResourceId;
-
-const LIMIT: Duration = Duration::from_mins(10);
 
 impl JobBuilder<'_, '_> {
     /// Packages of the distribution, by their Debian names. Any version is accepted. Returns whether a step was added.
@@ -27,7 +24,7 @@ impl JobBuilder<'_, '_> {
         }
         let resource = ResourceId::new("package", missing.join("+"));
         let action = Action::Package { names: missing };
-        self.step(resource, action, Reason::Needed(why.to_owned()), Risk::None, LIMIT);
+        self.step(resource, action, Reason::Needed(why.to_owned()), Risk::None, limits::INSTALL);
         true
     }
 }

@@ -1,9 +1,8 @@
 //! Stops a service on a host that lost this role but stays in the inventory, and removes its secrets.
 
-use std::time::Duration;
-
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Docker, HostFacts, Observed};
+use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
@@ -13,7 +12,6 @@ use crate::shell::TITLE;
 
 /// The name of the procedure.
 pub const NAME: &str = "service.retire";
-const LIMIT: Duration = Duration::from_mins(2);
 
 /// A service, and what it leaves on a host.
 pub struct Role<'r> {
@@ -93,7 +91,7 @@ impl PlanBuilder<'_> {
         let mut job = self.job(&format!("{}.retire", role.stage), role.stage, host);
         job.after(after);
         let reason = Reason::Needed(format!("the inventory no longer lists this host for {}", role.name));
-        job.call(ResourceId::new("service", role.stage), procedure, reason, Risk::Replace, LIMIT);
+        job.call(ResourceId::new("service", role.stage), procedure, reason, Risk::Replace, limits::START);
         let retired = job.done();
         self.provide(Milestone::Retired, retired.clone());
         retired

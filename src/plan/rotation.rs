@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
-use crate::plan::secrets::{MOMENT, SecretWanted};
+use crate::plan::secrets::SecretWanted;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 
@@ -69,7 +70,7 @@ impl PlanBuilder<'_> {
             Action::Secret { id: id.clone(), change: SecretChange::Generate { length: wanted.length } };
         let reason = Reason::Needed("a new value was requested".to_owned());
         let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
-        job.step(ResourceId::new("secret", id), action, reason, risk, MOMENT);
+        job.step(ResourceId::new("secret", id), action, reason, risk, limits::QUICK);
         job.operation(&record.with_state(OperationState::Done));
         Some(job.done())
     }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
 use crate::plan::secrets::JOB_PREFIX;
-use crate::plan::secrets::MOMENT;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::{Fingerprint, SecretId};
 
@@ -61,6 +61,6 @@ impl JobBuilder<'_, '_> {
 
     fn secret(&mut self, id: SecretId, change: SecretChange, reason: Reason, risk: Risk) {
         let resource = ResourceId::new("secret", &id);
-        self.step(resource, Action::Secret { id, change }, reason, risk, MOMENT);
+        self.step(resource, Action::Secret { id, change }, reason, risk, limits::QUICK);
     }
 }

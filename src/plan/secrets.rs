@@ -2,15 +2,13 @@
 //! planner never sees their values.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Severity};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::{Fingerprint, SecretId};
-
-pub(super) const MOMENT: Duration = Duration::from_secs(30);
 
 /// The job that places a secret has this name, followed by the id of the secret.
 pub(crate) const JOB_PREFIX: &str = "secret.";
@@ -187,7 +185,7 @@ impl<'a> PlanBuilder<'a> {
         let mut job = self.job(&format!("{JOB_PREFIX}{}", wanted.id), "secrets", host);
         let change = SecretChange::Generate { length: wanted.length };
         let action = Action::Secret { id: wanted.id.clone(), change };
-        job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, MOMENT);
+        job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, limits::QUICK);
         job.done()
     }
 
@@ -225,7 +223,7 @@ impl<'a> PlanBuilder<'a> {
             },
         };
         let action = Action::Secret { id: wanted.id.clone(), change };
-        job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, MOMENT);
+        job.step(ResourceId::new("secret", &wanted.id), action, reason, Risk::None, limits::QUICK);
         job
     }
 

@@ -1,10 +1,10 @@
 //! Records on a host which warnings and notes `up` has shown. Later runs print only their codes, until the text changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT};
 use crate::facts::Facts;
+use crate::limits;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
 };
@@ -12,7 +12,6 @@ use crate::resource::{ResourceId, Sha256Digest};
 
 /// The stage of the job that records the findings.
 const STAGE: &str = "findings";
-const LIMIT: Duration = Duration::from_secs(30);
 
 /// The codes of warnings and notes that an earlier `up` has shown with the same text.
 pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
@@ -44,7 +43,7 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         action: Action::Record { entries },
         reason: Reason::Needed("later runs show these findings on one line".to_owned()),
         risk: Risk::None,
-        limit: LIMIT,
+        limit: limits::QUICK,
     };
     // If a job fails, the jobs directly before it are undone. A failed record is no reason for that.
     let after = planning.plan.jobs.iter().filter(|job| job.host == host && job.undo.is_empty());

@@ -10,11 +10,10 @@ use super::operations::exec::CommandHosts;
 use crate::event::Silent;
 use crate::host::fleet::Fleet;
 use crate::host::session::Session;
+use crate::limits;
 use crate::plan::exec::ExecRequest;
 use crate::resource::HostName;
 use crate::services::exec::CommandState;
-
-const LIMIT: Duration = Duration::from_secs(20);
 
 impl CommandHosts for Hosts<'_> {
     async fn states(
@@ -58,7 +57,7 @@ async fn ask(
 }
 
 async fn read(mut session: Session, script: &str) -> Result<(Session, CommandState), String> {
-    let answer = session.gather(script, LIMIT).await.map_err(|error| error.message)?;
+    let answer = session.gather(script, limits::READ).await.map_err(|error| error.message)?;
     let state = CommandState::read(&answer.text).filter(|_| answer.rc == 0);
     Ok((session, state.ok_or_else(|| format!("its answer ended early (status {})", answer.rc))?))
 }

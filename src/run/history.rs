@@ -11,10 +11,9 @@ use crate::facts::history::{RecordedResult, RunRecord, inventory_digest};
 use crate::host::cancel::Cancel;
 use crate::host::session::{JobEnd, Lease, Session};
 use crate::inventory::changes;
+use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{JobScript, Procedure, StepScript};
-
-const LIMIT: Duration = Duration::from_secs(10);
 
 /// Prints the name of the last record, and the inventory that was applied with it.
 const LAST_INVENTORY: &str = r#"set -- "$STATE"/history/[0-9]*.json
@@ -65,7 +64,7 @@ impl OpenRecord {
         };
         // If this fails, the record is written at the end of the run.
         let text = format!("set -eu\n{}", script(&record, applied));
-        join_all(sessions.values_mut().map(|session| session.run_ahead(&text, LIMIT))).await;
+        join_all(sessions.values_mut().map(|session| session.run_ahead(&text, limits::CHECK))).await;
         let earlier_inventory = (!target.goal.applies_inventory()).then_some(before);
         Self { record, earlier_inventory, start: Instant::now() }
     }
@@ -85,7 +84,7 @@ impl OpenRecord {
 
 /// The inventory that the last run applied; empty if there is none. Hosts that were down may have an older one.
 async fn last_inventory(sessions: &mut BTreeMap<HostName, Session>) -> String {
-    let reading = sessions.values_mut().map(|session| session.gather(LAST_INVENTORY, LIMIT));
+    let reading = sessions.values_mut().map(|session| session.gather(LAST_INVENTORY, limits::CHECK));
     let answers = join_all(reading).await.into_iter().flatten();
     let inventories = answers.filter_map(|answer| {
         answer.text.split_once('\n').map(|(name, text)| (name.to_owned(), text.to_owned()))
@@ -109,7 +108,7 @@ async fn write(
     record: &RunRecord,
     inventory: &str,
 ) -> BTreeMap<HostName, String> {
-    let step = StepScript { text: script(record, inventory), limit: LIMIT, waits: false };
+    let step = StepScript { text: script(record, inventory), limit: limits::CHECK, waits: false };
     let job = &JobScript { id: "history".to_owned(), guards: Vec::new(), steps: vec![step] };
     let writing = sessions.iter_mut().map(|(host, session)| async move {
         // The host may have been connected again since the changes.

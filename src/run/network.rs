@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::Duration;
 
 use futures::future::join_all;
 
@@ -14,11 +13,10 @@ use crate::facts::later::Answer;
 use crate::facts::model::{Facts, HostState};
 use crate::host::session::Session;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::planner::network::requests;
 use crate::resource::HostName;
 use crate::services::network::socket_to_test;
-
-const LIMIT: Duration = Duration::from_secs(10);
 
 /// The results of one attempt.
 #[derive(Default)]
@@ -111,7 +109,7 @@ async fn attempt(
     let run = async |scripts: BTreeMap<HostName, String>, sessions: &mut BTreeMap<HostName, Session>| {
         let running = sessions.iter_mut().filter_map(|(host, session)| {
             let script = scripts.get(host)?.clone();
-            Some(async move { Some((host.clone(), session.gather(&script, LIMIT).await.ok()?.text)) })
+            Some(async move { Some((host.clone(), session.gather(&script, limits::CHECK).await.ok()?.text)) })
         });
         let outputs = join_all(running.collect::<Vec<_>>()).await;
         outputs.into_iter().flatten().collect::<BTreeMap<HostName, String>>()
@@ -147,7 +145,7 @@ async fn attempt(
         for (host, session) in sessions {
             if let Some(script) = stop.get(host) {
                 // The next request notices a lost connection, and the listeners end by themselves.
-                let _ = session.run_ahead(script, LIMIT).await;
+                let _ = session.run_ahead(script, limits::CHECK).await;
             }
         }
         return results;

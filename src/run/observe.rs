@@ -12,13 +12,11 @@ use crate::facts::requests::FactRequests;
 use crate::facts::script::script;
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
+use crate::limits;
 use crate::plan::goal::Goal;
 use crate::services;
 use crate::services::etcd::FsyncSource;
 use crate::shell::quote;
-
-/// The time limit of an observation. Its slow parts have shorter limits.
-const LIMIT: Duration = Duration::from_secs(20);
 
 /// The result of an observation.
 pub struct Gathered {
@@ -50,7 +48,7 @@ pub async fn gather(
         services::down::requests(target.inventory, &mut requests);
     }
     let text = format!("patience={patience}\n{}{}", supplied(&requests, target), script(&requests));
-    let limit = LIMIT * patience;
+    let limit = limits::READ * patience;
     let host = session.host().clone();
     let (observation, answer) =
         tokio::join!(session.gather(&text, limit), ask_kuboard(target.inventory, &host));

@@ -1,19 +1,16 @@
 //! Asks the package managers about the packages that `up` would install. That takes seconds, so hosts that need none are not asked.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures::future::join_all;
 
 use crate::facts::{Facts, offers};
 use crate::host::session::Session;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::model::{Action, Plan};
 use crate::planner::deployment;
 use crate::resource::HostName;
-
-/// Enough to download the package lists from a slow mirror.
-const LIMIT: Duration = Duration::from_mins(5);
 
 /// Adds the offers to the facts. Those of a host that does not answer in time stay unknown.
 pub(super) async fn ask(
@@ -32,7 +29,7 @@ pub(super) async fn ask(
             packages.retain(|package| asked.insert((*package).to_owned()));
             if !packages.is_empty() {
                 let script = offers::script(&packages);
-                questions.push(async move { (host, session.gather(&script, LIMIT).await) });
+                questions.push(async move { (host, session.gather(&script, limits::READY).await) });
             }
         }
         if questions.is_empty() {

@@ -1,7 +1,6 @@
 //! Tests that the sources of a deployment answer, each from the machine that will use it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures::future::join_all;
 use url::Url;
@@ -16,14 +15,12 @@ use crate::inventory::Inventory;
 use crate::inventory::model::Transfer;
 use crate::inventory::sources::{fetches_on_demand, other_sources, second_source};
 use crate::language::{choose, tr};
+use crate::limits;
 use crate::plan::model::{Action, Finding, ImageSource, Job, Plan, Severity};
 use crate::planner::deployment;
 use crate::resource::{Artifact, HostName};
 use crate::services::kuboard::{SERVED, pull_cause, registry_unreachable};
 use crate::shell::{Procedure, without_comments};
-
-/// For one source on a host; the script has shorter limits.
-const LIMIT: Duration = Duration::from_mins(7);
 
 /// A source that a host uses itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,7 +117,7 @@ async fn from_host(
     let mut findings = Vec::new();
     for source in sources {
         let Some(script) = source.script(engine_runs) else { continue };
-        match session.gather(&script, LIMIT).await {
+        match session.gather(&script, limits::INSTALL).await {
             Ok(answer) => findings.extend(source.read(inventory, host, &answer.text)),
             Err(error) => {
                 let message = tr!(

@@ -22,7 +22,7 @@ const LAYERS: [&[&str]; 12] = [
     &["catalog", "codes", "event"],
     &["resource", "shell"],
     &["secret"],
-    &["digest", "language"],
+    &["digest", "language", "limits"],
 ];
 
 /// The modules of `services` from top to bottom. Each imports only from those after it.
@@ -48,7 +48,7 @@ const FLOORS: [&str; 15] = [
 const DISPATCHED: [(&str, usize); 4] = [("profile", 2), ("plan", 1), ("retire", 1), ("cause", 2)];
 
 /// Folders without side effects.
-const PURE: [&str; 16] = [
+const PURE: [&str; 17] = [
     "codes",
     "status",
     "planner",
@@ -65,6 +65,7 @@ const PURE: [&str; 16] = [
     "shell",
     "secret",
     "digest",
+    "limits",
 ];
 
 /// Path prefixes that a pure folder must not use.

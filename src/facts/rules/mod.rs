@@ -6,7 +6,6 @@ mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +13,7 @@ pub(crate) use self::walk::{DockerRules, Packet, Party, Stop, Verdict};
 use super::model::HostFacts;
 use super::requests::Probe;
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
+use crate::limits;
 use crate::shell::Procedure;
 
 /// The chain of Docker for rules of the user. Docker keeps it before its own rules.
@@ -161,7 +161,7 @@ pub(crate) fn probe(addresses: &[IpAddr], ports: &BTreeSet<u16>) -> Probe {
         ("ports", ports.iter().map(u16::to_string).collect::<Vec<_>>().join(" ")),
     ];
     let procedure = Procedure::new("network.rules", include_str!("probe.sh"), args);
-    Probe { procedure, limit: Some(Duration::from_secs(3)), parse: read }
+    Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
 pub(crate) fn read(output: &str, facts: &mut HostFacts) {

@@ -1,14 +1,11 @@
 //! Copies a folder from a host to this machine.
 
-use std::time::Duration;
-
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
 use super::{Frame, Session, local, with_timeout};
 use crate::host::HostError;
+use crate::limits;
 
-/// How long the host may take to read the folder.
-const READING: Duration = Duration::from_mins(10);
 const PIECE: usize = 256 * 1024;
 
 impl Session {
@@ -19,7 +16,7 @@ impl Session {
         into: &mut (dyn AsyncWrite + Send + Unpin),
     ) -> Result<(), HostError> {
         let _input = self.send(&format!("send-folder {path}\n")).await?;
-        let mut left = match with_timeout(READING, self.answer()).await? {
+        let mut left = match with_timeout(limits::INSTALL, self.answer()).await? {
             Frame::Value(Some(size)) => size,
             Frame::Value(None) => return Err(self.protocol_error(&format!("there is no folder {path}"))),
             other => return Err(self.unexpected(&other)),

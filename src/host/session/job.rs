@@ -1,7 +1,6 @@
 //! Sends jobs to the shell and follows them.
 
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
@@ -10,10 +9,8 @@ use super::{END, Frame, JobEnd, Session, ShellInput, seconds, timed_out};
 use crate::host::HostError;
 use crate::host::answer::JobProgress;
 use crate::host::cancel::Cancel;
+use crate::limits;
 use crate::shell::{JobScript, quote, runtime_for};
-
-/// The time limit of a precondition.
-const PRECONDITION_LIMIT: Duration = Duration::from_secs(30);
 
 /// Jobs that the shell is running. Any input would stop them, so the session sends nothing while this exists.
 pub(crate) struct SentJobs(OwnedMutexGuard<ShellInput>);
@@ -55,7 +52,7 @@ impl Session {
     ) -> Result<JobEnd, HostError> {
         let mut progress = JobProgress::new(script);
         let mut limit =
-            PRECONDITION_LIMIT * u32::try_from(script.guards.len()).unwrap_or(1) + self.deadlines.answer;
+            limits::QUICK * u32::try_from(script.guards.len()).unwrap_or(1) + self.deadlines.answer;
         let mut deadline = Instant::now() + limit;
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
@@ -92,7 +89,7 @@ impl Session {
 fn job_text(script: &JobScript) -> String {
     let mut text = String::new();
     for (index, (_, test)) in script.guards.iter().enumerate() {
-        let _ = writeln!(text, "precondition {index} {} {}", seconds(PRECONDITION_LIMIT), quote(test));
+        let _ = writeln!(text, "precondition {index} {} {}", seconds(limits::QUICK), quote(test));
     }
     for (index, step) in script.steps.iter().enumerate() {
         let _ = writeln!(text, "step {index} {} {}", seconds(step.limit), quote(&step.text));

@@ -1,19 +1,16 @@
 //! Chooses the batches that are sent in one request with the batch before them. Each of them saves a round trip.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::time::Duration;
 
 use super::batch::{self, Batch};
 use super::scheduler::Scheduler;
 use super::values::SecretValues;
 use super::wait;
 use crate::inventory::model::Transfer;
+use crate::limits;
 use crate::plan::model::{Action, Job, Risk, SecretChange, Step};
 use crate::plan::script::script;
 use crate::shell::JobScript;
-
-/// Steps with a longer time limit may take a while. By their end, a more urgent job may be ready.
-const QUICK: Duration = Duration::from_secs(30);
 
 /// A batch of the job `index`, and what the host runs for it.
 pub(super) struct BatchScript {
@@ -46,7 +43,8 @@ impl BatchScript {
     }
 
     pub(super) fn is_quick(&self, scheduler: &Scheduler<'_>) -> bool {
-        !matches!(self.batch, Batch::Wait(_)) && self.steps(scheduler).iter().all(|step| step.limit <= QUICK)
+        !matches!(self.batch, Batch::Wait(_))
+            && self.steps(scheduler).iter().all(|step| step.limit <= limits::QUICK)
     }
 }
 

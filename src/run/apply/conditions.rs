@@ -7,11 +7,10 @@ use crate::facts::probe::printable;
 use crate::host::HostError;
 use crate::host::cancel::Cancel;
 use crate::host::session::{Frame, JobEnd, Session};
+use crate::limits;
 use crate::plan::model::Job;
 use crate::shell::{Condition, JobScript, Procedure, Reader, StepScript};
 
-/// The time limit of one request or change. The procedures have shorter limits.
-const LIMIT: Duration = Duration::from_secs(30);
 /// The time from one request of a wait to the next, including the round trip. Each request starts several processes on the host.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -71,7 +70,7 @@ async fn evaluate(
     reader: Reader,
 ) -> Result<Condition, HostError> {
     let text = format!("exec 2>&1\nset -eu\n{}", request.script());
-    let answer = session.gather(&text, LIMIT).await?;
+    let answer = session.gather(&text, limits::QUICK).await?;
     Ok(read(request, reader, answer.rc, &answer.text))
 }
 
@@ -83,7 +82,7 @@ async fn run_change(
     reader: Reader,
     cancel: &Cancel,
 ) -> Result<Condition, HostError> {
-    let step = StepScript { text: change.script(), limit: LIMIT, waits: true };
+    let step = StepScript { text: change.script(), limit: limits::QUICK, waits: true };
     let script = JobScript { id: job.id.to_string(), guards: Vec::new(), steps: vec![step] };
     let mut output = String::new();
     let mut on_frame = |frame: &Frame| {

@@ -8,13 +8,12 @@ use crate::diagnosis::{self, Evidence};
 use crate::event::Cause;
 use crate::host::session::Session;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::model::{Action, Job, UnitChange};
 use crate::profile::{Folder, Profile};
 use crate::resource::HostName;
 use crate::services::{self, Service};
 
-/// The time limit for collecting evidence.
-const LIMIT: Duration = Duration::from_secs(12);
 /// The time from the start of a wait until its first diagnosis. An earlier one would slow down a normal start of QuestDB.
 const FIRST: Duration = Duration::from_secs(5);
 /// The time between two diagnoses of a wait.
@@ -34,7 +33,7 @@ pub(super) async fn collect(
     let profile = profile(inventory, job, step);
     let script = diagnosis::script(&profile, run_started.elapsed());
     // If this fails, the failure of the step is still the one to report.
-    let observation = session.gather(&script, LIMIT).await.ok()?;
+    let observation = session.gather(&script, limits::CHECK).await.ok()?;
     let mut evidence = diagnosis::read(&profile, &observation.text, output);
     evidence.observed.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
     Some(evidence)

@@ -1,7 +1,6 @@
 //! Tests a new login after steps that could cut off the administrator. An open connection survives most of these faults.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures::future::{FutureExt, join_all, pending};
 use tokio::sync::watch;
@@ -11,11 +10,11 @@ use super::{ApplyContext, ApplyOutcome, Explanation, FailedStep, FailureKind, ap
 use crate::event::{Cause, Event, EventSink};
 use crate::host::session::Session;
 use crate::inventory::model::Transfer;
+use crate::limits;
 use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::HostName;
 use crate::services::common::units;
 
-const LIMIT: Duration = Duration::from_secs(20);
 const EVIDENCE: &str = r#"set +e
 exec 2>&1
 ip -o route get "$(ssh_client)"
@@ -110,7 +109,7 @@ async fn locked_out(
     open: &mut Session,
     context: &ApplyContext<'_>,
 ) -> Option<FailedStep> {
-    let evidence = open.gather(EVIDENCE, LIMIT).await.map(|answer| answer.text).unwrap_or_default();
+    let evidence = open.gather(EVIDENCE, limits::READ).await.map(|answer| answer.text).unwrap_or_default();
 
     let cause = Cause::new(
         "host.locked-out",

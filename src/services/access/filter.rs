@@ -1,7 +1,5 @@
 //! Enforces the access lists with nftables on hosts with cgroup v1, where systemd ignores them.
 
-use std::time::Duration;
-
 use minijinja::context;
 use minijinja::value::Serde;
 
@@ -10,6 +8,7 @@ use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, Facts, HostFacts};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
@@ -24,7 +23,6 @@ const SCRIPT: &str = "/opt/kuboard-ha/filter-ports";
 const UNIT_FILE: &str = units::PORTS.file;
 const PACKAGE: &str = "nftables";
 const LOAD: &str = "access.load-filter";
-const MOMENT: Duration = Duration::from_secs(30);
 
 /// Adds what to observe on a host with an access list.
 pub(super) fn requests(requests: &mut FactRequests) {
@@ -95,7 +93,7 @@ pub(super) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
     let was_disabled = job.enabled(PORTS_UNIT);
     if !is_loaded {
         let reason = Reason::Needed("so that nftables enforces the access list".to_owned());
-        job.step(resource(), reload(), reason, Risk::None, MOMENT);
+        job.step(resource(), reload(), reason, Risk::None, limits::QUICK);
     }
     was_disabled || !is_loaded
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::time::Duration;
 
 use minijinja::context;
 use minijinja::value::Serde;
@@ -14,6 +13,7 @@ use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Severity, Step, UnitChange};
 use crate::render::{RenderError, render};
@@ -30,7 +30,6 @@ pub(crate) const OPEN: &str = "etcd.open-on-host";
 const SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
 const STAGE: &str = "system";
 const LOAD: &str = "access.load-outgoing";
-const MOMENT: Duration = Duration::from_secs(30);
 
 /// Who may connect to one port, besides the host itself.
 struct Rule {
@@ -107,7 +106,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         ("container", CONTAINER.to_owned()),
     ];
     let procedure = Procedure::new("access.outgoing", include_str!("outgoing.sh"), args);
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
@@ -223,7 +222,7 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
             args,
         );
         let reason = Reason::Needed("after NAT, they have the address of this host".to_owned());
-        job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, MOMENT);
+        job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, limits::QUICK);
     }
     Ok(())
 }
@@ -267,7 +266,7 @@ fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
             &[],
             Reason::Needed(why.to_owned()),
             Risk::None,
-            MOMENT,
+            limits::QUICK,
         );
     }
     for path in [OUTGOING.file, SCRIPT] {

@@ -1,10 +1,9 @@
 //! A list changes in two parts, so that no client loses access during a run: new clients are admitted first, and addresses that are
 //! no longer needed are removed last.
 
-use std::time::Duration;
-
 use super::{AccessList, filter, outgoing, unlisted_clients};
 use crate::facts::model::HostFacts;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
@@ -14,10 +13,7 @@ use crate::services::common::names::CONTAINER;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
-const MOMENT: Duration = Duration::from_secs(30);
 const UNCHECKED: &str = "unchecked";
-/// How long a service may take to answer after a reload.
-const CHECK: Duration = Duration::from_secs(10);
 
 /// Adds the job that admits clients that are missing from the list on `host`. A stopped service gets the complete list. A running
 /// service without a list stays open until [`restrict`].
@@ -141,7 +137,7 @@ fn undo(service: Service, observed: &HostFacts) -> Vec<Step> {
         action,
         reason: Reason::Needed(format!("{} rejects a client that needs it", service.title())),
         risk: Risk::None,
-        limit: MOMENT,
+        limit: limits::QUICK,
     };
     let mut steps = vec![
         step(resource, action),
@@ -170,6 +166,6 @@ fn check(builder: &mut PlanBuilder<'_>, service: Service, client: &HostName, res
     let mut job = builder.job(&format!("{}.accepts", service.section()), service.section(), client);
     job.after(restricted);
     let reason = Reason::Needed("if a client is rejected, the previous list is restored".to_owned());
-    job.wait(ResourceId::new(service.section(), "clients"), probe, reason, CHECK);
+    job.wait(ResourceId::new(service.section(), "clients"), probe, reason, limits::CHECK);
     job.done()
 }

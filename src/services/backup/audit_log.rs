@@ -7,6 +7,7 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
@@ -16,7 +17,7 @@ use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::backup::{
-    FUNCTIONS, MOMENT, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
+    FUNCTIONS, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
 };
 use crate::services::common::units;
 use crate::services::questdb;
@@ -98,7 +99,7 @@ fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
         role.procedure("end the backups of the audit log (the existing ones are kept)".to_owned(), &[]);
     let mut job = builder.job("backup.no-audit-log", STAGE, host);
     let reason = Reason::Needed("the inventory does not ask for them any more".to_owned());
-    job.call(ResourceId::new("backup", "audit-log"), procedure, reason, Risk::None, MOMENT);
+    job.call(ResourceId::new("backup", "audit-log"), procedure, reason, Risk::None, limits::QUICK);
     job.done();
 }
 

@@ -1,15 +1,14 @@
 //! Records on the hosts what gives backups their identity: the installation, the journal, and the baseline of the data.
 
-use std::time::Duration;
-
 use crate::facts::backup::PresentData;
 use crate::facts::manifest::{BASELINE, Baseline, INSTALLATION};
 use crate::facts::operations::Journal;
 use crate::facts::{Facts, HostFacts};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
-use crate::services::backup::{MOMENT, SCRIPT, STAGE, audit_log, members};
+use crate::services::backup::{SCRIPT, STAGE, audit_log, members};
 use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::services::common::usage::{data_history, users_prefix};
 use crate::services::etcd;
@@ -17,8 +16,6 @@ use crate::shell::{Procedure, TITLE};
 
 const NAME_INSTALLATION: &str = "backup.installation";
 const READ_BASELINE: &str = "backup.baseline";
-/// Enough for an election.
-const READ: Duration = Duration::from_mins(1);
 
 /// What all hosts with backups must have recorded.
 pub(super) struct DataIdentity {
@@ -66,7 +63,7 @@ impl DataIdentity {
             procedure,
             Reason::Missing,
             Risk::None,
-            MOMENT,
+            limits::QUICK,
         );
     }
 
@@ -103,7 +100,7 @@ pub(super) fn read_baseline(job: &mut JobBuilder<'_, '_>, generation: u64) {
     ];
     let procedure = Procedure::new(READ_BASELINE, include_str!("baseline.sh"), args);
     let reason = Reason::Needed("a later loss of the data must be noticed".to_owned());
-    job.wait(ResourceId::new("manifest", "data/baseline"), procedure, reason, READ);
+    job.wait(ResourceId::new("manifest", "data/baseline"), procedure, reason, limits::UNIT);
 }
 
 /// The effects of these steps. Their values are unknown until they run.

@@ -1,9 +1,10 @@
 //! The last backup before `down` stops etcd.
 
-use super::{BACKUP, SCRIPT, audit_log, healthy_host, is_possible, off_site, script_call, write_script};
+use super::{SCRIPT, audit_log, healthy_host, is_possible, off_site, script_call, write_script};
 use crate::facts::backup::BackupReason;
 use crate::facts::manifest::BACKUP_BEFORE_STOP;
 use crate::facts::model::Facts;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
@@ -89,7 +90,7 @@ fn audit_log_host(builder: &PlanBuilder<'_>) -> Option<HostName> {
 fn take(job: &mut JobBuilder<'_, '_>, service: &'static str, procedure: Procedure, is_required: bool) {
     let procedure = if is_required { procedure } else { procedure.optional() };
     let reason = Reason::Needed("no replica writes any more".to_owned());
-    job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, BACKUP);
+    job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
 }
 
 /// The backup of the shutdown with this id, and a reachable host that has it.

@@ -14,14 +14,13 @@ mod probe;
 mod requested;
 mod restore;
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::facts::backup::BackupReason;
 use crate::facts::model::Facts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
@@ -73,9 +72,6 @@ const FUNCTIONS: &str = concat!(
 const STORE: &str = include_str!("store.sh");
 /// Functions that both formats of etcd backups share.
 const BUNDLE: &str = include_str!("bundle.sh");
-
-const MOMENT: Duration = Duration::from_secs(30);
-const BACKUP: Duration = Duration::from_mins(30);
 
 /// Adds what to observe on the hosts of etcd and QuestDB.
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
@@ -134,7 +130,7 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
         if failure.is_some_and(|failure| !failure.is_temporary()) {
             let procedure = script_call("backup.take", SCRIPT, "", "try the failed backup again").optional();
             let reason = Reason::Needed("this run may have removed the cause".to_owned());
-            job.call(ResourceId::new("etcd", "backup"), procedure, reason, Risk::None, BACKUP);
+            job.call(ResourceId::new("etcd", "backup"), procedure, reason, Risk::None, limits::DATA);
         }
         job.done();
     }
@@ -190,7 +186,7 @@ fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: 
     let procedure = script_call("backup.take", script, arguments, "take a backup and prove it");
     let reason = Reason::Needed(why.to_owned());
     let service = if script == SCRIPT { "etcd" } else { "questdb" };
-    job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, BACKUP);
+    job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
 }
 
 /// Runs a script on a host. `arguments` are words of this program and names of backups, which contain no spaces.

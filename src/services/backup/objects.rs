@@ -1,11 +1,10 @@
 //! Backups of an etcd that kuboard-ha does not manage. They contain only the objects of Kuboard, never those of Kubernetes.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::inventory::Inventory;
 use crate::inventory::model::ExternalEtcd;
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -14,8 +13,6 @@ use crate::resource::{Content, HostName, ResourceId};
 use crate::services::backup::{BUNDLE, FUNCTIONS, SCRIPT, STORE, script_call, users_prefix, write_script};
 use crate::services::etcd_proxy;
 use crate::template;
-
-const LIMIT: Duration = Duration::from_mins(30);
 
 /// The script that takes a backup or restores one.
 pub fn script(inventory: &Inventory, etcd: &ExternalEtcd, host: &HostName) -> Result<Content, RenderError> {
@@ -43,7 +40,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: 
     let check =
         script_call("backup.check", SCRIPT, &format!("check {name}"), &format!("check {name} and etcd"));
     let reason = Reason::Needed("Kuboard keeps running if the restore cannot work".to_owned());
-    job.call(ResourceId::new("etcd", "backup"), check, reason, Risk::None, LIMIT);
+    job.call(ResourceId::new("etcd", "backup"), check, reason, Risk::None, limits::DATA);
     job.done()
 }
 
@@ -54,7 +51,7 @@ pub fn replace(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after
     let title = format!("replace the objects of Kuboard with those of {name}");
     let replace = script_call("backup.replace-objects", SCRIPT, &format!("restore {name}"), &title);
     let reason = Reason::Needed("the backup replaces them".to_owned());
-    job.call(ResourceId::new("etcd", "data"), replace, reason, Risk::Replace, LIMIT);
+    job.call(ResourceId::new("etcd", "data"), replace, reason, Risk::Replace, limits::DATA);
     job.done()
 }
 

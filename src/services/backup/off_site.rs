@@ -1,7 +1,5 @@
 //! Copies of backups in another place, for the loss of all hosts. rclone and age of the distribution encrypt and send them.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::facts::Facts;
@@ -9,6 +7,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::facts::service::BackupCopy;
 use crate::inventory::{Inventory, OffSiteFolder};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
@@ -29,9 +28,6 @@ pub const SCRIPT: &str = "/opt/kuboard-ha/etcd/copy-backup";
 pub const DATA: &str = "now";
 const PACKAGES: [&str; 2] = ["age", "rclone"];
 const COPY: &str = "backup.copy";
-const MOMENT: Duration = Duration::from_secs(30);
-/// Longer than the limits in the script.
-const LIMIT: Duration = Duration::from_hours(1);
 
 /// Adds what to observe on a host with backups.
 pub fn requests(inventory: &Inventory, requests: &mut FactRequests) {
@@ -111,7 +107,7 @@ pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) 
     let procedure = Procedure::new(COPY, include_str!("copy.sh"), args);
     let procedure = if is_required { procedure } else { procedure.optional() };
     let reason = Reason::Needed("for the loss of all hosts".to_owned());
-    job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, LIMIT);
+    job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::COPY);
 }
 
 /// The effects of that step.
@@ -157,7 +153,7 @@ fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after([&JobId::new(SCHEDULE_JOB, host)]);
         let reason = Reason::Needed("this host copies no backups any more".to_owned());
-        job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, MOMENT);
+        job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::QUICK);
         job.done();
     }
 }

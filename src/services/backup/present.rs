@@ -1,7 +1,5 @@
 //! Observes which data etcd has now.
 
-use std::time::Duration;
-
 use serde_json::Value;
 
 use crate::facts::backup::PresentData;
@@ -9,6 +7,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::probe::http::{answer, number};
 use crate::facts::requests::{FactRequests, HttpRequest, Probe};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::services::common::usage::stores_users;
 use crate::services::etcd_proxy;
 use crate::shell::Procedure;
@@ -46,7 +45,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
         ("request", body.to_owned()),
     ];
     let procedure = Procedure::new(NAME, include_str!("present.sh"), args);
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read_external });
+    requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read_external });
 }
 
 fn read_member(output: &str, facts: &mut HostFacts) {

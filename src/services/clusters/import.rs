@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -11,6 +10,7 @@ use super::{PENDING, apiservers_entry, credentials, decoded_tokens, entry, findi
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
@@ -29,11 +29,6 @@ const IMPORT: &str = "clusters.import";
 const FINISH: &str = "clusters.finish";
 /// Where Kuboard looks for clusters when it starts. It does not change clusters that it has.
 const FILE: &str = "/init-etcd-scripts/import-cluster-once.yaml";
-
-const PREPARE: Duration = Duration::from_mins(3);
-pub(super) const RESTART: Duration = Duration::from_mins(2);
-const MOMENT: Duration = Duration::from_secs(30);
-const READY: Duration = Duration::from_mins(5);
 
 /// Adds the jobs that import clusters, and the findings about them.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
@@ -139,7 +134,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
             Procedure::new("clusters.prepare", text, args),
             Reason::Missing,
             Risk::None,
-            PREPARE,
+            limits::READY,
         );
     }
     for (name, cluster) in inventory.clusters.iter().filter(|(name, _)| names.contains(name)) {
@@ -157,7 +152,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
     let restart =
         Procedure::new(IMPORT, concat!(include_str!("import.sh"), include_str!("restart.sh")), args);
     let reason = Reason::Needed("Kuboard reads new clusters only when it starts".to_owned());
-    job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, RESTART);
+    job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, limits::START);
     let undo = undo(&job, names, new_entries);
     job.undo(undo);
     let imported = job.done();
@@ -183,7 +178,7 @@ pub(super) fn await_replica<'b, 'a>(
     let mut job = builder.job(what, Service::Kuboard.stage(), host);
     job.after([restarted]);
     let reason = Reason::Needed("it must answer and accept logins".to_owned());
-    job.wait(ResourceId::new("kuboard", "replica"), ready, reason, READY);
+    job.wait(ResourceId::new("kuboard", "replica"), ready, reason, limits::READY);
     job
 }
 
@@ -202,14 +197,14 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
     let entries = names.iter().map(refused).collect();
     let renew = kuboard::renew(inventory, host, job.host());
     let mut steps = vec![
-        step(ResourceId::new("manifest", "imports"), Action::Record { entries }, MOMENT),
-        step(ResourceId::new("container", kuboard::CONTAINER), renew, RESTART),
+        step(ResourceId::new("manifest", "imports"), Action::Record { entries }, limits::QUICK),
+        step(ResourceId::new("container", kuboard::CONTAINER), renew, limits::START),
     ];
     for entry in restarts {
         steps.push(step(
             ResourceId::new("manifest", entry.replace(' ', "/")),
             Action::Forget { entry },
-            MOMENT,
+            limits::QUICK,
         ));
     }
     steps
@@ -231,7 +226,7 @@ fn finish(job: &mut JobBuilder<'_, '_>, members: &[HostName], imports: String) {
     ];
     let reason = Reason::Needed("it contains credentials".to_owned());
     let finish = Procedure::new(FINISH, include_str!("finish.sh"), args);
-    job.call(ResourceId::new("file", FILE), finish, reason, Risk::None, RESTART);
+    job.call(ResourceId::new("file", FILE), finish, reason, Risk::None, limits::START);
 }
 
 /// Deletes the import file of a run that was interrupted.

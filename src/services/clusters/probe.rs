@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use serde_json::Value;
 
@@ -11,6 +10,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::resource::HostName;
 use crate::services::kuboard::resolver::{Server, has_proxy};
 use crate::shell::{Procedure, SUPPLIED};
@@ -28,7 +28,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let args =
         [("clusters", clusters.trim_end().to_owned()), (SUPPLIED, credentials(inventory.clusters.keys()))];
     let procedure = Procedure::new("clusters.apiservers", TEXT, args);
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(3)), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
 }
 
 const TEXT: &str = concat!(include_str!("access.sh"), include_str!("probe.sh"));

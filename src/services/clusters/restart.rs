@@ -3,8 +3,9 @@
 //!
 //! The importing host records each restart that is due. So a later run finds it, also for a replica that is unreachable now.
 
-use super::import::{RESTART, STAGE, await_replica, restart_risk};
+use super::import::{STAGE, await_replica, restart_risk};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
 use crate::resource::{HostName, ResourceId};
@@ -71,7 +72,7 @@ fn restart(builder: &mut PlanBuilder<'_>, host: &HostName, turn: &Turn) -> JobId
     let args = [("container", kuboard::CONTAINER.to_owned()), (TITLE, "restart the replica".to_owned())];
     let restart = Procedure::new("clusters.restart", include_str!("restart.sh"), args);
     let reason = Reason::Needed("it may not serve the imported clusters until it restarts".to_owned());
-    job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, RESTART);
+    job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, limits::START);
     let restarted = job.done();
     await_replica(builder, "clusters.restarted", host, &restarted).done()
 }

@@ -1,14 +1,11 @@
 //! Scripts that a timer runs.
 
-use std::time::Duration;
-
 use crate::facts::model::Active;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Check, Reason, Risk, UnitChange};
 use crate::resource::Content;
-
-const MOMENT: Duration = Duration::from_secs(30);
 
 /// Writes a script, its service and its timer.
 pub(crate) fn install(job: &mut JobBuilder<'_, '_>, files: [FileWanted; 3], [service, timer]: [&str; 2]) {
@@ -25,7 +22,7 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>, files: [FileWanted; 3], [ser
 pub(crate) fn start(job: &mut JobBuilder<'_, '_>, timer: &str, why: &str) {
     let state = job.host().and_then(|observed| observed.units.get(timer)).and_then(Option::as_ref);
     if !state.is_some_and(|state| state.active == Active::Active) {
-        job.unit(timer, UnitChange::Start, &[], Reason::Needed(why.to_owned()), Risk::None, MOMENT);
+        job.unit(timer, UnitChange::Start, &[], Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
     }
 }
 

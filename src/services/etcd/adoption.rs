@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use super::config;
 use super::install::{directory, release_for};
-use super::jobs::{FORMING, MOMENT};
 use super::manual_install::{assignments, files_on_disk};
 use super::member_view::MemberView;
 use super::rolling_update::{healthy_guard, record_cluster};
@@ -13,6 +12,7 @@ use super::tls::Listeners;
 use super::{CLUSTER_ID, CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, assess, peer_url};
 use crate::facts::model::Observed;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
@@ -200,7 +200,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     job.record(&Service::Etcd.adopted(), "yes");
     // Last, because this entry makes the member one of kuboard-ha.
     let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
-    job.call(resource, record_cluster(inventory, host), Reason::Missing, Risk::None, MOMENT);
+    job.call(resource, record_cluster(inventory, host), Reason::Missing, Risk::None, limits::QUICK);
     job.done()
 }
 
@@ -212,7 +212,7 @@ pub(super) fn has_root_data(job: &JobBuilder<'_, '_>) -> bool {
 /// Adds the steps that stop the member and give its data to etcd's user.
 pub(super) fn own_data(job: &mut JobBuilder<'_, '_>, risk: Risk) {
     let reason = Reason::Needed("the owner of its data changes".to_owned());
-    job.unit(UNIT, UnitChange::Stop, &[], reason, risk, FORMING);
+    job.unit(UNIT, UnitChange::Stop, &[], reason, risk, limits::START);
     let data_dir = job.inventory().etcd.data_dir.clone();
     let args = [
         ("data_dir", data_dir.clone()),
@@ -221,5 +221,5 @@ pub(super) fn own_data(job: &mut JobBuilder<'_, '_>, risk: Risk) {
     ];
     let own = Procedure::new(OWN_DATA, include_str!("sh/own_data.sh"), args);
     let reason = Reason::Needed("etcd no longer runs as root".to_owned());
-    job.call(ResourceId::new("directory", data_dir), own, reason, Risk::None, FORMING);
+    job.call(ResourceId::new("directory", data_dir), own, reason, Risk::None, limits::START);
 }

@@ -4,7 +4,6 @@
 //! others are restarted one after another.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::adoption;
 use super::assessment::{Assessment, ClusterState, MemberState};
@@ -17,6 +16,7 @@ use super::questions;
 use super::repair::needs_replacement;
 use super::tls::{certificates, switch};
 use super::{BOOTSTRAP, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::secrets::SecretWanted;
@@ -29,8 +29,6 @@ use crate::shell::TITLE;
 /// The name of the probe, which `effects` uses.
 pub(super) const FORMED: &str = "etcd.formed";
 
-pub(super) const MOMENT: Duration = Duration::from_secs(30);
-pub(super) const FORMING: Duration = Duration::from_secs(120);
 const TOKEN_LENGTH: u8 = 32;
 pub(super) const STAMP: [&str; 2] = [ENV_FILE, UNIT_FILE];
 
@@ -273,7 +271,7 @@ impl EtcdPlanner<'_, '_> {
             probe.args.insert(TITLE, "the members with data answer on their peer port".to_owned());
             let reason =
                 Reason::Needed("the members with data know whether this one has ever served".to_owned());
-            wait.wait(ResourceId::new("etcd", "peers"), probe, reason, FORMING);
+            wait.wait(ResourceId::new("etcd", "peers"), probe, reason, limits::START);
             before.push(wait.done());
         }
         let mut job = self.builder.job("etcd.start", "etcd", host);
@@ -290,7 +288,7 @@ impl EtcdPlanner<'_, '_> {
             _ => Reason::Needed("its first start was interrupted".to_owned()),
         };
         wait_for_turn(&mut job, &earlier);
-        job.unit(UNIT, change, &STAMP, reason, Risk::None, MOMENT);
+        job.unit(UNIT, change, &STAMP, reason, Risk::None, limits::QUICK);
         job.done()
     }
 
@@ -315,7 +313,7 @@ impl EtcdPlanner<'_, '_> {
         if adoption::has_root_data(&job) {
             adoption::own_data(&mut job, risk);
         }
-        job.unit(UNIT, change, &STAMP, reason, risk, MOMENT);
+        job.unit(UNIT, change, &STAMP, reason, risk, limits::QUICK);
         job.done()
     }
 
@@ -334,7 +332,7 @@ impl EtcdPlanner<'_, '_> {
                     }
                     _ => Reason::Needed("all members must take part before the next change".to_owned()),
                 };
-                job.wait(ResourceId::new("etcd", "member"), probe, reason, FORMING);
+                job.wait(ResourceId::new("etcd", "member"), probe, reason, limits::START);
             }
             formed.push(job.done());
         }
@@ -354,7 +352,7 @@ fn wait_for_turn(job: &mut JobBuilder<'_, '_>, earlier: &str) {
     ];
     let turn = Procedure::new("etcd.turn", include_str!("sh/await_turn.sh"), args);
     let why = Reason::Needed("members that start together slow each other down".to_owned());
-    job.wait(ResourceId::new("etcd", "turn"), turn, why, MOMENT);
+    job.wait(ResourceId::new("etcd", "turn"), turn, why, limits::QUICK);
 }
 
 pub(super) fn formed_probe(builder: &PlanBuilder<'_>, host: &HostName, hosts: &[HostName]) -> Procedure {

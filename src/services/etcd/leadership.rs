@@ -1,20 +1,18 @@
 //! Lets the cluster do without a member for a while: the leadership moves before it stops, and it must take part again afterwards.
 
-use std::time::Duration;
-
 use super::assessment::MemberState;
 use super::jobs::formed_probe;
 use super::questions::decimal;
 use super::{assess, healthy_guard};
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::shell::{Procedure, TITLE};
 
 const MOVE: &str = "etcd.move-leader";
-const LIMIT: Duration = Duration::from_secs(30);
 
 /// The healthy members except the one on `host`.
 pub(crate) fn other_healthy_members(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<HostName> {
@@ -68,7 +66,7 @@ pub(crate) fn hand_over_leadership(
     let mut job = builder.job(MOVE, "etcd", host);
     job.after(after);
     let reason = Reason::Needed("an election would pause all writes".to_owned());
-    job.call(ResourceId::new("etcd", "leader"), procedure, reason, Risk::None, LIMIT);
+    job.call(ResourceId::new("etcd", "leader"), procedure, reason, Risk::None, limits::QUICK);
     job.done();
 }
 

@@ -1,10 +1,8 @@
 //! The jobs that add, replace and remove members. Each job continues from any point at which an earlier run stopped.
 
-use std::time::Duration;
-
 use super::assessment::MemberState;
 use super::config::InitialState;
-use super::jobs::{EtcdPlanner, FORMING, MOMENT, STAMP, addresses};
+use super::jobs::{EtcdPlanner, STAMP, addresses};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::questions::{self, LIST, decimal, member_states};
@@ -13,6 +11,7 @@ use super::rolling_update::{healthy_guard, settle_steps};
 use super::tls::Listeners;
 use super::{CLUSTER_ID, UNIT};
 use crate::facts::service::Member;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, UnitChange};
@@ -26,11 +25,6 @@ pub(super) const REMOVE: &str = "etcd.remove-member";
 pub(super) const ADDED: &str = "etcd.added";
 pub(super) const PROMOTED: &str = "etcd.promoted";
 pub(super) const HEALTHY: &str = "etcd.member-healthy";
-
-/// etcd adds a member only after all voters have been connected for 5 s. An election takes up to two timeouts.
-const ADDING: Duration = Duration::from_mins(1);
-/// A learner copies the whole database before it may vote.
-const CATCHING_UP: Duration = Duration::from_mins(10);
 
 impl EtcdPlanner<'_, '_> {
     /// Removes a member that is not in the inventory.
@@ -94,7 +88,7 @@ impl EtcdPlanner<'_, '_> {
         }
         if is_running {
             let reason = Reason::Needed("to set its data aside".to_owned());
-            job.unit(UNIT, UnitChange::Stop, &[], reason, Risk::Replace, FORMING);
+            job.unit(UNIT, UnitChange::Stop, &[], reason, Risk::Replace, limits::START);
         }
         if has_entries {
             let path = inventory.etcd.data_dir.clone();
@@ -104,7 +98,7 @@ impl EtcdPlanner<'_, '_> {
                 Action::SetAside { path },
                 Reason::Differs(why.clone()),
                 Risk::Replace,
-                FORMING,
+                limits::START,
             );
         }
         if let Some(call) = call {
@@ -147,7 +141,7 @@ impl EtcdPlanner<'_, '_> {
         let member = || ResourceId::new("etcd", "member");
         if entry.is_none() {
             let probe = ask(ADDED, questions::ADDED, "the host is added to the cluster as a learner");
-            job.wait(member(), probe, Reason::Missing, ADDING);
+            job.wait(member(), probe, Reason::Missing, limits::UNIT);
         }
         if !is_running {
             // This configuration starts without data, which is only safe for a listed member that has never started.
@@ -158,18 +152,18 @@ impl EtcdPlanner<'_, '_> {
             }
             job.enabled(UNIT);
             let reason = Reason::Needed("to copy the data from the others".to_owned());
-            job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, MOMENT);
+            job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::QUICK);
         }
         announce(&mut job);
         let probe = ask(PROMOTED, questions::VOTES, "the member has copied all data and votes");
-        job.wait(member(), probe, Reason::Needed("a learner does not vote".to_owned()), CATCHING_UP);
+        job.wait(member(), probe, Reason::Needed("a learner does not vote".to_owned()), limits::INSTALL);
         let args = [("port", port.clone()), (TITLE, "the member is healthy".to_owned())];
         let probe = Procedure::new(HEALTHY, with_health!("sh/await_healthy.sh"), args);
         job.wait(
             member(),
             probe,
             Reason::Needed("the job ends when the member is healthy".to_owned()),
-            FORMING,
+            limits::START,
         );
         settle_steps(&mut job, inventory, host, &records);
         job.done()
@@ -212,14 +206,14 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
     let received = Procedure::new("etcd.received", include_str!("sh/received.sh"), args);
     let member = || ResourceId::new("etcd", "member");
     let reason = || Reason::Needed("the member must serve clients before it votes".to_owned());
-    job.wait(member(), received, reason(), CATCHING_UP);
+    job.wait(member(), received, reason(), limits::INSTALL);
     let args = [("port", port), (TITLE, "restart etcd if its announcement got lost".to_owned())];
     let announce = Procedure::new("etcd.announce", include_str!("sh/announce.sh"), args);
-    job.call(member(), announce, reason(), Risk::None, FORMING);
+    job.call(member(), announce, reason(), Risk::None, limits::START);
 }
 
 fn add_removal(job: &mut JobBuilder<'_, '_>, call: Procedure, reason: Reason) {
-    job.call(ResourceId::new("etcd", "member"), call, reason, Risk::Replace, FORMING);
+    job.call(ResourceId::new("etcd", "member"), call, reason, Risk::Replace, limits::START);
 }
 
 /// `ETCD_INITIAL_CLUSTER` with all listed members and the host itself. etcd compares only URLs and the number of members, and

@@ -1,11 +1,10 @@
 //! The database reaches its quota: etcd then rejects all writes, so logins to Kuboard fail. `up` makes room.
 
-use std::time::Duration;
-
 use super::config::quota;
 use super::member_view::MemberView;
 use super::tls::{Listeners, certificates};
 use super::{CURRENT, causes, client_url};
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Reason, Risk, Severity};
 use crate::resource::ResourceId;
@@ -14,7 +13,6 @@ use crate::shell::{Procedure, TITLE};
 /// The name of the procedure, which `effects` uses.
 pub(super) const MAKE_ROOM: &str = "etcd.make-room";
 
-const DEFRAGMENTATION: Duration = Duration::from_mins(15);
 /// The part of the quota from which users are warned, in percent.
 const WARNING: u64 = 60;
 
@@ -41,7 +39,7 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
     let host = first.host.clone();
     let mut job = builder.job("etcd.make-room", "etcd", &host);
     let reason = Reason::Differs("the database is full, so logins fail".to_owned());
-    job.call(ResourceId::new("etcd", "database"), procedure, reason, Risk::None, DEFRAGMENTATION);
+    job.call(ResourceId::new("etcd", "database"), procedure, reason, Risk::None, limits::DATA);
     let job = job.done();
     for member in &inventory.etcd.hosts {
         builder.require(member, job.clone());

@@ -1,7 +1,5 @@
 //! What to observe on a member host.
 
-use std::time::Duration;
-
 use super::{CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
 use super::{cluster_agents, read, wal};
 use crate::facts::model::{HostFacts, Observed};
@@ -10,17 +8,13 @@ use crate::facts::requests::{FactRequests, FileRequest, HttpRequest, Parser, Pro
 use crate::facts::service::EtcdFacts;
 use crate::inventory::Inventory;
 use crate::inventory::release;
+use crate::limits;
 use crate::resource::{Arch, HostName};
 use crate::shell::Procedure;
 
 const LOCAL: &str = include_str!("sh/probe_local.sh");
 const DATA: &str = include_str!("sh/probe_data.sh");
 const OTHERS: &str = include_str!("sh/probe_others.sh");
-
-/// Time limit for `/health`. With quorum, a member answers within milliseconds. Without it, the request blocks for 5 s and two
-/// election timeouts, which are 15 s with the manual's settings.
-pub(super) const HEALTH_LIMIT: Duration = HttpRequest::LIMIT;
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
 /// Counts all keys without reading any.
 const ANY_KEY: &str = r#"{"key":"AA==","range_end":"AA==","count_only":true,"serializable":true}"#;
@@ -64,12 +58,12 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.probes.extend([
         Probe {
             procedure: Procedure::new("etcd.local", LOCAL, [("data_dir", etcd.data_dir.clone())]),
-            limit: Some(HEALTH_LIMIT),
+            limit: Some(limits::ANSWER),
             parse: read::local,
         },
         Probe {
             procedure: read_data_ids("etcd.data", inventory),
-            limit: Some(ANSWER_LIMIT),
+            limit: Some(limits::ANSWER),
             parse: |output, facts| {
                 etcd_facts(facts).data = wal::ids(output);
                 facts.capabilities.etcd.etcd_written = wal::written(output).unwrap_or_default();
@@ -81,7 +75,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
                 include_str!("sh/probe_kubernetes.sh"),
                 [("port", etcd.client_port.to_string()), ("request", KUBERNETES.to_owned())],
             ),
-            limit: Some(ANSWER_LIMIT),
+            limit: Some(limits::ANSWER),
             parse: |output, facts| etcd_facts(facts).kubernetes = read::has_keys(&answer(output)),
         },
     ]);

@@ -1,16 +1,15 @@
 //! Replaces the data of the cluster with a backup: all members stop, and one starts alone with the backup. The next plan adds the others,
 //! which copy the data from it.
 
-use std::time::Duration;
-
 use super::config::InitialState;
 use super::install::{directory, install};
-use super::jobs::{FORMING, STAMP};
+use super::jobs::STAMP;
 use super::member_files::{files_with, links};
 use super::membership::HEALTHY;
 use super::rolling_update::record_cluster;
 use super::tls::{Listeners, certificates};
 use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
@@ -18,8 +17,6 @@ use crate::shell::{Procedure, TITLE};
 
 /// The name of the procedure, which `effects` uses.
 pub(super) const PLACE: &str = "etcd.place-snapshot";
-
-const UNPACK: Duration = Duration::from_mins(10);
 
 /// Adds the job that unpacks the snapshot at this path on `source`, beside the present data. If it fails, nothing has changed yet. `None` if
 /// etcd cannot be installed there.
@@ -51,7 +48,7 @@ pub fn unpack(
     ];
     let unpack = Procedure::new("etcd.unpack", include_str!("sh/unpack_snapshot.sh"), args);
     let reason = Reason::Needed("the present data stays until the backup is unpacked".to_owned());
-    job.call(ResourceId::new("etcd", "snapshot"), unpack, reason, Risk::None, UNPACK);
+    job.call(ResourceId::new("etcd", "snapshot"), unpack, reason, Risk::None, limits::INSTALL);
     Some(Unpacked { artifact, job: job.done() })
 }
 
@@ -82,12 +79,12 @@ pub fn restore(
     let args = [("data_dir", data_dir.clone()), (TITLE, "put the unpacked backup in place".to_owned())];
     let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);
     let reason = Reason::Needed("a restore was requested".to_owned());
-    job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, FORMING);
+    job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, limits::START);
     files_with(&mut job, source, InitialState::Existing, Listeners::wanted(inventory));
     job.enabled(UNIT);
     job.reloaded_units(UNIT);
     let reason = Reason::Needed("to serve the restored data".to_owned());
-    job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, FORMING);
+    job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::START);
     let args = [
         ("etcdctl", format!("{CURRENT}/etcdctl")),
         ("port", inventory.etcd.client_port.to_string()),
@@ -101,7 +98,7 @@ pub fn restore(
     );
     let healthy = Procedure::new(HEALTHY, text, args);
     let reason = Reason::Needed("the other members copy the data from this one".to_owned());
-    job.wait(ResourceId::new("etcd", "member"), healthy, reason, FORMING);
+    job.wait(ResourceId::new("etcd", "member"), healthy, reason, limits::START);
     record_restored_cluster(&mut job);
     job.done()
 }
@@ -125,10 +122,10 @@ fn stop(job: &mut JobBuilder<'_, '_>) {
     if job.host().is_some_and(|observed| observed.runs(UNIT)) {
         let args = [("unit", UNIT.to_owned()), (TITLE, "end the process of etcd".to_owned())];
         let end = Procedure::new("etcd.end", include_str!("sh/end.sh"), args);
-        job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, FORMING);
+        job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, limits::START);
     }
     if job.host().is_some_and(|observed| matches!(observed.units.get(UNIT), Some(Some(_)))) {
-        job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, FORMING);
+        job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, limits::START);
     }
 }
 
@@ -137,7 +134,7 @@ pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
     if job.host().is_some_and(|observed| observed.recorded_cluster().is_none()) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
         let record = record_cluster(job.inventory(), job.host_name());
-        job.call(resource, record, Reason::Missing, Risk::None, FORMING);
+        job.call(resource, record, Reason::Missing, Risk::None, limits::START);
     }
 }
 
@@ -150,7 +147,7 @@ pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
     stop(job);
     if has_data {
         let resource = ResourceId::new("directory", &path);
-        job.step(resource, Action::SetAside { path }, reason(), Risk::Replace, FORMING);
+        job.step(resource, Action::SetAside { path }, reason(), Risk::Replace, limits::START);
     }
     for entry in [BOOTSTRAP, DISK, super::former_members::MEMBERS, CLUSTER_ID] {
         job.forget(entry, reason());

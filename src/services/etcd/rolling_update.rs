@@ -2,18 +2,18 @@
 //! after another.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::adoption;
 use super::assess;
 use super::config::{self, InitialState};
 use super::install::{directory, version_of};
-use super::jobs::{EtcdPlanner, FORMING, MOMENT, STAMP, addresses, formed_probe};
+use super::jobs::{EtcdPlanner, STAMP, addresses, formed_probe};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
@@ -23,8 +23,6 @@ use crate::shell::TITLE;
 
 /// The name of the procedure, which `effects` uses.
 pub(super) const RECORD_CLUSTER: &str = "etcd.record-cluster";
-
-const RESTART: Duration = Duration::from_secs(120);
 
 /// The name of the jobs that restart a member as the inventory describes it.
 pub(super) const ROLL: &str = "etcd.roll";
@@ -168,9 +166,9 @@ impl EtcdPlanner<'_, '_> {
         }
         settle_steps(&mut job, inventory, host, &records);
         let reason = Reason::Differs(why.to_owned());
-        job.unit(UNIT, change, &STAMP, reason, Risk::Restart, RESTART);
+        job.unit(UNIT, change, &STAMP, reason, Risk::Restart, limits::START);
         let reason = Reason::Needed("the next member waits until this one is healthy".to_owned());
-        job.wait(ResourceId::new("etcd", "member"), probe, reason, FORMING);
+        job.wait(ResourceId::new("etcd", "member"), probe, reason, limits::START);
         job.done()
     }
 
@@ -259,7 +257,7 @@ fn settle_records(job: &mut JobBuilder<'_, '_>, records: &Records) {
     }
     if job.host().is_some_and(|observed| !observed.manifest.contains_key(CLUSTER_ID)) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
-        job.call(resource, records.cluster.clone(), Reason::Missing, Risk::None, MOMENT);
+        job.call(resource, records.cluster.clone(), Reason::Missing, Risk::None, limits::QUICK);
     }
 }
 

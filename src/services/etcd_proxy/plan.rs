@@ -1,7 +1,6 @@
 //! The jobs of the proxies. They run after Docker is installed and before any replica, so `kuboard` adds them.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::files::{self, FOLDER, STAMP, UNIT, USER, files};
 use super::requests::ready;
@@ -10,6 +9,7 @@ use crate::facts::model::{Active, HostFacts, Observed};
 use crate::inventory::model::ExternalEtcd;
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::{recorded_key, stamp_key};
@@ -26,9 +26,6 @@ use crate::shell::{Procedure, TITLE};
 /// The name of the step that creates the Docker network.
 pub const CREATE: &str = "etcd-proxy.network";
 pub(super) const STAGE: &str = "etcd-proxy";
-const START: Duration = Duration::from_mins(1);
-/// HAProxy's first checks take 11 s at most.
-pub(super) const READY: Duration = Duration::from_secs(30);
 
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
@@ -51,7 +48,7 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
         ];
         let procedure = Procedure::new(CREATE, include_str!("network.sh"), args);
         let resource = ResourceId::new("network", NETWORK);
-        job.call(resource, procedure, Reason::Missing, Risk::None, START);
+        job.call(resource, procedure, Reason::Missing, Risk::None, limits::UNIT);
     }
     Some(job.done())
 }
@@ -98,7 +95,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         configure(&mut job, &files);
         if run(&mut job, is_new) || !job.host().is_some_and(reaches_etcd) {
             let reason = Reason::Needed("Kuboard stores its data there".to_owned());
-            job.wait(ResourceId::new("etcd", "health"), ready(), reason, READY);
+            job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
         }
         let started = job.done();
         builder.provide(Milestone::StoreReady, started.clone());
@@ -134,13 +131,13 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
         Some(state) if state.running == wanted && !network_is_new => return false,
         Some(state) if !network_is_new && can_reload(observed, &state.running) => {
             let reason = Reason::Needed("so that it uses its new files".to_owned());
-            job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, START);
+            job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, limits::UNIT);
             return true;
         }
         Some(_) => (Reason::Needed("so that it uses its new settings".to_owned()), Risk::Restart),
         None => (Reason::Needed("it does not run".to_owned()), Risk::None),
     };
-    job.unit(UNIT, UnitChange::Restart, &STAMP, reason, risk, START);
+    job.unit(UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::UNIT);
     true
 }
 

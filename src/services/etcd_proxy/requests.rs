@@ -1,12 +1,11 @@
 //! What to observe of the proxy on its host, and the wait for it.
 
-use std::time::Duration;
-
 use super::files::{CLIENT, CONFIGURATION, FOLDER, PLAIN, STAMP, UNIT, USER, member_name};
 use super::health;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::ports::ETCD_PROXY_HEALTH_PORT;
+use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{Procedure, Reader, TITLE};
 
@@ -31,11 +30,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     // It contains the private key, so its text never leaves the host.
     requests.files.insert(CLIENT.to_owned(), FileRequest::Hidden);
     let probe = procedure("etcd-proxy.probe");
-    requests.probes.push(Probe {
-        procedure: probe,
-        limit: Some(Duration::from_secs(2)),
-        parse: health::read,
-    });
+    requests.probes.push(Probe { procedure: probe, limit: Some(limits::ANSWER), parse: health::read });
 }
 
 /// The wait until the proxy reaches a healthy etcd member.

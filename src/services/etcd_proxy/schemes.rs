@@ -1,9 +1,10 @@
 //! The proxies while the members of a managed etcd turn TLS on or off.
 
 use super::files::{self, CONFIGURATION};
-use super::plan::{READY, STAGE, run};
+use super::plan::{STAGE, run};
 use super::requests::uses;
 use crate::facts::model::HostFacts;
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
 use crate::resource::{HostName, ResourceId};
@@ -60,7 +61,7 @@ pub(crate) fn await_member(
         let mut job = builder.job(&format!("etcd-proxy.uses-{member}"), STAGE, &host);
         job.after(after);
         let reason = Reason::Needed("the replica needs it while the next member restarts".to_owned());
-        job.wait(ResourceId::new("etcd", member), probe, reason, READY);
+        job.wait(ResourceId::new("etcd", member), probe, reason, limits::QUICK);
         last.push(job.done());
     }
     last

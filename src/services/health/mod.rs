@@ -10,12 +10,11 @@ mod probe;
 mod public_password;
 mod replica;
 
-use std::time::Duration;
-
 use crate::event::Cause;
 use crate::facts::Facts;
 use crate::facts::health::HealthFacts;
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Reason, Risk, Severity, Step};
 use crate::resource::{HostName, ResourceId};
@@ -29,8 +28,6 @@ pub(crate) use probe::requests;
 pub(crate) const STAGE: &str = "health";
 /// The name of all steps that repair or confirm a fault.
 const STEP: &str = "health.path";
-/// HAProxy needs 3 s to use a replica again, and a busy host may miss a few attempts.
-const LIMIT: Duration = Duration::from_secs(10);
 
 /// A fault that users notice, or that costs redundancy.
 pub(crate) struct Fault {
@@ -148,7 +145,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         };
         builder.stage(STAGE, "Health");
         let mut job = builder.job(&format!("health.{}", number + 1), STAGE, &host);
-        job.step(resource, action, Reason::Differs(reason), Risk::None, LIMIT);
+        job.step(resource, action, Reason::Differs(reason), Risk::None, limits::CHECK);
         job.done();
     }
 }

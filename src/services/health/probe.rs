@@ -1,7 +1,6 @@
 //! What to observe, and how to read it. The probe of the balancer adds HAProxy's view of the replicas.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use super::audit_table;
 use super::replica::targets;
@@ -9,11 +8,11 @@ use crate::facts::health::TableFault;
 use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::resource::HostName;
 use crate::services::{kuboard, load_balancer, questdb};
 use crate::shell::Procedure;
 
-const LIMIT: Option<Duration> = Some(Duration::from_secs(4));
 /// The units whose frozen processes no other probe explains.
 const WATCHED: [(Service, &str); 3] = [
     (Service::Questdb, questdb::UNIT),
@@ -44,11 +43,11 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         concat!(include_str!("../kuboard/process.sh"), include_str!("probe.sh")),
         args,
     );
-    requests.probes.push(Probe { procedure, limit: LIMIT, parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
     if inventory.audit_log().is_some_and(|log| log.host == *host)
         && let Some(procedure) = audit_table::test(inventory, "health.table")
     {
-        requests.probes.push(Probe { procedure, limit: LIMIT, parse: read_table });
+        requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_table });
     }
 }
 

@@ -1,12 +1,11 @@
 //! Warns if `admin` has the password from Kuboard's manual, as after a migration, an adoption or a reset.
 
-use std::time::Duration;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -40,7 +39,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     ];
     requests.probes.push(Probe {
         procedure: Procedure::new("health.password", include_str!("public_password.sh"), args),
-        limit: Some(Duration::from_secs(2)),
+        limit: Some(limits::ANSWER),
         parse: |output, facts| facts.capabilities.kuboard.has_public_password = output.contains("public"),
     });
 }

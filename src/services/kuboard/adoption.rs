@@ -2,12 +2,12 @@
 //! replaces them one after another.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
+use crate::limits;
 use crate::plan::adoption::ADOPTED;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -24,7 +24,6 @@ use crate::shell::{Procedure, TITLE};
 pub const ADOPT: &str = "kuboard.adopt";
 /// Every installation has this agent key unless its file existed before the first start.
 const PUBLIC_KEY: &str = "32b7d6572c6255211b4eec9009e4a816";
-const LIMIT: Duration = Duration::from_mins(1);
 
 /// Settings of the manual with values that are replaced, or that only the first start reads.
 const REPLACED_SETTINGS: [&str; 4] = [
@@ -151,7 +150,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     ];
     let adopt = Procedure::new(ADOPT, concat!(include_str!("manual_key.sh"), include_str!("adopt.sh")), args);
     let reason = Reason::Needed("a user created it".to_owned());
-    job.call(ResourceId::new("container", CONTAINER), adopt, reason, Risk::Replace, LIMIT);
+    job.call(ResourceId::new("container", CONTAINER), adopt, reason, Risk::Replace, limits::UNIT);
     if has_key_file {
         job.record(&file_entry(&key_file), ADOPTED);
     }

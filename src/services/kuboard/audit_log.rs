@@ -1,11 +1,10 @@
 //! Kuboard's need for QuestDB. A running replica keeps working without it. Whether a replica can start without it is not known, so a
 //! stopped one is started, but a working one is not stopped. Kuboard creates its table only when it starts.
 
-use std::time::Duration;
-
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
@@ -99,13 +98,7 @@ pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
             (TITLE, "check that Kuboard creates its audit table".to_owned()),
         ];
         let check = Procedure::new(TABLE, include_str!("audit_table.sh"), args);
-        job.call(
-            ResourceId::new("questdb", "table"),
-            check,
-            Reason::Missing,
-            Risk::None,
-            Duration::from_mins(1),
-        );
+        job.call(ResourceId::new("questdb", "table"), check, Reason::Missing, Risk::None, limits::UNIT);
     } else if exists {
         job.forget(NO_TABLE, Reason::Needed("the table exists".to_owned()));
     }

@@ -1,7 +1,5 @@
 //! Docker on a Kuboard host: installed, new enough, running, and with the image.
 
-use std::time::Duration;
-
 use super::docker_archive;
 use super::state::is_in_use;
 use crate::codes::KUBOARD_NO_DIGEST;
@@ -12,6 +10,7 @@ use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
 use crate::inventory::sources::CN_IMAGE;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
@@ -22,8 +21,6 @@ use crate::shell::Procedure;
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
 pub(super) const IMAGE_JOB: &str = "kuboard.image";
-const START: Duration = Duration::from_mins(2);
-const IMAGE: Duration = Duration::from_mins(30);
 
 /// The cause for a Docker that is older than 20.10.10.
 pub(super) fn too_old(text: &str) -> Cause {
@@ -142,7 +139,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
         let reason = Reason::Needed("Kuboard runs in a container".to_owned());
         // Without the link to its client, a running Docker looks stopped. A stamp would then hide that it runs old programs.
         let stamp = if uses_archive && !is_active { &docker_archive::STAMP[..] } else { &[] };
-        job.unit(DOCKER_UNIT, UnitChange::Start, stamp, reason, Risk::None, START);
+        job.unit(DOCKER_UNIT, UnitChange::Start, stamp, reason, Risk::None, limits::START);
     }
     // If the replica serves, the rolling update restarts Docker instead.
     if is_down {
@@ -202,7 +199,7 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     };
     let action = Action::Image { image: image.clone(), source };
     let reason = if served && docker_was_stopped { unknown_state() } else { Reason::Missing };
-    job.step(ResourceId::new("image", image), action, reason, Risk::None, IMAGE);
+    job.step(ResourceId::new("image", image), action, reason, Risk::None, limits::DATA);
     job.done()
 }
 

@@ -1,8 +1,6 @@
 //! Docker from its static archive, for hosts whose distribution has no usable one. It has its own containerd, and adds only the
 //! client to the PATH.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use super::docker::MIN_VERSION;
@@ -17,6 +15,7 @@ use crate::inventory::Inventory;
 use crate::inventory::model::Packages;
 use crate::inventory::release::{NoDigest, docker_artifact, kept_docker_artifacts};
 use crate::language::{choose, tr};
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::stamp_key;
@@ -38,7 +37,6 @@ const CONFIGURATION: &str = "/opt/kuboard-ha/docker/containerd.toml";
 pub(super) const STAMP: [&str; 3] = [UNIT_FILE, CONTAINERD_FILE, CONFIGURATION];
 /// It fixes CVE-2026-41567 and CVE-2026-41568: <https://github.com/docker/docs/pull/25088>.
 const OLDEST_SAFE: ProgramVersion = ProgramVersion(29, 5, 1);
-const RESTART: Duration = Duration::from_mins(3);
 
 /// Adds what to observe.
 pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
@@ -217,7 +215,7 @@ pub(super) fn restart(job: &mut JobBuilder<'_, '_>, risk: Risk) -> bool {
     let is_needed = job.host().is_some_and(|observed| is_outdated(job.inventory(), observed));
     if is_needed {
         let reason = Reason::Needed("so that it uses its new programs".to_owned());
-        job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, RESTART);
+        job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::READY);
     }
     is_needed
 }

@@ -1,13 +1,12 @@
 //! The unit that keeps a replica from etcd members that cannot serve it. The TCP setting of the container does not replace this unit: it
 //! detects neither a frozen member nor one without its peers.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::facts::model::{Active, Observed};
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::stamp_key;
@@ -26,7 +25,6 @@ pub(super) const SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
 /// Exists while the watch cannot insert its rule, with the error.
 pub(crate) const ERROR_FILE: &str = "/run/kuboard-etcd-watch.error";
 const STAMP: [&str; 2] = [SCRIPT, UNIT_FILE];
-const LIMIT: Duration = Duration::from_secs(30);
 
 pub(super) fn requests(requests: &mut FactRequests) {
     requests.files.extend(STAMP.map(|path| (path.to_owned(), FileRequest::default())));
@@ -100,13 +98,20 @@ fn start(job: &mut JobBuilder<'_, '_>) {
         Some(_) => (UnitChange::Restart, "so that it uses its new settings"),
         None => (UnitChange::Start, "Kuboard does not notice a silent etcd member"),
     };
-    job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, LIMIT);
+    job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
     let why = "the replica has only one address of etcd";
     if job.host().is_some_and(|observed| observed.own_text(UNIT_FILE).is_some()) {
-        job.unit(UNIT, UnitChange::DisableNow, &[], Reason::Needed(why.to_owned()), Risk::None, LIMIT);
+        job.unit(
+            UNIT,
+            UnitChange::DisableNow,
+            &[],
+            Reason::Needed(why.to_owned()),
+            Risk::None,
+            limits::QUICK,
+        );
     }
     for path in STAMP {
         job.no_file(path, why);

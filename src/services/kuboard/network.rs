@@ -1,19 +1,16 @@
 //! Moves a replica from Docker's default bridge to its own network. A firewall may admit only the old one, so a test comes first.
 
-use std::time::Duration;
-
 use super::plan::STAGE;
 use crate::facts::HostFacts;
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk};
 use crate::resource::{HostName, ResourceId};
 use crate::services::access::networks::{REFUSED, is_on_default_bridge, why_default_bridge};
 use crate::services::common::names::{PROXY_BRIDGE, PROXY_PREFIX, proxy_network};
 use crate::shell::{Procedure, TITLE};
-
-const LIMIT: Duration = Duration::from_mins(2);
 
 /// Whether the next container of the replica leaves the default bridge.
 pub(super) fn moves(inventory: &Inventory, observed: &HostFacts) -> bool {
@@ -59,7 +56,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
     let mut job = builder.job(procedure.name, STAGE, host);
     job.after([&created]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
     let reason = Reason::Needed("a firewall may admit only Docker's default bridge".to_owned());
-    job.call(ResourceId::new("kuboard", "network"), procedure, reason, Risk::None, LIMIT);
+    job.call(ResourceId::new("kuboard", "network"), procedure, reason, Risk::None, limits::START);
     let tested = job.done();
 
     let passed = Procedure::new(

@@ -1,9 +1,8 @@
 //! The jobs that bring one replica to the state in the inventory.
 
-use std::time::Duration;
-
 use crate::facts::model::{HostFacts, System};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::recorded_key;
@@ -30,15 +29,8 @@ use crate::shell::{Procedure, TITLE};
 
 pub(super) const READY_JOB: &str = "kuboard.ready";
 
-const RUN: Duration = Duration::from_mins(2);
-/// The image's entrypoint sleeps for 18 s, and a first start takes longer.
-const READY: Duration = Duration::from_mins(5);
-
 /// The procedure that stops the replica.
 pub const STOP: &str = "kuboard.stop";
-
-/// How long a container that has worked may take to recover. Its server starts within 20 s, and tests etcd every 15 s.
-const RECOVERY: Duration = Duration::from_secs(50);
 
 /// Whether its host can connect to every etcd member.
 fn reaches_etcd(observed: &HostFacts) -> bool {
@@ -116,7 +108,12 @@ pub fn deploy(
         let mut job = builder.job("kuboard.keys", STAGE, host);
         after_etcd(job.after([&started]));
         let reason = Reason::Needed("a second new replica would write them too".to_owned());
-        job.wait(ResourceId::new("kuboard", "keys"), keys(inventory, host, &shared.members), reason, READY);
+        job.wait(
+            ResourceId::new("kuboard", "keys"),
+            keys(inventory, host, &shared.members),
+            reason,
+            limits::READY,
+        );
         started = job.done();
     }
     let mut job = builder.job(READY_JOB, STAGE, host);
@@ -179,7 +176,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
             ResourceId::new("kuboard", "replica"),
             probe,
             reason,
-            if recovers { RECOVERY } else { READY },
+            if recovers { limits::RECOVERY } else { limits::READY },
         );
     }
     job.record(SERVED, "yes");
@@ -215,7 +212,7 @@ fn start_container(
     }
     if created {
         let start = Action::Container { spec, change: ContainerChange::Start };
-        job.step(resource, start, Reason::Missing, Risk::None, RUN);
+        job.step(resource, start, Reason::Missing, Risk::None, limits::START);
         return true;
     }
     if docker_was_stopped {
@@ -223,7 +220,7 @@ fn start_container(
     }
     let reason = if served && docker_was_stopped { docker::unknown_state() } else { reason };
     let run = Action::Container { spec, change: ContainerChange::Run };
-    job.step(resource, run, reason, risk, RUN);
+    job.step(resource, run, reason, risk, limits::START);
     true
 }
 
@@ -248,7 +245,7 @@ fn prepare(
     if created {
         let create =
             Action::Container { spec: spec(inventory, host, job.host()), change: ContainerChange::Create };
-        job.step(ResourceId::new("container", CONTAINER), create, Reason::Missing, Risk::None, RUN);
+        job.step(ResourceId::new("container", CONTAINER), create, Reason::Missing, Risk::None, limits::START);
     }
     (job.done(), created)
 }
@@ -341,7 +338,7 @@ pub fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> 
         let text = "docker stop -t 1 \"$container\" >/dev/null";
         let reason = Reason::Needed("it must not write while its data is replaced".to_owned());
         let resource = ResourceId::new("container", CONTAINER);
-        job.call(resource, Procedure::new(STOP, text, args), reason, Risk::Restart, RUN);
+        job.call(resource, Procedure::new(STOP, text, args), reason, Risk::Restart, limits::START);
     }
     job.done()
 }

@@ -1,12 +1,11 @@
 //! What to observe of a replica on its host, and the waits for a replica.
 
-use std::time::Duration;
-
 use crate::facts::probe::docker_settings;
 use crate::facts::requests::{DockerRequest, FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::limits;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::common::usage::login_type;
@@ -51,7 +50,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     args.insert("processes", PROCESSES.to_owned());
     let text = concat!(include_str!("login.sh"), include_str!("connected.sh"), include_str!("probe.sh"));
     let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
     let manual = concat!(include_str!("manual_key.sh"), include_str!("probe_manual.sh"));
     let plain = kuboard.env.iter().filter(|(_, value)| matches!(value, EnvValue::Text(_)));
     let args = [
@@ -61,7 +60,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         ("key", SecretId::AGENT_KEY.to_owned()),
     ];
     let procedure = Procedure::new("kuboard.manual", manual, args);
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read_manual });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_manual });
 }
 
 /// The wait until a replica works: its host can connect to etcd (`members`) and QuestDB, both its ports answer, and users can log in.

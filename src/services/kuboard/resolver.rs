@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 use url::Url;
 
@@ -16,6 +15,7 @@ use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
 use crate::language::tr;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Reason, Severity};
 use crate::resource::HostName;
@@ -211,11 +211,7 @@ pub(super) fn probe(inventory: &Inventory) -> Probe {
         ("processes", PROCESSES.to_owned()),
     ];
     let text = concat!(include_str!("process.sh"), include_str!("resolver.sh"));
-    Probe {
-        procedure: Procedure::new("kuboard.names", text, args),
-        limit: Some(Duration::from_secs(2)),
-        parse: read,
-    }
+    Probe { procedure: Procedure::new("kuboard.names", text, args), limit: Some(limits::ANSWER), parse: read }
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

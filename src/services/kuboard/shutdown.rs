@@ -1,7 +1,5 @@
 //! Kuboard's part of `down`: stops the replica for good, and removes its container, its images and the Docker from the archive.
 
-use std::time::Duration;
-
 use super::docker_archive::{self, CLIENT, CONTAINERD_UNIT, HOME, STAMP, UNIT_FILE};
 use super::names::{CONTAINER, DOCKER_UNIT, ENV_FILE};
 use super::replica::STOP;
@@ -9,6 +7,7 @@ use crate::facts::manifest::{DOCKER_ROOT, file_entry};
 use crate::facts::model::{ContainerFact, Docker, HostFacts, Observed};
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, UnitChange};
 use crate::resource::ResourceId;
@@ -17,7 +16,6 @@ use crate::shell::{Procedure, TITLE};
 
 const REMOVE: &str = "kuboard.remove";
 const REMOVE_DOCKER: &str = "kuboard.remove-docker";
-const LIMIT: Duration = Duration::from_mins(5);
 
 /// Adds Docker and the replica's container to what is observed.
 pub(crate) fn docker_requests(inventory: &Inventory, requests: &mut FactRequests) {
@@ -46,7 +44,7 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
     };
     if job.host().is_some_and(is_stopped) {
         let reason = Reason::Needed("its next start would start the replica too".to_owned());
-        job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, LIMIT);
+        job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, limits::READY);
     }
 }
 
@@ -61,7 +59,7 @@ pub(crate) fn shut_down(job: &mut JobBuilder<'_, '_>, was_stopped: bool) {
     let args = [("container", CONTAINER.to_owned()), (TITLE, "stop the replica".to_owned())];
     let procedure = Procedure::new(STOP, include_str!("shut_down.sh"), args);
     let reason = Reason::Needed("it writes to etcd and QuestDB".to_owned());
-    job.call(ResourceId::new("container", CONTAINER), procedure, reason, Risk::Replace, LIMIT);
+    job.call(ResourceId::new("container", CONTAINER), procedure, reason, Risk::Replace, limits::READY);
 }
 
 /// Adds the steps that remove the container, its network and the images that kuboard-ha has pulled or loaded. `was_removed` says that an
@@ -80,11 +78,11 @@ pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
             (TITLE, "remove the replica and its image".to_owned()),
         ];
         let procedure = Procedure::new(REMOVE, include_str!("remove.sh"), args);
-        job.call(ResourceId::new("container", CONTAINER), procedure, reason(), Risk::Replace, LIMIT);
+        job.call(ResourceId::new("container", CONTAINER), procedure, reason(), Risk::Replace, limits::READY);
     }
     if has_files {
         let remove = Action::Remove { path: ENV_FILE.to_owned() };
-        job.step(ResourceId::new("file", ENV_FILE), remove, reason(), Risk::Replace, LIMIT);
+        job.step(ResourceId::new("file", ENV_FILE), remove, reason(), Risk::Replace, limits::READY);
     }
 }
 
@@ -128,7 +126,7 @@ pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
         (TITLE, format!("remove the Docker that kuboard-ha installed{data}")),
     ];
     let procedure = Procedure::new(REMOVE_DOCKER, include_str!("remove_docker.sh"), args);
-    job.call(ResourceId::new("unit", DOCKER_UNIT), procedure, reason(), Risk::Replace, LIMIT);
+    job.call(ResourceId::new("unit", DOCKER_UNIT), procedure, reason(), Risk::Replace, limits::READY);
 }
 
 pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {

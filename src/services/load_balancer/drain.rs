@@ -2,8 +2,6 @@
 //! balancer records a drain in its manifest, so that `status` shows it. A drain ends with the run at the latest; `up` ends one whose shell
 //! was killed.
 
-use std::time::Duration;
-
 use super::requests::{hex, uses_replica};
 use super::rollout::{STAGE, await_answer};
 use super::{ALONE, HAPROXY, HEALTH_PORT, KEEPALIVED, address, files};
@@ -11,6 +9,7 @@ use crate::facts::health::BalancerVerdict;
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
@@ -19,7 +18,6 @@ use crate::shell::{Procedure, TITLE};
 
 const DRAIN: &str = "balancer.drain";
 const END: &str = "balancer.end-drain";
-const LIMIT: Duration = Duration::from_mins(1);
 
 /// The replicas that a balancer has recorded as drained.
 pub(crate) fn drained(observed: &HostFacts) -> Vec<HostName> {
@@ -123,7 +121,7 @@ impl Drain<'_> {
         let procedure =
             Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
         let reason = Reason::Needed("the others get its requests".to_owned());
-        job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * LIMIT);
+        job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * limits::UNIT);
     }
 }
 
@@ -158,7 +156,7 @@ fn left_behind(replica: &HostName) -> Reason {
 }
 
 fn end(job: &mut JobBuilder<'_, '_>, replica: &HostName, reason: Reason) {
-    job.call(ResourceId::new("drain", replica), ending(replica, true), reason, Risk::None, LIMIT);
+    job.call(ResourceId::new("drain", replica), ending(replica, true), reason, Risk::None, limits::UNIT);
 }
 
 /// The end of a drain. Unless it is `at_once`, the replica must first pass HAProxy's checks.
@@ -184,14 +182,14 @@ pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, 
     let stamp = files::keepalived_stamp(inventory);
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     let reason = Reason::Needed("a standby takes the address".to_owned());
-    job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason.clone(), Risk::Restart, LIMIT);
+    job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason.clone(), Risk::Restart, limits::UNIT);
     let args = [
         ("address", balancer.address.to_string()),
         ("hex", hex(balancer.address)),
         (TITLE, format!("this host releases {}", balancer.address)),
     ];
     let released = Procedure::new(ALONE, include_str!("alone.sh"), args);
-    job.wait(ResourceId::new("vip", balancer.address), released, reason, LIMIT);
+    job.wait(ResourceId::new("vip", balancer.address), released, reason, limits::UNIT);
     let released = job.done();
     await_answer(builder, balancer, host, &[released]);
 }
@@ -232,7 +230,7 @@ pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
                 ResourceId::new("drain", host),
                 uses_replica("balancer.uses-replica", inventory, host),
                 reason,
-                LIMIT,
+                limits::UNIT,
             );
         }
         if drained(observed).contains(host) {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use crate::facts::health::BalancerVerdict;
 use crate::facts::model::{HostFacts, Observed};
@@ -10,6 +9,7 @@ use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::service::{Advert, BalancerFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::names::VERDICT_FILES;
 use crate::shell::{Procedure, TITLE};
@@ -86,7 +86,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             ("files", VERDICT_FILES.to_owned()),
         ],
     );
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
 }
 
 /// The wait until HAProxy sends requests to a replica.

@@ -2,10 +2,10 @@
 //! after another, and the holder of the address last.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::facts::model::{Active, Observed};
 use crate::inventory::model::LoadBalancer;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::effects::stamp_key;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
@@ -27,9 +27,6 @@ use super::{
 };
 
 pub(super) const STAGE: &str = "balancer";
-const UNIT: Duration = Duration::from_mins(1);
-const WAIT: Duration = Duration::from_secs(30);
-const ADDRESS: Duration = Duration::from_secs(45);
 
 /// Adds the jobs for all reachable balancer hosts.
 pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
@@ -164,7 +161,7 @@ fn unused(job: &mut JobBuilder<'_, '_>, unit: &str, configuration: &str) {
         return;
     }
     let reason = Reason::Needed("the inventory no longer needs it".to_owned());
-    job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Restart, UNIT);
+    job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Restart, limits::UNIT);
     job.no_file(configuration, "the inventory no longer needs it");
 }
 
@@ -206,7 +203,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
             [("health", HEALTH_PORT.to_string()), ("digest", digest), (TITLE, "HAProxy answers".to_owned())];
         let probe = Procedure::new(LIVE, include_str!("live.sh"), args);
         let reason = Reason::Needed("only a balancer that answers can hold the address".to_owned());
-        job.wait(ResourceId::new("unit", HAPROXY), probe, reason, WAIT);
+        job.wait(ResourceId::new("unit", HAPROXY), probe, reason, limits::QUICK);
     }
     Ok(())
 }
@@ -264,7 +261,7 @@ fn run(
         _ => (UnitChange::Restart, Reason::Differs("does not run".to_owned()), Risk::None),
     };
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
-    job.unit(unit, change, &stamp, reason, risk, UNIT);
+    job.unit(unit, change, &stamp, reason, risk, limits::UNIT);
     true
 }
 
@@ -285,7 +282,7 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
         ];
         let probe = Procedure::new(ALONE, include_str!("alone.sh"), args);
         let reason = Reason::Differs(format!("{} also holds it", holders[0]));
-        job.wait(ResourceId::new("vip", balancer.address), probe, reason, WAIT);
+        job.wait(ResourceId::new("vip", balancer.address), probe, reason, limits::QUICK);
         job.done();
     }
     let refusal_expected = strict_audit::is_refusal_expected(builder);
@@ -346,7 +343,7 @@ pub(super) fn await_answer(
     let text = concat!(include_str!("at_address.sh"), include_str!("answers.sh"));
     let probe = super::causes::no_answer(balancer.address).explains(Procedure::new(ANSWERS, text, args));
     let reason = Reason::Needed(reason.to_owned());
-    job.wait(ResourceId::new("vip", balancer.address), probe, reason, ADDRESS);
+    job.wait(ResourceId::new("vip", balancer.address), probe, reason, limits::UNIT);
     job.done()
 }
 
@@ -357,7 +354,7 @@ fn restart_keepalived(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, ho
         let stamp = files::keepalived_stamp(job.inventory());
         let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
         let reason = Reason::Differs(format!("no host holds {}", balancer.address));
-        job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason, Risk::None, UNIT);
+        job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason, Risk::None, limits::UNIT);
     }
     job.done()
 }

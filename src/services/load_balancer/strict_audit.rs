@@ -1,7 +1,5 @@
 //! `kuboard.audit: strict`: HAProxy checks QuestDB's health page and refuses all requests while QuestDB is down.
 
-use std::time::Duration;
-
 use minijinja::Value;
 use minijinja::value::Serde;
 use serde::Serialize;
@@ -9,6 +7,7 @@ use serde::Serialize;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_HEALTH_PORT;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Severity};
 use crate::resource::ResourceId;
@@ -21,7 +20,6 @@ use super::files::{HAPROXY_CFG, bracketed};
 const HEALTH_PAGE: &str = "balancer.audit-log";
 const ACCEPTS: &str = r#"tcp_open "$address" "$port" ||
 	fail "QuestDB on $log ($address:$port) accepts no connection from this host. Is it down, or does a firewall block the port?""#;
-const WAIT: Duration = Duration::from_secs(30);
 
 /// What HAProxy's template needs.
 #[derive(Serialize)]
@@ -88,7 +86,7 @@ pub(super) fn prepare(job: &mut JobBuilder<'_, '_>) {
     ];
     let probe = Procedure::new(HEALTH_PAGE, ACCEPTS, args);
     let reason = Reason::Needed("without it, HAProxy refuses all requests".to_owned());
-    job.wait(ResourceId::new("questdb", "health page"), probe, reason, WAIT);
+    job.wait(ResourceId::new("questdb", "health page"), probe, reason, limits::QUICK);
 }
 
 /// The jobs after which no HAProxy checks the health page any more. QuestDB closes the page after them, so that HAProxy refuses no request.

@@ -1,13 +1,13 @@
 //! The jobs of the metrics proxies. They wait for no service, so that an address loses its access even if a rolling update fails.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use super::PROXY;
 use super::files::{HOME, STAMP, UNIT, USER, files};
 use crate::facts::model::{Active, Observed};
 use crate::inventory::Service;
 use crate::inventory::model::Packages;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
@@ -17,7 +17,6 @@ use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, PROXY_INSTALL_JOB};
 use crate::shell::{Procedure, TITLE};
 
 const STAGE: &str = "monitoring";
-const LIMIT: Duration = Duration::from_mins(1);
 
 /// Adds the jobs that start the proxy on hosts with metrics, and remove it from the others.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
@@ -63,7 +62,7 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
     job.reloaded_units(UNIT);
     if restart(&mut job) {
         let reason = Reason::Needed("Prometheus reads the metrics there".to_owned());
-        job.wait(ResourceId::new("monitoring", "proxy"), answers(listen), reason, LIMIT);
+        job.wait(ResourceId::new("monitoring", "proxy"), answers(listen), reason, limits::UNIT);
     }
     job.done();
 }
@@ -79,7 +78,7 @@ fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
         Some(_) => ("so that it uses its new settings", Risk::Restart),
         None => ("it does not run", Risk::None),
     };
-    job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Needed(why.to_owned()), risk, LIMIT);
+    job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Needed(why.to_owned()), risk, limits::UNIT);
     true
 }
 
@@ -104,6 +103,6 @@ fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
         Role { name: PROXY, stage: STAGE, units: &[UNIT], container: None, files: &files, entry: None };
     let procedure = role.procedure(format!("stop and remove {PROXY}"), &[]);
     let reason = Reason::Needed("the inventory no longer publishes metrics of this host".to_owned());
-    job.call(ResourceId::new("service", STAGE), procedure, reason, Risk::Restart, LIMIT);
+    job.call(ResourceId::new("service", STAGE), procedure, reason, Risk::Restart, limits::UNIT);
     job.done();
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use super::evidence::lacks_service;
 use super::path::interface_of;
@@ -13,6 +12,7 @@ use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
+use crate::limits;
 use crate::resource::HostName;
 use crate::shell::Procedure;
 
@@ -44,7 +44,7 @@ pub(super) fn probe(inventory: &Inventory, host: &HostName) -> Option<Probe> {
     let targets: Vec<String> =
         servers.iter().map(|(server, port)| format!("{}={port}", inventory.address(server))).collect();
     let procedure = Procedure::new("network.mtu", LARGE_PACKETS, [("large_targets", targets.join(" "))]);
-    Some(Probe { procedure, limit: Some(Duration::from_secs(4)), parse: read })
+    Some(Probe { procedure, limit: Some(limits::PROBE), parse: read })
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

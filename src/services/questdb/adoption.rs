@@ -1,9 +1,8 @@
 //! Takes over a QuestDB that a user started with `questdb.sh` from Kuboard's manual. It keeps running until the unit is ready to start.
 //! Its data is copied and stays where it was.
 
-use std::time::Duration;
-
 use crate::inventory::model::Questdb;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
@@ -15,7 +14,6 @@ use crate::shell::{Procedure, TITLE};
 
 /// The name of the step that copies the data.
 pub const COPY: &str = "questdb.copy-data";
-const LIMIT: Duration = Duration::from_mins(60);
 
 /// The host with a QuestDB that a user started. Reports why it cannot be taken over.
 pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
@@ -74,7 +72,7 @@ pub(super) fn copy_data(job: &mut JobBuilder<'_, '_>, questdb: &Questdb) {
     ];
     let copy = Procedure::new(COPY, concat!(include_str!("manual.sh"), include_str!("copy_data.sh")), args);
     let reason = Reason::Needed("the data stays in its old place too".to_owned());
-    job.call(ResourceId::new("directory", &questdb.data_dir), copy, reason, Risk::Restart, LIMIT);
+    job.call(ResourceId::new("directory", &questdb.data_dir), copy, reason, Risk::Restart, limits::COPY);
 }
 
 /// Removes the record of the adoption after the start of the unit.

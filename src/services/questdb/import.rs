@@ -1,16 +1,12 @@
 //! Takes an audit log from elsewhere, before QuestDB starts for the first time.
 
-use std::time::Duration;
-
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{Artifact, ResourceId};
 use crate::services::questdb::names::{CLAIMED, SERVED};
 use crate::services::questdb::plan::{STAGE, prepare};
 use crate::shell::{Procedure, TITLE};
-
-/// Audit logs have no limit, so this suits 100 GiB.
-const IMPORT: Duration = Duration::from_hours(1);
 
 /// Adds the job that puts the database in this archive into QuestDB's data directory. Existing data stays.
 pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobId> {
@@ -39,7 +35,7 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
     ];
     let import = Procedure::new("questdb.import", include_str!("import.sh"), args);
     let reason = Reason::Needed("QuestDB continues it".to_owned());
-    job.call(ResourceId::new("questdb", "data"), import, reason, Risk::None, IMPORT);
+    job.call(ResourceId::new("questdb", "data"), import, reason, Risk::None, limits::COPY);
     job.record(CLAIMED, &questdb.data_dir);
     Some(job.done())
 }

@@ -1,13 +1,12 @@
 //! QuestDB's jobs: password, release, settings and start.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::facts::model::{Active, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::inventory::ports::{QUESTDB_HEALTH_PORT, QUESTDB_PORT, metrics_source};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::stamp_key;
@@ -30,11 +29,6 @@ use crate::template;
 
 /// The stage of QuestDB's jobs.
 pub const STAGE: &str = "questdb";
-const START: Duration = Duration::from_secs(90);
-/// Enough for a busy host with a slow disk.
-const READY: Duration = Duration::from_mins(3);
-/// For a process that runs already.
-const RECOVERY: Duration = Duration::from_secs(50);
 
 /// The folder in the data directory where QuestDB saves its data for a backup.
 pub const BACKUP_FOLDER: &str = "backup";
@@ -203,7 +197,12 @@ fn start(
         && (changed || !answers)
     {
         let reason = Reason::Needed("it must accept a login and answer a query".to_owned());
-        job.wait(ResourceId::new("questdb", "login"), probe, reason, if changed { READY } else { RECOVERY });
+        job.wait(
+            ResourceId::new("questdb", "login"),
+            probe,
+            reason,
+            if changed { limits::READY } else { limits::RECOVERY },
+        );
     }
     job.record(SERVED, &questdb.data_dir);
     adoption::finish(&mut job);
@@ -213,9 +212,9 @@ fn start(
 /// Sets aside the files of a failed first start.
 fn discard_failed_start(job: &mut JobBuilder<'_, '_>, data_dir: &str) {
     let reason = Reason::Needed("its first start failed and stored nothing".to_owned());
-    job.unit(UNIT, UnitChange::Stop, &[], reason.clone(), Risk::None, START);
+    job.unit(UNIT, UnitChange::Stop, &[], reason.clone(), Risk::None, limits::START);
     let aside = Action::SetAside { path: data_dir.to_owned() };
-    job.step(ResourceId::new("directory", data_dir), aside, reason, Risk::None, START);
+    job.step(ResourceId::new("directory", data_dir), aside, reason, Risk::None, limits::START);
 }
 
 /// Adds the step that starts QuestDB, or restarts it if its files have changed since its start; returns whether one is needed. Starting
@@ -247,7 +246,7 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
     } else {
         (reason, risk)
     };
-    job.unit(UNIT, change, &STAMP, reason, risk, START);
+    job.unit(UNIT, change, &STAMP, reason, risk, limits::START);
     true
 }
 

@@ -1,12 +1,11 @@
 //! What to observe of QuestDB on its host, and the wait for QuestDB.
 
-use std::time::Duration;
-
 use crate::event::Cause;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::model::QuestdbFlavour;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::limits;
 use crate::resource::{Arch, HostName};
 use crate::secret::SecretId;
 use crate::services::questdb::names::{
@@ -42,9 +41,9 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.sysctls.extend(SYSCTLS.iter().map(|(name, _)| (*name).to_owned()));
     let args = [(UNLESS, ENV_FILE.to_owned())];
     let procedure = Procedure::new("questdb.manual", include_str!("probe_manual.sh"), args);
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read_manual });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_manual });
     if let Some(procedure) = probe(inventory, "questdb.probe", include_str!("probe.sh")) {
-        requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read });
+        requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
     }
 }
 

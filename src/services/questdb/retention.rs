@@ -1,7 +1,5 @@
 //! `questdb.retention`: a timer deletes old audit records. It reads the days from the manifest, which has only confirmed ones.
 
-use std::time::Duration;
-
 use minijinja::context;
 
 use crate::facts::health::TableFault;
@@ -9,6 +7,7 @@ use crate::facts::later::AuditRecords;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder, Rest};
 use crate::plan::diff::FileWanted;
 use crate::plan::goal::Goal;
@@ -31,7 +30,6 @@ const ENTRY: &str = "questdb retention";
 const SCRIPT: &str = "/opt/kuboard-ha/questdb/retention";
 const FILES: [&str; 3] = [SCRIPT, RETENTION.file, RETENTION_TIMER.file];
 const UNITS: [&str; 2] = [RETENTION.name, RETENTION_TIMER.name];
-const LIMIT: Duration = Duration::from_mins(6);
 
 fn procedure(inventory: &Inventory, mode: &str) -> Option<Procedure> {
     let days = inventory.audit_retention()?;
@@ -47,7 +45,7 @@ fn procedure(inventory: &Inventory, mode: &str) -> Option<Procedure> {
 
 pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     let Some(procedure) = procedure(inventory, "count") else { return };
-    requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(5)), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
     requests.files.extend(FILES.map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.extend(UNITS.map(|unit| (unit.to_owned(), Vec::new())));
 }
@@ -87,8 +85,8 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
     let mut job = builder.job(NAME, STAGE, &questdb.host);
     if let Some(ready) = ready(inventory).filter(|_| database.login != Observed::Known(true)) {
         let reason = Reason::Needed("only QuestDB can delete records".to_owned());
-        job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, LIMIT);
-        job.wait(ResourceId::new("questdb", "login"), ready, reason, LIMIT);
+        job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, limits::INSTALL);
+        job.wait(ResourceId::new("questdb", "login"), ready, reason, limits::INSTALL);
     }
     shorten(&mut job, days);
     job.record(ENTRY, &days.to_string());
@@ -132,7 +130,7 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize) {
         _ => "now all older ones, which could not be counted".to_owned(),
     };
     let reason = Reason::Needed(format!("{now}, then more every day"));
-    job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::Replace, LIMIT);
+    job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::Replace, limits::INSTALL);
 }
 
 /// Reports a table that cannot have a retention, with this severity, or else a failure of the timer.
@@ -170,7 +168,7 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>) {
             let reason = Reason::Needed("the inventory has no retention for this host".to_owned());
             builder.stage(STAGE, "QuestDB");
             let mut job = builder.job("questdb.no-retention", STAGE, host);
-            job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::None, LIMIT);
+            job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::None, limits::INSTALL);
             job.done();
         }
     }

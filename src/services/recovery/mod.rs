@@ -4,7 +4,6 @@
 mod drop_in;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use minijinja::context;
 
@@ -13,6 +12,7 @@ use crate::facts::model::{Facts, FileFact, FileState, HostFacts, Observed};
 use crate::facts::probe::paths;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
@@ -34,7 +34,6 @@ const SCRIPT: &str = "/etc/kuboard-ha-disks.sh";
 /// All clusters on a host write the same ones.
 pub(crate) const SHARED_FILES: [&str; 2] = [SCRIPT, UNIT_FILE];
 const APPLY: &str = "recovery.apply";
-const MOMENT: Duration = Duration::from_secs(30);
 
 /// The units that the roles of a host may need.
 fn possible_units(inventory: &Inventory, host: &HostName) -> Vec<Unit> {
@@ -122,7 +121,7 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
     }
     for path in left {
         let reason = Reason::Differs("the host no longer runs this service".to_owned());
-        job.step(ResourceId::new("file", &path), Action::Remove { path }, reason, Risk::None, MOMENT);
+        job.step(ResourceId::new("file", &path), Action::Remove { path }, reason, Risk::None, limits::QUICK);
     }
     if !job.is_empty() || is_unread || is_disabled {
         let first_for: Vec<&str> = used.iter().filter(|_| is_first).map(|unit| unit.name).collect();
@@ -147,7 +146,7 @@ pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) 
     if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
         let adopt = Action::Adopt { path: path.to_owned() };
         let reason = Reason::Needed("the manifest does not list it".to_owned());
-        job.step(ResourceId::new("file", path), adopt, reason, Risk::None, MOMENT);
+        job.step(ResourceId::new("file", path), adopt, reason, Risk::None, limits::QUICK);
     }
     job.file(FileWanted::new(path, 0o644, content));
 }
@@ -174,7 +173,13 @@ fn apply(job: &mut JobBuilder<'_, '_>, unit: &str, first_for: &[&str]) {
     ];
     let text = include_str!("apply.sh");
     let reason = Reason::Needed("so that services start again after a crash or a late disk".to_owned());
-    job.call(ResourceId::new("unit", UNIT), Procedure::new(APPLY, text, args), reason, Risk::None, MOMENT);
+    job.call(
+        ResourceId::new("unit", UNIT),
+        Procedure::new(APPLY, text, args),
+        reason,
+        Risk::None,
+        limits::QUICK,
+    );
 }
 
 /// Applies the effects of a step.

@@ -1,13 +1,13 @@
 //! What the services need of the operating system. It is set up before any other job on a host.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::manifest::SELINUX_BOOLEAN;
 use crate::facts::model::{Facts, HostFacts};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Reason, Risk, Step};
@@ -22,19 +22,17 @@ pub(crate) const HAPROXY_BOOLEAN: &str = "haproxy_connect_any";
 
 const STAGE: &str = "system";
 const SET_BOOLEAN: &str = "selinux.boolean";
-/// `setsebool -P` compiles the policy.
-const POLICY: Duration = Duration::from_mins(5);
 
 /// Adds what to observe.
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     if runs_haproxy(inventory, host) || Service::LoadBalancer.hosts(inventory).contains(host) {
         let args = [("boolean", HAPROXY_BOOLEAN.to_owned())];
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);
-        requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read });
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
     if inventory.monitored_services(host).contains(&Service::LoadBalancer) {
         let procedure = Procedure::new("system.exporter", include_str!("exporter.sh"), []);
-        requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read });
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
     if Service::Kuboard.hosts(inventory).contains(host) {
         let procedure = Procedure::new("system.client", "ssh_client\n", []);
@@ -45,7 +43,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         requests.probes.push(Probe { procedure, limit: None, parse });
 
         let procedure = Procedure::new("system.docker", include_str!("docker.sh"), []);
-        requests.probes.push(Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read });
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
 }
 
@@ -111,7 +109,7 @@ fn allow_haproxy(job: &mut JobBuilder<'_, '_>) {
     ];
     let procedure = Procedure::new(SET_BOOLEAN, r#"setsebool -P "$boolean" 1"#, args);
     let reason = Reason::Needed("HAProxy may not use its ports without it".to_owned());
-    job.call(ResourceId::new("selinux", HAPROXY_BOOLEAN), procedure, reason, Risk::None, POLICY);
+    job.call(ResourceId::new("selinux", HAPROXY_BOOLEAN), procedure, reason, Risk::None, limits::READY);
 }
 
 /// Applies the effects of a step.

@@ -1,7 +1,6 @@
 //! The jobs of a restore.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::decision::{NewData, Replacement, has_clients};
 use super::{STAGE, findings, secrets};
@@ -9,17 +8,14 @@ use crate::facts::backup::{Backup, BackupReason};
 use crate::facts::lineage::DataHistory;
 use crate::facts::manifest::RESTORE_SOURCE;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::BackupArchive;
 use crate::plan::model::{JobId, Reason, Risk};
 use crate::resource::{HostName, ResourceId};
-use crate::services::backup::{
-    BACKUP, MOMENT, SCRIPT, folder, identity, objects, script_call, users_prefix, write_script,
-};
+use crate::services::backup::{SCRIPT, folder, identity, objects, script_call, users_prefix, write_script};
 use crate::services::{clusters, etcd, kuboard, questdb};
 use crate::shell::{Procedure, TITLE};
-
-const IMPORT: Duration = Duration::from_mins(10);
 
 /// A backup that a restore takes.
 struct Saving {
@@ -195,7 +191,7 @@ fn import(job: &mut JobBuilder<'_, '_>, archive: &BackupArchive, secrets: &BTree
     ];
     let import = Procedure::new("backup.import", include_str!("../import.sh"), args);
     let reason = Reason::Needed("the backup is in a file".to_owned());
-    job.call(ResourceId::new("etcd", "backup"), import, reason, Risk::None, IMPORT);
+    job.call(ResourceId::new("etcd", "backup"), import, reason, Risk::None, limits::INSTALL);
 }
 
 /// Saves the present data while Kuboard runs, so that a failure stops nothing. After the stop, it saves the last writes too.
@@ -237,7 +233,7 @@ fn save(job: &mut JobBuilder<'_, '_>, saving: &Saving, why: &str) {
         procedure,
         Reason::Needed(why.to_owned()),
         Risk::None,
-        BACKUP,
+        limits::DATA,
     );
 }
 
@@ -255,5 +251,5 @@ fn compare(job: &mut JobBuilder<'_, '_>, backup: &Backup) {
     ];
     let compare = Procedure::new("backup.compare", include_str!("../compare.sh"), args);
     let reason = Reason::Needed("the backup has them".to_owned());
-    job.call(ResourceId::new("etcd", "data"), compare, reason, Risk::None, MOMENT);
+    job.call(ResourceId::new("etcd", "data"), compare, reason, Risk::None, limits::QUICK);
 }

@@ -4,7 +4,6 @@
 use std::net::IpAddr;
 
 use super::super::USER;
-use super::super::jobs::MOMENT;
 use super::super::member_view::MemberView;
 use super::Listeners;
 use crate::diagnosis::clock;
@@ -12,6 +11,7 @@ use crate::facts::Facts;
 use crate::facts::certificate::{CertificateFacts, LIFETIME};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::{EtcdTls, Inventory};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::goal::Goal;
@@ -164,7 +164,13 @@ fn missing_authority(inventory: &Inventory) -> Finding {
 }
 
 fn store(job: &mut JobBuilder<'_, '_>, id: SecretId, change: SecretChange, reason: Reason) {
-    job.step(ResourceId::new("secret", &id), Action::Secret { id, change }, reason, Risk::None, MOMENT);
+    job.step(
+        ResourceId::new("secret", &id),
+        Action::Secret { id, change },
+        reason,
+        Risk::None,
+        limits::QUICK,
+    );
 }
 
 /// Adds the job that gives a host a valid certificate, and lets its steps use it. `None` if there is no CA.
@@ -298,7 +304,7 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
         let mut job = builder.job("etcd.remove-certificates", "etcd", host);
         job.after(&before);
         let reason = Reason::Needed("nothing on this host uses them any more".to_owned());
-        job.call(ResourceId::new("secret", certificate()), procedure, reason, Risk::None, MOMENT);
+        job.call(ResourceId::new("secret", certificate()), procedure, reason, Risk::None, limits::QUICK);
         job.done();
     }
 }

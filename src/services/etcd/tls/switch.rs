@@ -6,7 +6,7 @@
 use serde_json::json;
 
 use super::super::config::InitialState;
-use super::super::jobs::{FORMING, STAMP, formed_probe};
+use super::super::jobs::{STAMP, formed_probe};
 use super::super::member_files::files_with;
 use super::super::member_view::MemberView;
 use super::super::questions::{CHANGE, LIST, argument, change, decimal};
@@ -16,6 +16,7 @@ use crate::facts::model::Observed;
 use crate::facts::probe::http::answer;
 use crate::facts::service::Member;
 use crate::inventory::EtcdTls;
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::resource::{HostName, ResourceId};
@@ -117,9 +118,9 @@ pub(crate) fn restart(
     } else {
         format!("TLS {} -> {}", present.mode().word(), next.mode().word())
     };
-    job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Differs(why), Risk::Restart, FORMING);
+    job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Differs(why), Risk::Restart, limits::START);
     let waits = || Reason::Needed("the next member waits until this one is healthy".to_owned());
-    job.wait(ResourceId::new("etcd", "member"), formed, waits(), FORMING);
+    job.wait(ResourceId::new("etcd", "member"), formed, waits(), limits::START);
     if next.peer_tls != present.peer_tls {
         list_url(&mut job, next.peer_url(inventory, host));
         let args = [
@@ -128,7 +129,7 @@ pub(crate) fn restart(
             (TITLE, "the member is connected to all others".to_owned()),
         ];
         let connected = Procedure::new("etcd.connected", include_str!("connected.sh"), args);
-        job.wait(ResourceId::new("etcd", "peers"), connected, waits(), FORMING);
+        job.wait(ResourceId::new("etcd", "peers"), connected, waits(), limits::START);
     }
     Some(job.done())
 }
@@ -142,7 +143,7 @@ fn list_url(job: &mut JobBuilder<'_, '_>, url: String) {
     ];
     let probe = Procedure::new(LISTED, LIST, args).read_by(Reader { read: is_listed, change: CHANGE });
     let reason = Reason::Needed("the other members connect to this URL".to_owned());
-    job.wait(ResourceId::new("etcd", "peer-url"), probe, reason, FORMING);
+    job.wait(ResourceId::new("etcd", "peer-url"), probe, reason, limits::START);
 }
 
 fn is_listed(asked: &Procedure, output: &str) -> Condition {

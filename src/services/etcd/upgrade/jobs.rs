@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::super::assessment::{ClusterState, MemberState};
 use super::super::findings::join;
-use super::super::jobs::{EtcdPlanner, FORMING, addresses};
+use super::super::jobs::{EtcdPlanner, addresses};
 use super::super::member_view::MemberView;
 use super::super::repair::needs_replacement;
 use super::super::rolling_update::{ROLL, Round};
@@ -14,6 +14,7 @@ use super::{Versions, is_old, linked_version, running_directory};
 use crate::catalog::{EtcdVersion, is_etcd_3_6};
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::Milestone;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::plan::way_out::WayOut;
@@ -172,7 +173,7 @@ impl EtcdPlanner<'_, '_> {
         let store = Procedure::new("etcd.store-members", include_str!("../sh/store_members.sh"), args);
         let mut job = self.builder.job("etcd.store-members", "etcd", host);
         let reason = Reason::Needed("3.6 would use outdated names and URLs".to_owned());
-        job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, FORMING);
+        job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, limits::START);
         job.done()
     }
 
@@ -186,7 +187,7 @@ impl EtcdPlanner<'_, '_> {
         let check = Procedure::new("etcd.check-v2", include_str!("../sh/check_v2.sh"), args);
         let mut job = self.builder.job("etcd.check-v2", "etcd", host);
         let reason = Reason::Needed("etcd 3.6 does not start with them".to_owned());
-        job.after(after).call(ResourceId::new("etcd", "data"), check, reason, Risk::None, FORMING);
+        job.after(after).call(ResourceId::new("etcd", "data"), check, reason, Risk::None, limits::START);
         job.done()
     }
 
@@ -208,7 +209,7 @@ impl EtcdPlanner<'_, '_> {
             ResourceId::new("etcd", "version"),
             probe,
             Reason::Needed(why.to_owned()),
-            FORMING,
+            limits::START,
         );
         let job = job.done();
         self.builder.provide(Milestone::StoreReady, job.clone());

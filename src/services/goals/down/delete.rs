@@ -1,11 +1,10 @@
 //! Deletes the data of the services. Backups, secrets and records go last, so a run that is interrupted early can still be undone.
 
-use std::time::Duration;
-
 use super::DownPlanner;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Reason, Risk, Severity};
@@ -17,7 +16,6 @@ use crate::shell::{Procedure, TITLE};
 const STAGE: &str = "delete";
 const DATA: &str = "down.delete-data";
 const STATE: &str = "down.delete-state";
-const LIMIT: Duration = Duration::from_mins(30);
 
 /// The data directory of a service on one host.
 struct DataDirectory {
@@ -136,7 +134,7 @@ fn delete_data(job: &mut JobBuilder<'_, '_>, directory: &DataDirectory) {
         Procedure::new(DATA, text, args),
         reason(),
         Risk::Replace,
-        LIMIT,
+        limits::DATA,
     );
 }
 
@@ -161,7 +159,7 @@ fn delete_state(job: &mut JobBuilder<'_, '_>) {
         Procedure::new(STATE, text, args),
         reason(),
         Risk::Replace,
-        LIMIT,
+        limits::DATA,
     );
 }
 

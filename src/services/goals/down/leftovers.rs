@@ -1,15 +1,12 @@
 //! What `down` observes in addition, on every host: the inventory may no longer list a role that the host had.
 
-use std::time::Duration;
-
 use crate::facts::model::HostFacts;
 use crate::facts::ownership::may_hold_secrets;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, load_without_files};
+use crate::limits;
 use crate::services::{etcd, kuboard};
 use crate::shell::Procedure;
-
-const LIMIT: Duration = Duration::from_secs(4);
 
 pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     kuboard::docker_requests(inventory, requests);
@@ -17,10 +14,10 @@ pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     let args =
         [("etcd_dir", inventory.etcd.data_dir.clone()), ("kuboard_dir", inventory.kuboard.data_dir.clone())];
     let procedure = Procedure::new("down.leftovers", text, args);
-    requests.probes.push(Probe { procedure, limit: Some(LIMIT), parse: read });
+    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
     requests.probes.push(Probe {
         procedure: etcd::read_data_ids("down.etcd-data", inventory),
-        limit: Some(LIMIT),
+        limit: Some(limits::PROBE),
         parse: |output, facts| facts.leftovers.etcd = etcd::data_ids(output),
     });
 }

@@ -8,12 +8,11 @@ mod leftovers;
 mod stop;
 mod uninstall;
 
-use std::time::Duration;
-
 use crate::facts::manifest::STOPPED_BY;
 use crate::facts::model::Facts;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
 use crate::facts::shutdown::{Shutdown, last_record, records};
+use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::{DownExtent, DownRequest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
@@ -23,7 +22,6 @@ pub(crate) use findings::{refuse_backup, refuse_rolling, report_start};
 pub(crate) use leftovers::requests;
 
 const STAGE: &str = "down";
-const MOMENT: Duration = Duration::from_secs(30);
 
 /// Adds the jobs and findings of `down`. Unreachable hosts are left as they are.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>, request: &DownRequest) {
@@ -110,7 +108,7 @@ fn record_author(job: &mut JobBuilder<'_, '_>, shutdown: &Shutdown) {
     if job.host().is_some_and(|observed| observed.manifest.get(STOPPED_BY) != Some(&author)) {
         let action = Action::Record { entries: [(STOPPED_BY.to_owned(), author)].into() };
         let reason = Reason::Needed("`status` shows it".to_owned());
-        job.step(ResourceId::new("manifest", "stopped/by"), action, reason, Risk::None, MOMENT);
+        job.step(ResourceId::new("manifest", "stopped/by"), action, reason, Risk::None, limits::QUICK);
     }
 }
 

@@ -1,13 +1,13 @@
 //! Stops the services so that they stay stopped after a boot: first those that write, last the balancers.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::{DownPlanner, is_done};
 use crate::facts::manifest::BACKUP_BEFORE_STOP;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::facts::shutdown::Shutdown;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::goal::DownExtent;
 use crate::plan::model::{Reason, Risk, UnitChange};
@@ -18,8 +18,6 @@ use crate::services::{Service, backup, etcd, kuboard, load_balancer};
 
 const STAGE: &str = "stop";
 const UNIT_FOLDER: &str = "/etc/systemd/system/";
-/// QuestDB gets 60 s to write its data, and systemd gives other units 90 s.
-const LIMIT: Duration = Duration::from_mins(3);
 
 impl DownPlanner<'_, '_> {
     pub(super) fn stop(&mut self) {
@@ -132,13 +130,13 @@ pub(super) fn stop_unit(job: &mut JobBuilder<'_, '_>, unit: &str, was_stopped: b
     let reason = Reason::Needed(why.to_owned());
     match job.host().and_then(|observed| observed.units.get(unit)) {
         Some(Some(state)) if state.enabled || !matches!(state.active, Active::Inactive | Active::Failed) => {
-            job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Replace, LIMIT);
+            job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Replace, limits::READY);
         }
         None if !was_stopped => {
             let role =
                 Role { name: "", stage: STAGE, units: &[unit], container: None, files: &[], entry: None };
             let procedure = role.procedure(format!("stop and disable {unit}"), &[]);
-            job.call(ResourceId::new("unit", unit), procedure, reason, Risk::Replace, LIMIT);
+            job.call(ResourceId::new("unit", unit), procedure, reason, Risk::Replace, limits::READY);
         }
         Some(_) | None => {}
     }

@@ -1,7 +1,5 @@
 //! Removes containers, programs, units and configuration. Data, secrets, backups, system users and packages stay.
 
-use std::time::Duration;
-
 use super::stop::{own_units, stop_unit};
 use super::{DownPlanner, is_done};
 use crate::facts::manifest::SELINUX_BOOLEAN;
@@ -9,6 +7,7 @@ use crate::facts::model::{HostFacts, Observed};
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::facts::probe::files::is_own_link;
 use crate::inventory::Inventory;
+use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Action, Reason, Risk};
@@ -20,7 +19,6 @@ use crate::shell::{Procedure, TITLE};
 const STAGE: &str = "uninstall";
 const PROGRAMS: &str = "down.programs";
 const TIDY: &str = "down.tidy";
-const LIMIT: Duration = Duration::from_mins(5);
 
 impl DownPlanner<'_, '_> {
     pub(super) fn uninstall(&mut self) {
@@ -88,7 +86,7 @@ fn remove_files(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     let files: Vec<&str> = observed.written_files().collect();
     for path in [files, inherited].concat().into_iter().filter(|path| !stays(inventory, observed, path)) {
         let remove = Action::Remove { path: path.to_owned() };
-        job.step(ResourceId::new("file", path), remove, reason(), Risk::Replace, LIMIT);
+        job.step(ResourceId::new("file", path), remove, reason(), Risk::Replace, limits::READY);
     }
 }
 
@@ -99,7 +97,7 @@ fn remove_programs(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
         let args = [("directory", directory.to_owned()), (TITLE, format!("delete {directory}"))];
         let procedure =
             Procedure::new(PROGRAMS, concat!(include_str!("created.sh"), include_str!("programs.sh")), args);
-        job.call(ResourceId::new("directory", directory), procedure, reason(), Risk::Replace, LIMIT);
+        job.call(ResourceId::new("directory", directory), procedure, reason(), Risk::Replace, limits::READY);
     }
 }
 
@@ -112,7 +110,7 @@ fn tidy(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     ];
     let text = concat!(include_str!("created.sh"), include_str!("originals.sh"), include_str!("tidy.sh"));
     let procedure = Procedure::new(TIDY, text, args);
-    job.call(ResourceId::new("host", "leftovers"), procedure, reason(), Risk::None, LIMIT);
+    job.call(ResourceId::new("host", "leftovers"), procedure, reason(), Risk::None, limits::READY);
 }
 
 pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {

@@ -1,18 +1,14 @@
 //! The jobs before and after the command, in the turn of one host.
 
-use std::time::Duration;
-
 use super::STAGE;
 use crate::inventory::Service;
+use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{JobId, Reason};
 use crate::resource::{HostName, ResourceId};
 use crate::services::{etcd, etcd_proxy, kuboard, load_balancer, questdb};
 use crate::shell::{Procedure, TITLE};
-
-/// The time limit of each service. The image of Kuboard sleeps for 18 s, and a host is slow after its boot.
-const START: Duration = Duration::from_mins(5);
 
 /// Adds the jobs that move requests, the floating address and the leadership away from a host.
 pub(super) fn drain(
@@ -83,7 +79,7 @@ fn wait(
     job.after(after);
     for probe in probes {
         let reason = Reason::Needed("before the next host".to_owned());
-        job.wait(ResourceId::new("exec", probe.name), probe, reason, START);
+        job.wait(ResourceId::new("exec", probe.name), probe, reason, limits::READY);
     }
     job.done()
 }

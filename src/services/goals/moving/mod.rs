@@ -8,8 +8,6 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
-
 use crate::facts::backup::Backup;
 use crate::facts::existing::{ExistingContainer, ExistingKuboard};
 use crate::facts::manifest::MIGRATED_CONTAINER;
@@ -17,6 +15,7 @@ use crate::facts::model::{Facts, HostFacts};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::release::{NoDigest, etcd_artifact, intermediate_etcd};
+use crate::limits;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::resource::{Arch, Artifact, HostName, ResourceId};
@@ -33,9 +32,6 @@ const STOP_CONTAINER: &str = "moving.stop";
 const COPY_DATA: &str = "moving.copy";
 
 const STAGE: &str = "moving";
-const STOP: Duration = Duration::from_mins(1);
-/// Enough to copy 8 GiB, the largest etcd of the image, from a slow disk.
-const SAVE: Duration = Duration::from_mins(30);
 
 /// Count the users and the clusters: keys below `/kind/KuboardAuthUser/` and `/kind/KubernetesCluster/`.
 const USERS: &str = r#"{"key":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyLw==","range_end":"L2tpbmQvS3Vib2FyZEF1dGhVc2VyMA==","count_only":true,"serializable":true}"#;
@@ -47,7 +43,7 @@ pub fn probe(state: &str) -> Probe {
         [("backups", state.to_owned()), ("users", USERS.to_owned()), ("clusters", CLUSTERS.to_owned())];
     let procedure =
         Procedure::new("moving.existing", concat!(include_str!("pod.sh"), include_str!("probe.sh")), args);
-    Probe { procedure, limit: Some(Duration::from_secs(2)), parse: read::read }
+    Probe { procedure, limit: Some(limits::ANSWER), parse: read::read }
 }
 
 /// Adds what to observe on the host of an existing Kuboard.
@@ -169,7 +165,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
     ];
     let save = Procedure::new("moving.save", include_str!("save.sh"), args);
     let reason = Reason::Needed("the new cluster continues with it".to_owned());
-    job.call(ResourceId::new("etcd", "backup"), save, reason, Risk::None, SAVE);
+    job.call(ResourceId::new("etcd", "backup"), save, reason, Risk::None, limits::DATA);
     job.done();
 }
 
@@ -213,7 +209,7 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
     let args = [("container", name.clone()), ("kept", KEPT.to_owned()), (TITLE, title)];
     let stop = Procedure::new(STOP_CONTAINER, include_str!("stop.sh"), args);
     let reason = Reason::Needed("the new cluster takes its place".to_owned());
-    job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, STOP);
+    job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, limits::UNIT);
     job.done();
 }
 
@@ -226,6 +222,6 @@ fn copy(builder: &mut PlanBuilder<'_>, host: &HostName, found: &ExistingKuboard)
     ];
     let copy = Procedure::new(COPY_DATA, include_str!("copy.sh"), args);
     let reason = Reason::Needed("the container has no volume".to_owned());
-    job.call(ResourceId::new("container", KEPT), copy, reason, Risk::None, SAVE);
+    job.call(ResourceId::new("container", KEPT), copy, reason, Risk::None, limits::DATA);
     job.done();
 }
