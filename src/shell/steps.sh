@@ -537,23 +537,6 @@ repair_tree() {
 	rm -rf "$1"
 }
 
-# inflate : as gzip -dc. zlib needs a third less time, and Python is the most common program with it. A larger pipe wakes the reader
-# less often. Needs a subshell.
-inflate() {
-	python3 -I -S -c 'import fcntl, zlib' </dev/null 2>/dev/null || exec gzip -dc
-	exec python3 -I -S -c 'import fcntl, sys, zlib
-sys.tracebacklimit = 0
-F_SETPIPE_SZ = 1031
-try: fcntl.fcntl(1, F_SETPIPE_SZ, 1 << 20)
-except OSError: pass
-member = zlib.decompressobj(31)
-for data in iter(lambda: sys.stdin.buffer.read(65536), b""):
-    while data:
-        if member.eof: member = zlib.decompressobj(31)
-        sys.stdout.buffer.write(member.decompress(data))
-        data = member.unused_data'
-}
-
 # unpack SHA256 DIRECTORY PROGRAM VERSION [MEMBER...] : unpacks an archive into a new directory, checks its
 # version (see check_version), and moves it into place in one rename, or repairs the one that is there.
 unpack() {
@@ -570,7 +553,7 @@ unpack() {
 	unpack_syncs=$!
 	unpack_failed=0
 	# GNU tar writes faster with large records.
-	inflate <"$STATE/stage/$unpack_sha" |
+	gzip -dc <"$STATE/stage/$unpack_sha" |
 		TAR_OPTIONS='-b 512' tar -x -f - -C "$unpack_dir.new" --no-same-owner --strip-components=1 || unpack_failed=$?
 	kill "$unpack_syncs" 2>/dev/null || true
 	[ "$unpack_failed" = 0 ] || exit "$unpack_failed"

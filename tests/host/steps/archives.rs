@@ -212,13 +212,3 @@ fn download_hides_tokens_and_verifies_partial_files() {
         });
     }
 }
-
-#[test]
-fn all_members_of_a_gzip_file_are_inflated_with_and_without_python() {
-    in_every_shell(|scratch| {
-        let pipeline = "{ seq 100000 | gzip; echo last | gzip; } | inflate | sed -n '1p;100000,$p'";
-        for python in ["", "python3() { return 127; }\n"] {
-            assert_eq!(scratch.run(&format!("{python}{pipeline}")).unwrap(), "1\n100000\nlast\n");
-        }
-    });
-}
