@@ -286,6 +286,19 @@ pub fn utc(since: Duration) -> String {
 pub trait EventSink: Send + Sync {
     /// Receives one event.
     fn emit(&self, event: Event);
+
+    /// Learns that a host answers, but slowly.
+    fn slow(&self, _host: &HostName, _slowness: Slowness) {}
+}
+
+/// What takes long on a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Slowness {
+    /// The login, or sudo.
+    Login,
+    /// Any work.
+    Work,
 }
 
 /// Discards all events.

@@ -11,7 +11,7 @@ start_listening() {
 	printf '%s\n' "$listen" | while read -r address port; do
 		[ -n "$port" ] || continue
 		case $address in *:*) address="[$address]" ;; esac
-		timeout 15 "$listener" --accept --inetd -l "$address:$port" /bin/cat </dev/null >/dev/null 2>&1 &
+		exec timeout $((15 * pace)) "$listener" --accept --inetd -l "$address:$port" /bin/cat </dev/null >/dev/null 2>&1 &
 		echo "$!"
 	done
 }
@@ -38,7 +38,7 @@ try_connect() {
 	address=$1 port=$2
 	shift 2
 	# shellcheck disable=SC2016  # bash expands its own arguments
-	"$@" timeout 2 bash -c 'until (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; do sleep 0.03; done' - "$address" "$port"
+	timeout 2 "$@" bash -c 'until (exec 3<>"/dev/tcp/$1/$2") 2>/dev/null; do sleep 0.03; done' - "$address" "$port"
 }
 
 # connect HOST ADDRESS PORT: prints `tcp HOST PORT yes|no`.
@@ -55,7 +55,7 @@ greet() {
 		echo open
 		echo "kuboard-ha $$" >&3 && read -r -u 3 line && [ "$line" = "kuboard-ha $$" ] || exit
 		echo ours
-		printf "%01600d\n" 0 >&3 && read -r -t 1 -u 3 && echo large' - "$2" "$3")
+		printf "%01600d\n" 0 >&3 && read -r -t "$3" -u 3 && echo large' - "$2" "$3" "$pace")
 	case $said in *ours*) result=yes ;; *) result=no ;; esac
 	printf 'tcp %s %s %s\n' "$1" "$3" "$result"
 	case $said in
@@ -92,11 +92,11 @@ connect_from_container() {
 	done
 }
 
-# Both programs get their own address and PEER=INTERFACE-INDEX=HARDWARE-ADDRESS words. They send through a packet socket: with a normal
+# Both programs get a number of turns, their own address and PEER=INTERFACE-INDEX=HARDWARE-ADDRESS words. They send through a packet socket: with a normal
 # one, connection tracking would take the packets of the peer for replies and accept them.
 # shellcheck disable=SC2016  # their own variables
 vrrp_perl='use Socket;
-	my ($own, @targets) = @ARGV;
+	my ($turns, $own, @targets) = @ARGV;
 	socket(IN, PF_INET, SOCK_RAW, 112) && socket(OUT, 17, SOCK_DGRAM, 0) or exit 1;
 	my (%missing, @packets);
 	for (@targets) {
@@ -111,7 +111,7 @@ vrrp_perl='use Socket;
 		push @packets, [$head . "\xf0kuboard-ha\0", $to];
 	}
 	my $done;
-	for my $turn (1 .. 25) {
+	for my $turn (1 .. $turns) {
 		send(OUT, $_->[0], 0, $_->[1]) for @packets;
 		select(undef, undef, undef, 0.1);
 		while (1) {
@@ -126,7 +126,7 @@ vrrp_perl='use Socket;
 	for (@targets) { my ($peer) = split /=/; print "vrrp $peer ", $missing{$peer} ? "no" : "yes", "\n"; }'
 vrrp_python='
 import select, socket, struct, sys, time
-own, targets = sys.argv[1], [target.split("=") for target in sys.argv[2:]]
+own, targets = sys.argv[2], [target.split("=") for target in sys.argv[3:]]
 receive = socket.socket(socket.AF_INET, socket.SOCK_RAW, 112)
 send = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0)
 packets = []
@@ -139,7 +139,7 @@ for peer, index, hardware in targets:
     head = head[:10] + struct.pack("!H", ~total & 65535) + head[12:]
     packets.append((head + b"\xf0kuboard-ha\0", (socket.if_indextoname(int(index)), 2048, 0, 0, bytes.fromhex(hardware))))
 missing, done = set(peer for peer, _, _ in targets), None
-for turn in range(25):
+for turn in range(int(sys.argv[1])):
     for packet, address in packets:
         send.sendto(packet, address)
     time.sleep(0.1)
@@ -170,9 +170,9 @@ exchange_vrrp() {
 	done
 	# shellcheck disable=SC2086  # words
 	if command -v perl >/dev/null 2>&1; then
-		timeout 4 perl -e "$vrrp_perl" "$own" $targets
+		timeout 4 perl -e "$vrrp_perl" $((25 * pace)) "$own" $targets
 	else
 		python=$(command -v python3 || echo /usr/libexec/platform-python)
-		timeout 4 "$python" -c "$vrrp_python" "$own" $targets
+		timeout 4 "$python" -c "$vrrp_python" $((25 * pace)) "$own" $targets
 	fi
 }

@@ -12,9 +12,13 @@ use tokio::sync::watch;
 
 use super::answer::displayable;
 use super::frame::{Frames, LoginOutput};
+use super::pace::Paces;
 use super::session::{SessionOptions, ShellInput};
 use super::shell_errors;
 use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
+use crate::event::Slowness;
+use crate::limits;
+use crate::resource::HostName;
 
 /// The program of the resident shell.
 const SHELL: &str = include_str!("shell.sh");
@@ -48,17 +52,22 @@ pub(super) const END: &str = "\n#kuboard-ha end\n";
 const MAX_STDERR: usize = 8 * 1024;
 
 /// The last part of a process's standard error.
-#[derive(Clone, Default)]
-pub(super) struct Stderr(Arc<Mutex<String>>);
+#[derive(Clone)]
+pub(super) struct Stderr {
+    text: Arc<Mutex<String>>,
+    host: HostName,
+    paces: Paces,
+}
 
 impl Stderr {
     pub(super) fn text(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).trim().to_owned()
+        self.text.lock().unwrap_or_else(PoisonError::into_inner).trim().to_owned()
     }
 
     fn add(&self, text: &str) {
-        let mut stored = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stored = self.text.lock().unwrap_or_else(PoisonError::into_inner);
         stored.push_str(text);
+        self.paces.take_reports(&self.host, &mut stored);
         if stored.len() > MAX_STDERR {
             let cut = stored.ceil_char_boundary(stored.len() - MAX_STDERR);
             stored.drain(..cut);
@@ -80,6 +89,23 @@ pub(super) async fn boot(
     host: &dyn Transport,
     options: &SessionOptions,
     deadlines: &Deadlines,
+    paces: &Paces,
+) -> Result<Booted, HostError> {
+    let mut booting = std::pin::pin!(start_shell(host, options, deadlines, paces));
+    // By then, the attempt to reach a dead host has ended.
+    if let Ok(booted) = tokio::time::timeout(deadlines.accept + limits::ANSWER, &mut booting).await {
+        return booted;
+    }
+
+    paces.notice(host.name(), Slowness::Login);
+    booting.await
+}
+
+async fn start_shell(
+    host: &dyn Transport,
+    options: &SessionOptions,
+    deadlines: &Deadlines,
+    paces: &Paces,
 ) -> Result<Booted, HostError> {
     let prompt = options.sudo.as_ref().map(|_| format!("[kuboard-ha {:016x}]", random()));
     let shell = &options.interpreter;
@@ -92,7 +118,7 @@ pub(super) async fn boot(
     let Process { stdin, stdout, stderr } = host.spawn(&Cmd { text }, deadlines).await?;
     let mut input: ShellInput = Some(stdin);
     let mut frames = Frames::new(stdout);
-    let errors = Stderr::default();
+    let errors = Stderr { text: Arc::default(), host: host.name().clone(), paces: paces.clone() };
     let (prompt_counter, mut prompt_count) = watch::channel(0);
     let stderr_reader = tokio::spawn(read_stderr(stderr, errors.clone(), prompt, prompt_counter));
 

@@ -10,10 +10,12 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::pace::Paces;
 use super::session::{Session, SessionOptions};
 use super::{HostError, HostErrorKind, Transport};
 use crate::event::{Event, EventSink, Silent};
 use crate::language::tr;
+use crate::limits;
 use crate::resource::HostName;
 
 /// The hosts of a run. Copies share the hosts and the measured response times.
@@ -26,6 +28,7 @@ pub struct Fleet {
     limits: ConnectLimits,
     response_times: Arc<Mutex<Vec<(Instant, Duration)>>>,
     spares: Arc<Mutex<BTreeMap<HostName, Opening>>>,
+    pub(crate) paces: Paces,
 }
 
 type FleetHost = (Arc<dyn Transport>, SessionOptions);
@@ -80,6 +83,7 @@ impl Fleet {
             limits: ConnectLimits::default(),
             response_times: Arc::default(),
             spares: Arc::default(),
+            paces: Paces::default(),
         }
     }
 
@@ -116,10 +120,12 @@ impl Fleet {
             return Err(HostError::new(HostErrorKind::Local, format!("{name} is not in this run")));
         };
         sink.emit(Event::HostConnecting { host: name.clone() });
-        let mut accept = self.limits.accept;
+        // sshd is as slow as its host.
+        let pace = self.paces.of(name);
+        let mut accept = pace.stretch(self.limits.accept).min(limits::LOGIN);
         for attempt in 1.. {
             let started = Instant::now();
-            let error = match Session::open_within(host.as_ref(), options, accept).await {
+            let error = match Session::open_within(host.as_ref(), options, accept, &self.paces).await {
                 Ok(session) => {
                     self.answered(started.elapsed());
                     sink.emit(Event::HostConnected { host: name.clone() });
@@ -142,7 +148,7 @@ impl Fleet {
                 attempts: pauses.len() + 1,
             });
             let Some(pause) = pause else { return Err(error) };
-            accept = self.limits.again;
+            accept = accept.max(self.limits.again);
             tokio::time::sleep(spread(*pause)).await;
         }
         Err(HostError::new(HostErrorKind::Silent, tr!("{name} did not answer", "{name} 没有应答")))
@@ -157,7 +163,8 @@ impl Fleet {
         });
         let Some(new) = new else { return Ok(()) };
 
-        Self::new([(name.clone(), new)].into(), 1).open(name, &Silent).await.map(drop)
+        let fleet = Self { paces: self.paces.clone(), ..Self::new([(name.clone(), new)].into(), 1) };
+        fleet.open(name, &Silent).await.map(drop)
     }
 
     /// Starts to open a session, without events.

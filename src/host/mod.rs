@@ -9,6 +9,7 @@ pub mod fleet;
 mod frame;
 pub mod local;
 mod options;
+pub(crate) mod pace;
 pub mod session;
 mod shell_errors;
 pub mod ssh;

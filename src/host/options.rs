@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::limits;
 use crate::secret::Secret;
 
 /// How to become root with sudo.
@@ -11,7 +12,7 @@ pub struct Sudo {
     pub password: Option<Secret<String>>,
 }
 
-/// The time limits for a host.
+/// The time limits for a quick host.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadlines {
     /// Until sshd accepts the connection and sends its version, in whole seconds.
@@ -31,7 +32,7 @@ impl Default for Deadlines {
         Self {
             accept: Duration::from_secs(10),
             login: Duration::from_secs(20),
-            hello: Duration::from_secs(20),
+            hello: limits::LOGIN,
             answer: Duration::from_secs(15),
             stall: Duration::from_secs(30),
         }

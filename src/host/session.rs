@@ -5,6 +5,7 @@ mod download;
 mod job;
 mod lease;
 mod stream;
+mod timer;
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,13 +16,16 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::task::JoinHandle;
 
 pub(crate) use self::job::SentJobs;
+use self::timer::Timer;
 pub use super::answer::{ClockSample, Holder, JobEnd, Lease, Observation};
 use super::boot::{self, Booted, END, Stderr, last_lines};
 pub use super::frame::Frame;
 use super::frame::Frames;
 pub use super::options::{SessionOptions, Sudo};
+use super::pace::Paces;
 use super::shell_errors;
 use super::{Deadlines, HostError, HostErrorKind, Transport};
+use crate::limits::{self, Pace};
 use crate::resource::{HostName, Sha256Digest};
 use crate::secret::{Secret, SecretId};
 use crate::shell::RUNTIME;
@@ -46,6 +50,10 @@ pub struct Session {
     clock: Option<ClockSample>,
     deadlines: Box<Deadlines>,
     watchdog: Duration,
+    paces: Paces,
+    /// The pace that its last observation has needed.
+    pub(crate) observed_at: Pace,
+    login_time: Duration,
     /// How many answers to requests that were sent ahead are still to come.
     unread: usize,
     /// Whether its runtime is [`RUNTIME`], of which a job needs only a part.
@@ -55,7 +63,7 @@ pub struct Session {
 impl Session {
     /// Starts a resident shell on the host.
     pub async fn open(host: &dyn Transport, options: SessionOptions) -> Result<Self, HostError> {
-        Self::open_within(host, &options, options.deadlines.accept).await
+        Self::open_within(host, &options, options.deadlines.accept, &Paces::default()).await
     }
 
     /// Like [`Self::open`], with another limit until sshd accepts. It borrows the options, because their runtime is large.
@@ -63,9 +71,11 @@ impl Session {
         host: &dyn Transport,
         options: &SessionOptions,
         accept: Duration,
+        paces: &Paces,
     ) -> Result<Self, HostError> {
         let deadlines = Deadlines { accept, ..options.deadlines };
-        let Booted { input, frames, stderr, sent } = boot::boot(host, options, &deadlines).await?;
+        let started = Instant::now();
+        let Booted { input, frames, stderr, sent } = boot::boot(host, options, &deadlines, paces).await?;
         Ok(Self {
             host: host.name().clone(),
             state: options.state(),
@@ -78,6 +88,9 @@ impl Session {
             clock: None,
             deadlines: Box::new(deadlines),
             watchdog: options.watchdog,
+            paces: paces.clone(),
+            observed_at: Pace::NORMAL,
+            login_time: started.elapsed(),
             unread: 0,
             has_default_runtime: options.runtime == RUNTIME,
         })
@@ -115,22 +128,44 @@ impl Session {
         u64::try_from((ours.cast_signed() + offset) / 1000).unwrap_or_default()
     }
 
-    /// Runs a script and returns its output. The shell needs neither the lease nor a writable disk for it.
+    /// The pace of its host.
+    pub(crate) fn pace(&self) -> Pace {
+        self.paces.of(&self.host)
+    }
+
+    /// How long it took to get the root shell.
+    pub(crate) fn login_time(&self) -> Duration {
+        self.login_time
+    }
+
+    /// Runs a script and returns its output. The shell needs neither the lease nor a writable disk for it. A slow host in the run lengthens
+    /// the limit.
     pub async fn gather(&mut self, script: &str, limit: Duration) -> Result<Observation, HostError> {
-        let _input = self.send(&gather_request(script, limit)).await?;
-        with_timeout(limit + self.deadlines.answer, async {
-            match self.answer().await? {
-                Frame::Gathered(_, size, _) if size > MAX_OBSERVATION => {
-                    Err(self.protocol_error("a script printed more than 4 MiB"))
+        self.gather_at(self.paces.slowest(), script, limit).await
+    }
+
+    /// The same with the limits of this pace.
+    pub(crate) async fn gather_at(
+        &mut self,
+        pace: Pace,
+        script: &str,
+        limit: Duration,
+    ) -> Result<Observation, HostError> {
+        let _input = self.send(&gather_request(pace, script, limit)).await?;
+        self.timer()
+            .after_work(pace, limit, async {
+                match self.answer().await? {
+                    Frame::Gathered(_, size, _) if size > MAX_OBSERVATION => {
+                        Err(self.protocol_error("a script printed more than 4 MiB"))
+                    }
+                    Frame::Gathered(rc, size, holder) => {
+                        let text = String::from_utf8_lossy(&self.frames.bytes(size).await?).into_owned();
+                        Ok(Observation { text, rc, holder })
+                    }
+                    other => Err(self.unexpected(&other)),
                 }
-                Frame::Gathered(rc, size, holder) => {
-                    let text = String::from_utf8_lossy(&self.frames.bytes(size).await?).into_owned();
-                    Ok(Observation { text, rc, holder })
-                }
-                other => Err(self.unexpected(&other)),
-            }
-        })
-        .await
+            })
+            .await
     }
 
     /// Reads the value of a secret; `None` if the host does not have it.
@@ -154,31 +189,35 @@ impl Session {
     }
 
     async fn secret_value(&mut self, id: &SecretId) -> Result<Option<Secret<String>>, HostError> {
-        with_timeout(self.deadlines.answer, async {
-            match self.answer().await? {
-                Frame::Value(None) => Ok(None),
-                Frame::Value(Some(size)) if size <= MAX_OBSERVATION => {
-                    let value = String::from_utf8(self.frames.bytes(size).await?)
-                        .map_err(|_| self.protocol_error(&format!("the secret {id} is not text")))?;
-                    Ok(Some(Secret::new(value)))
+        self.timer()
+            .answer(async {
+                match self.answer().await? {
+                    Frame::Value(None) => Ok(None),
+                    Frame::Value(Some(size)) if size <= MAX_OBSERVATION => {
+                        let value = String::from_utf8(self.frames.bytes(size).await?)
+                            .map_err(|_| self.protocol_error(&format!("the secret {id} is not text")))?;
+                        Ok(Some(Secret::new(value)))
+                    }
+                    Frame::Value(Some(_)) => {
+                        Err(self.protocol_error(&format!("the secret {id} is too long")))
+                    }
+                    other => Err(self.unexpected(&other)),
                 }
-                Frame::Value(Some(_)) => Err(self.protocol_error(&format!("the secret {id} is too long"))),
-                other => Err(self.unexpected(&other)),
-            }
-        })
-        .await
+            })
+            .await
     }
 
     /// Sends the value of a secret for a later step that stores it.
     pub async fn put_secret(&mut self, id: &SecretId, value: &Secret<String>) -> Result<(), HostError> {
         let _input = self.send(&secret_request(id, value)).await?;
-        with_timeout(self.deadlines.answer, async {
-            match self.answer().await? {
-                Frame::Stored => Ok(()),
-                other => Err(self.unexpected(&other)),
-            }
-        })
-        .await
+        self.timer()
+            .answer(async {
+                match self.answer().await? {
+                    Frame::Stored => Ok(()),
+                    other => Err(self.unexpected(&other)),
+                }
+            })
+            .await
     }
 
     /// Sends a file of `size` bytes to the absolute `path`, unless the host already has it. The file appears there only
@@ -192,9 +231,9 @@ impl Session {
         progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<(), HostError> {
         // The host reads the whole file to compute its digest. Slow disks read 20 MB/s.
-        let digest_limit = Duration::from_secs(60 + size / 20_000_000);
+        let digest_limit = limits::UNIT + Duration::from_secs(size / 20_000_000);
         let input = self.send(&format!("has-file {sha256} {path}\n")).await?;
-        match with_timeout(digest_limit, self.answer()).await? {
+        match self.timer().after_work(Pace::NORMAL, digest_limit, self.answer()).await? {
             Frame::Present => {
                 progress(size);
                 return Ok(());
@@ -213,8 +252,9 @@ impl Session {
                 return Err(local(&format!("the file to send ended after {sent} of {size} bytes")));
             }
             // Before the end the shell only answers if it cannot continue.
+            let stall = self.stall();
             tokio::select! {
-                written = boot::write(&mut input, &chunk[..size_read], self.deadlines.stall) => {
+                written = boot::write(&mut input, &chunk[..size_read], stall) => {
                     if let Err(error) = written {
                         return Err(self.explain_write_error(error).await);
                     }
@@ -225,7 +265,7 @@ impl Session {
             progress(sent);
         }
         // The host also has to write its cached data to the disk.
-        match with_timeout(2 * digest_limit, self.answer()).await? {
+        match self.timer().after_work(Pace::NORMAL, 2 * digest_limit, self.answer()).await? {
             Frame::Present => Ok(()),
             Frame::Damaged(found) => Err(HostError::new(
                 HostErrorKind::Damaged,
@@ -241,26 +281,36 @@ impl Session {
             ping_task.abort();
         }
         *self.input.lock().await = None;
-        with_timeout(self.deadlines.answer, async {
-            loop {
-                match self.next_frame().await? {
-                    Frame::Bye => return Ok(()),
-                    Frame::Fatal(why) => return Err(self.fatal(&why)),
-                    _ => {}
+        self.timer()
+            .answer(async {
+                loop {
+                    match self.next_frame().await? {
+                        Frame::Bye => return Ok(()),
+                        Frame::Fatal(why) => return Err(self.fatal(&why)),
+                        _ => {}
+                    }
                 }
-            }
-        })
-        .await
+            })
+            .await
     }
 
     /// Sends a request. Hold the returned lock until the answer is complete: not even a ping may be sent before that.
     async fn send(&mut self, request: &str) -> Result<OwnedMutexGuard<ShellInput>, HostError> {
         let mut input = Arc::clone(&self.input).lock_owned().await;
         // This cannot deadlock: the shell sends nothing while it reads.
-        match boot::write(&mut input, request.as_bytes(), self.deadlines.stall).await {
+        match boot::write(&mut input, request.as_bytes(), self.stall()).await {
             Ok(()) => Ok(input),
             Err(error) => Err(self.explain_write_error(error).await),
         }
+    }
+
+    /// How long the host may accept or send no data.
+    fn stall(&self) -> Duration {
+        self.pace().stretch(self.deadlines.stall)
+    }
+
+    fn timer(&self) -> Timer {
+        Timer { host: self.host.clone(), paces: self.paces.clone(), answer: self.deadlines.answer }
     }
 
     /// The next frame that belongs to a request.
@@ -327,8 +377,9 @@ impl Drop for Session {
     }
 }
 
-fn gather_request(script: &str, limit: Duration) -> String {
-    format!("gather {} {}\n{script}{END}", seconds(limit), script.len() + END.len())
+fn gather_request(pace: Pace, script: &str, limit: Duration) -> String {
+    let text = format!("pace={}\n{script}{END}", pace.factor());
+    format!("gather {} {}\n{text}", seconds(pace.stretch(limit)), text.len())
 }
 
 fn secret_request(id: &SecretId, value: &Secret<String>) -> String {
@@ -338,19 +389,6 @@ fn secret_request(id: &SecretId, value: &Secret<String>) -> String {
 /// Whole seconds, rounded up, because not every `timeout` accepts fractions.
 fn seconds(limit: Duration) -> u64 {
     (limit.as_secs() + u64::from(limit.subsec_nanos() > 0)).max(1)
-}
-
-async fn with_timeout<T>(
-    limit: Duration,
-    work: impl Future<Output = Result<T, HostError>>,
-) -> Result<T, HostError> {
-    tokio::time::timeout(limit, work).await.unwrap_or_else(|_| Err(timed_out(limit)))
-}
-
-fn timed_out(limit: Duration) -> HostError {
-    let message =
-        format!("no answer within {} s; the command may still be running on the host", limit.as_secs());
-    HostError::new(HostErrorKind::Disconnected, message)
 }
 
 fn local(what: &str) -> HostError {

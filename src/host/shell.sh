@@ -6,7 +6,7 @@
 # 4, so their output cannot pass for a frame. They inherit 9, so the lease lasts until the last of them has ended. An
 # empty line comes before each frame, because output may end without a newline.
 
-leased='' waiting='' stopping='' disconnected='' watchdog_pid='' listener_pid='' seen='' observed='' stale='' requests=0
+leased='' waiting='' stopping='' disconnected='' watchdog_pid='' listener_pid='' pacer_pid='' pace=1 seen='' observed='' stale='' requests=0
 end='#kuboard-ha end'
 # With one of these, each bash of a script would run ~/.bashrc.
 unset SSH_CLIENT SSH2_CLIENT
@@ -56,6 +56,7 @@ require() { command -v "$1" >/dev/null || fatal "$1 is missing: install $2"; }
 # Ends this shell between steps.
 quit() {
     trap '' TERM HUP PIPE
+    [ -z "$pacer_pid" ] || kill -9 "$pacer_pid" 2>/dev/null
     release
     exit 0
 }
@@ -68,7 +69,7 @@ release() {
     if [ -n "$leased" ]; then
         # Steps leave these scripts for what must not outlast the run.
         for script in "$WORK"/at-release.*; do
-            [ ! -f "$script" ] || run_observation 10 ". '$script'" >/dev/null 2>&1
+            [ ! -f "$script" ] || run_observation $((10 * pace)) "pace=$pace; . '$script'" >/dev/null 2>&1
         done
         rm -rf "$WORK"
         flock -u 9
@@ -207,7 +208,7 @@ lease() {
     stale=''
 }
 
-# job ID SIZE: runs a job. Its text calls use_runtime, then precondition, step and next_job.
+# job ID SIZE: runs a job. Its text sets $pace, and calls use_runtime, then precondition, step and next_job.
 job() {
     read_text "$2"
     [ -n "$leased" ] || fatal "a job needs the lease"
@@ -226,7 +227,7 @@ job() {
 }
 
 # use_runtime [TEXT]: sets what each precondition and step of this request reads first. The default is the whole runtime.
-use_runtime() { write_file "$WORK/runtime" '%s\n' "$prelude" "${1:-$runtime}"; }
+use_runtime() { write_file "$WORK/runtime" '%s\n' "pace=$pace" "$prelude" "${1:-$runtime}"; }
 
 # next_job ID: ends the job and starts the next one of the same request. Nothing runs after a job that has not succeeded.
 next_job() {
@@ -360,6 +361,28 @@ start_watchdog() {
     watchdog_pid=$!
 }
 
+# Starts a process that reports every few seconds how many milliseconds this host needs to start a process (pace.rs). It takes the mean
+# of ten, of three if they are quick, or of those that start within 0.3 s. A quick command has ended before the first report.
+start_pacer() {
+    (
+        # With exec, no copy of an earlier descriptor keeps the connection open.
+        exec 5>&2 >/dev/null 2>&1
+        reports=0
+        while sleep $((reports < 5 ? 1 : 4)) 5>&- && kill -0 "$$"; do
+            read -r from _ </proc/uptime
+            for count in 1 2 3 4 5 6 7 8 9 10; do
+                cat /dev/null
+                read -r to _ </proc/uptime
+                took=$((${to%.*}${to#*.} - ${from%.*}${from#*.}))
+                if [ "$took" -ge 30 ] || [ "$count.$((took > 1))" = 3.0 ]; then break; fi
+            done
+            echo "kuboard-ha pace $((took * 10 / count))" >&5
+            reports=$((reports + 1))
+        done
+    ) 3>&- 4<&- &
+    pacer_pid=$!
+}
+
 # Waits for the next request.
 read_request() {
     requests=$((requests + 1))
@@ -385,6 +408,7 @@ serve() {
     if [ "${#seconds}" -gt 15 ]; then seconds=${seconds%?????????}; fi
     booted=$((seconds - ${up%.*}))
     send "ready $stamp"
+    start_pacer
     while [ -z "$stopping" ] && [ -z "$disconnected" ] && read_request; do
         case $verb in
             ping) send pong ;;

@@ -45,7 +45,12 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
             "sudo 在 {seconds} 秒内没有给出 root shell{colon}{output}"
         );
         return HostError::new(HostErrorKind::Sudo, message).hint(
-            choose("it may wait for a one-time code, a fingerprint, a name server or a directory. Run it as this user on the host:\n  sudo -S true", "它可能在等待一次性验证码、指纹，或没有应答的 DNS、目录服务。请在主机上以该用户执行：\n  sudo -S true"),
+            choose(
+                "it may wait for a one-time code, a fingerprint or a directory. Run it as this user on the host:\n  sudo -S true\n\
+                 if it cannot resolve the host's name, run as root:\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
+                "它可能在等待一次性验证码、指纹，或没有应答的目录服务。请在主机上以该用户执行：\n  sudo -S true\n\
+                 如果它无法解析主机名，请以 root 身份执行：\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
+            ),
         );
     }
     let message = tr!(

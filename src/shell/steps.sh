@@ -11,6 +11,27 @@ fail() {
 	exit 1
 }
 
+# ---- time limits. All of them are for a quick host, and $pace multiplies them (limits.rs).
+
+pace=${pace:-1}
+
+# timeout [-k SECONDS] LIMIT COMMAND... : the program, at this pace.
+timeout() {
+	timeout_kill=
+	if [ "$1" = -k ]; then timeout_kill="-k $(($2 * pace))" && shift 2; fi
+	timeout_limit=$(($1 * pace))
+	shift
+	# shellcheck disable=SC2086  # words
+	command timeout $timeout_kill "$timeout_limit" "$@" && return
+	set -- "$?"
+	# busybox returns the status of the process that it killed.
+	case $1 in 124 | 137 | 143) note_late ;; esac
+	return "$1"
+}
+
+# note_late : reports that a limit ran out. Only an observation listens.
+note_late() { :; }
+
 # ---- the manifest: lines of "KIND NAME VALUE", each pair of kind and name once
 
 # record 'KIND NAME' VALUE : sets an entry, which is on disk when this returns.
@@ -452,7 +473,7 @@ fetch_staged() {
 # fetch_part SHA256 URL : the URL may contain a token, so it is not in an argument.
 fetch_part() {
 	printf 'url = "%s"\n' "$(printf '%s' "$2" | sed 's/[\\"]/\\&/g')" |
-		curl -K - -fsSL --proto =http,https --retry 3 --connect-timeout 15 -C - -o "$STATE/stage/$1.part"
+		curl -K - -fsSL --proto =http,https --retry 3 --connect-timeout $((15 * pace)) -C - -o "$STATE/stage/$1.part"
 }
 
 # is_whole SHA256 : whether the archive has arrived completely.
@@ -549,7 +570,7 @@ unpack() {
 	rm -rf "$unpack_dir.new"
 	with_parents "$unpack_dir.new"
 	# Syncs in the background, so that little is left to wait for at the end.
-	while sleep 0.5; do sync_tree "$unpack_dir.new"; done &
+	while sleep "$pace"; do sync_tree "$unpack_dir.new"; done &
 	unpack_syncs=$!
 	unpack_failed=0
 	# GNU tar writes faster with large records.
@@ -784,7 +805,7 @@ http_ask='ask() {
 	case $host in *:*) host="[$host]" ;; esac
 	if [[ $1 != 127.0.0.1 && -f $state/etcd-tls-ports ]] && read -r line <"$state/etcd-tls-ports" && [[ " $line " == *" $2 "* ]]; then
 		line=$state/secrets/etcd-certificate
-		answer=$(curl -q -g -s -i -m 10 --http1.1 --noproxy "*" --cacert "$line" --cert "$line" -H Expect: ${4:+--data-raw "$4"} "https://$host:$2$3") && return
+		answer=$(curl -q -g -s -i --http1.1 --noproxy "*" --cacert "$line" --cert "$line" -H Expect: ${4:+--data-raw "$4"} "https://$host:$2$3") && return
 		case $? in 7) return 7 ;; 35 | 127) ;; *) return 1 ;; esac
 	fi
 	exec 3<>"/dev/tcp/$1/$2" || return 7

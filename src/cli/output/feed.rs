@@ -8,9 +8,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::cli::output::achievement::achievement;
 use crate::cli::output::progress::ServiceJobs;
-use crate::event::{Event, EventSink};
-use crate::language;
+use crate::event::{Event, EventSink, Slowness};
+use crate::language::{self, choose};
 use crate::plan::model::Plan;
+use crate::resource::HostName;
 
 /// How long to wait for output that no one reads.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -32,6 +33,9 @@ pub trait Renderer: Send {
     /// Shows how much of a bundle this machine has written or verified.
     fn bundle_progress(&mut self, _activity: &str, _done: u64, _total: Option<u64>) {}
 
+    /// Shows a remark about a host that stays true for the run.
+    fn remark(&mut self, _host: &HostName, _text: &str) {}
+
     /// Called after each event, and regularly without events.
     fn tick(&mut self) {}
 
@@ -43,6 +47,7 @@ enum Message {
     Event(SystemTime, Event),
     Plan(Vec<ServiceJobs>, BTreeMap<String, String>),
     Bundle(&'static str, u64, Option<u64>),
+    Slow(HostName, Slowness),
     Clear(Sender<()>),
 }
 
@@ -70,6 +75,7 @@ impl Feed {
                     Ok(Message::Bundle(activity, done, total)) => {
                         renderer.bundle_progress(activity, done, total);
                     }
+                    Ok(Message::Slow(host, slowness)) => renderer.remark(&host, slow(slowness)),
                     Ok(Message::Clear(cleared)) => {
                         renderer.clear();
                         let _ = cleared.send(());
@@ -129,5 +135,16 @@ impl Feed {
 impl EventSink for Feed {
     fn emit(&self, event: Event) {
         self.send(Message::Event(SystemTime::now(), event));
+    }
+
+    fn slow(&self, host: &HostName, slowness: Slowness) {
+        self.send(Message::Slow(host.clone(), slowness));
+    }
+}
+
+fn slow(slowness: Slowness) -> &'static str {
+    match slowness {
+        Slowness::Login => choose("the login is slow; waiting up to 2 min", "登录很慢，最多等待 2 分钟"),
+        Slowness::Work => choose("the host is slow; its time limits are longer now", "主机很慢，已放宽时限"),
     }
 }

@@ -121,6 +121,12 @@ impl Renderer for Plain {
         }
     }
 
+    fn remark(&mut self, host: &HostName, text: &str) {
+        if !self.quiet {
+            self.write(&self.lines.line(Some(host), text));
+        }
+    }
+
     fn achievements(&mut self, by_job: BTreeMap<String, String>) {
         self.lines.jobs.achievements = by_job;
     }

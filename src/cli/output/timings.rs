@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::event::{Event, EventSink};
+use crate::event::{Event, EventSink, Slowness};
 use crate::resource::HostName;
 
 /// Passes events on and records how long everything took.
@@ -75,6 +75,10 @@ impl EventSink for Timings {
     fn emit(&self, event: Event) {
         self.record.lock().unwrap_or_else(PoisonError::into_inner).add(&event);
         self.next.emit(event);
+    }
+
+    fn slow(&self, host: &HostName, slowness: Slowness) {
+        self.next.slow(host, slowness);
     }
 }
 

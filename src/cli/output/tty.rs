@@ -16,6 +16,7 @@ use crate::cli::output::terminal_writer::TerminalWriter;
 use crate::cli::output::text::{Canvas, elapsed};
 use crate::event::Event;
 use crate::language::tr;
+use crate::resource::HostName;
 
 /// Nothing is shown before: a short `status` or an unchanged `up` prints only its result.
 const DELAY: Duration = Duration::from_millis(400);
@@ -130,6 +131,10 @@ impl Renderer for Live {
         }
     }
 
+    fn remark(&mut self, host: &HostName, text: &str) {
+        self.pending.push(format!("{host}: {text}"));
+    }
+
     fn plan(&mut self, services: Vec<ServiceJobs>) {
         self.progress.plan(services);
     }
@@ -169,7 +174,6 @@ impl Renderer for Live {
 mod tests {
     use super::*;
     use crate::cli::output::event_lines::tests::Buffer;
-    use crate::resource::HostName;
 
     /// The rows that a terminal shows after this output.
     fn screen(output: &str) -> Vec<String> {

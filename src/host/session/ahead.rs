@@ -19,7 +19,12 @@ impl Session {
 
     /// Runs a short script before the next request, or before the shell ends. Its output and its exit status are dropped.
     pub(crate) async fn run_ahead(&mut self, script: &str, limit: Duration) -> Result<(), HostError> {
-        self.send_ahead(&gather_request(&format!("exec >/dev/null 2>&1\n{script}"), limit)).await
+        self.send_ahead(&gather_request(
+            self.paces.slowest(),
+            &format!("exec >/dev/null 2>&1\n{script}"),
+            limit,
+        ))
+        .await
     }
 
     async fn send_ahead(&mut self, request: &str) -> Result<(), HostError> {

@@ -2,9 +2,9 @@
 
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
-use super::{Frame, Session, local, with_timeout};
+use super::{Frame, Session, local};
 use crate::host::HostError;
-use crate::limits;
+use crate::limits::{self, Pace};
 
 const PIECE: usize = 256 * 1024;
 
@@ -16,13 +16,16 @@ impl Session {
         into: &mut (dyn AsyncWrite + Send + Unpin),
     ) -> Result<(), HostError> {
         let _input = self.send(&format!("send-folder {path}\n")).await?;
-        let mut left = match with_timeout(limits::INSTALL, self.answer()).await? {
+        let mut left = match self.timer().after_work(Pace::NORMAL, limits::INSTALL, self.answer()).await? {
             Frame::Value(Some(size)) => size,
             Frame::Value(None) => return Err(self.protocol_error(&format!("there is no folder {path}"))),
             other => return Err(self.unexpected(&other)),
         };
         while left > 0 {
-            let piece = with_timeout(self.deadlines.stall, self.frames.bytes(left.min(PIECE))).await?;
+            let piece = self
+                .timer()
+                .after_work(Pace::NORMAL, self.deadlines.stall, self.frames.bytes(left.min(PIECE)))
+                .await?;
             into.write_all(&piece).await.map_err(|error| local(&error.to_string()))?;
             left -= piece.len();
         }

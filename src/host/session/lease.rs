@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use super::{Frame, Lease, Session, ShellInput, with_timeout};
+use super::{Frame, Lease, Session, ShellInput};
 use crate::host::{HostError, boot};
 
 /// The time between pings to a shell that holds the lease. Without them its watchdog ends it.
@@ -15,17 +15,19 @@ impl Session {
     /// Takes the lease, unless another run holds it.
     pub async fn lease(&mut self) -> Result<Lease, HostError> {
         let input = self.send("lease\n").await?;
-        let answer = with_timeout(self.deadlines.answer, async {
-            match self.answer().await? {
-                Frame::Leased(stale) => Ok(Lease::Leased { stale }),
-                Frame::Busy(holder) => Ok(Lease::Busy(holder)),
-                other => Err(self.unexpected(&other)),
-            }
-        })
-        .await?;
+        let answer = self
+            .timer()
+            .answer(async {
+                match self.answer().await? {
+                    Frame::Leased(stale) => Ok(Lease::Leased { stale }),
+                    Frame::Busy(holder) => Ok(Lease::Busy(holder)),
+                    other => Err(self.unexpected(&other)),
+                }
+            })
+            .await?;
         drop(input);
         if matches!(answer, Lease::Leased { .. }) && self.ping_task.is_none() {
-            self.ping_task = Some(tokio::spawn(ping(Arc::clone(&self.input), self.deadlines.stall)));
+            self.ping_task = Some(tokio::spawn(ping(Arc::clone(&self.input), self.stall())));
         }
         Ok(answer)
     }

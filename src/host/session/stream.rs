@@ -1,12 +1,12 @@
 //! Runs a read-only script whose output is too large or too slow to wait for its end.
 
-use super::{ClockSample, END, Frame, Session, with_timeout};
+use super::{ClockSample, END, Frame, Session};
 use crate::host::HostError;
 
 impl Session {
     /// The host's clock compared with this machine's. Call it right after opening, because a delay makes it less exact.
     pub(crate) async fn read_clock(&mut self) -> Result<Option<ClockSample>, HostError> {
-        match with_timeout(self.deadlines.answer, self.next_frame()).await? {
+        match self.timer().answer(self.next_frame()).await? {
             Frame::Ready(stamp) => self.clock = ClockSample::read(&stamp, self.sent),
             Frame::Fatal(why) => return Err(self.fatal(&why)),
             other => return Err(self.unexpected(&other)),
@@ -16,7 +16,7 @@ impl Session {
 
     /// Starts a script without a lease and without a time limit. Dropping the session kills all its processes.
     pub(crate) async fn start_stream(&mut self, script: &str) -> Result<(), HostError> {
-        let text = format!("{script}{END}");
+        let text = format!("pace={}\n{script}{END}", self.pace().factor());
         self.send(&format!("stream {}\n{text}", text.len())).await.map(drop)
     }
 

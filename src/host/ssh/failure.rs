@@ -8,6 +8,7 @@ use super::super::HostErrorKind::{
 use super::hints::LoginHints;
 use super::refusal::Refusal;
 use crate::language::{choose, tr};
+use crate::limits;
 
 /// A login that failed.
 #[derive(Debug)]
@@ -24,6 +25,20 @@ impl LoginFailure {
 
     pub(super) fn local(what: String) -> Self {
         Self::new(Local, what)
+    }
+
+    /// sshd runs, but has not finished a login within the longest limit.
+    pub(super) fn stalled() -> Self {
+        let seconds = limits::LOGIN.as_secs();
+        let what = tr!(
+            "sshd answers, but the login took over {seconds} s",
+            "sshd 有应答，但登录超过了 {seconds} 秒"
+        );
+        let hint = choose(
+            "it may wait for DNS, a directory or systemd. On the console of the host:\n  journalctl -t sshd -t sshd-session -n 20",
+            "它可能在等待 DNS、目录服务或 systemd。请在主机的控制台执行：\n  journalctl -t sshd -t sshd-session -n 20",
+        );
+        Self { hint: Some(hint.to_owned()), ..Self::new(Login, what) }
     }
 }
 

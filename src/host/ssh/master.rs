@@ -24,6 +24,7 @@ use super::hints::LoginHints;
 use super::persistent::{Place, REUSE_LIMIT};
 use crate::inventory::model::HostKeys;
 use crate::language::{choose, tr};
+use crate::limits;
 
 /// The settings of a login.
 #[derive(Clone)]
@@ -47,6 +48,8 @@ pub(super) struct Login<'a> {
     pub(super) is_public: bool,
     /// The time limits.
     pub(super) deadlines: &'a Deadlines,
+    /// Whether sshd has stalled in an earlier login. It answers no keepalive while it waits for DNS or PAM.
+    pub(super) is_slow: &'a AtomicBool,
 }
 
 impl Login<'_> {
@@ -137,8 +140,26 @@ impl Login<'_> {
         arguments
     }
 
-    /// Starts ssh. `secret` is an authentication method, its prompts and the password.
+    /// Starts ssh, and once more with longer limits if sshd stalls after the key exchange. Those limits also delay the news that a
+    /// connection is lost, so only a slow host gets them.
     async fn start(
+        &self,
+        client: &SshClient,
+        secret: Option<(&str, &[String], &Password)>,
+    ) -> Result<Connection, FailedLogin> {
+        loop {
+            match self.attempt(client, secret).await {
+                Err(failed) if failed.has_stalled() && self.is_slow.swap(true, Ordering::Relaxed) => {
+                    return Err(FailedLogin { cause: Some(LoginFailure::stalled()), ..failed });
+                }
+                Err(failed) if failed.has_stalled() => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// `secret` is an authentication method, its prompts and the password.
+    async fn attempt(
         &self,
         client: &SshClient,
         secret: Option<(&str, &[String], &Password)>,
@@ -161,6 +182,12 @@ impl Login<'_> {
         ssh.args(["-M", "-N", "-f", "-o", "LogLevel=DEBUG1"]);
         ssh.args(["-o", &format!("ControlPersist={}s", persist.as_secs().max(1))]);
         ssh.args(["-o", &format!("ConnectTimeout={}", self.deadlines.accept.as_secs().max(1))]);
+        let mut limit = self.deadlines.accept + self.deadlines.login;
+        if self.is_slow.load(Ordering::Relaxed) {
+            limit = limit.max(limits::LOGIN);
+            // The first value of an option counts.
+            ssh.args(["-o", &format!("ServerAliveCountMax={}", limits::LOGIN.as_secs() / 5)]);
+        }
         ssh.arg("-S").arg(persistent.clone().unwrap_or_else(|| folder.path().join("master")));
         ssh.arg("-E").arg(&log);
         if self.is_public
@@ -190,7 +217,6 @@ impl Login<'_> {
         // For messages of proxy commands, and those of ssh before it opens its log.
         let stderr = std::fs::File::options().create(true).append(true).open(&log).map_err(no_socket)?;
         ssh.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).kill_on_drop(true);
-        let limit = self.deadlines.accept + self.deadlines.login;
         let login = async {
             let mut ssh = ssh.spawn()?;
             let process = ssh.id().unwrap_or_default();
@@ -249,7 +275,7 @@ impl Login<'_> {
     fn error(&self, failed: &FailedLogin) -> HostError {
         let hints = LoginHints(self);
         let failure = if let Some(cause) = &failed.cause {
-            let hint = hints.hint(cause.kind, Log(&failed.log));
+            let hint = cause.hint.clone().or_else(|| hints.hint(cause.kind, Log(&failed.log)));
             LoginFailure { kind: cause.kind, what: cause.what.clone(), hint }
         } else {
             let bastion = self.bastion.and_then(|file| std::fs::read_to_string(file).ok());
@@ -315,6 +341,16 @@ struct FailedLogin {
     /// The cause, if it is not in the log.
     cause: Option<LoginFailure>,
     log: String,
+}
+
+impl FailedLogin {
+    /// Whether sshd has exchanged keys, and then no longer answered.
+    fn has_stalled(&self) -> bool {
+        let log = Log(&self.log);
+        let is_silent =
+            self.cause.as_ref().map_or(log.has("timed out"), |cause| cause.kind == HostErrorKind::Silent);
+        is_silent && log.has("SSH2_MSG_NEWKEYS received")
+    }
 }
 
 /// The exit status of a shell if a program is missing.

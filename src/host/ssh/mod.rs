@@ -13,8 +13,8 @@ mod refusal;
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -25,10 +25,12 @@ use tokio::sync::Mutex;
 use self::askpass::Password;
 use self::bastion::Route;
 pub use self::client::SshClient;
+use self::failure::LoginFailure;
 use self::master::{Connection, Login};
 use self::persistent::REUSE_LIMIT;
 use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
 use crate::inventory::model;
+use crate::limits;
 use crate::resource::HostName;
 
 /// A host over SSH. It connects when a command needs it, and again after the connection was lost.
@@ -39,13 +41,14 @@ pub struct SshTransport {
     client: SshClient,
     connection: Mutex<Option<Arc<Connection>>>,
     is_public: bool,
+    is_slow: Arc<AtomicBool>,
 }
 
 impl SshTransport {
     /// Creates a host that is not connected yet. Hosts with the same `client` share the connections to bastions.
     pub fn new(name: HostName, settings: model::Ssh, password: Option<Password>, client: &SshClient) -> Self {
         let (client, connection) = (client.clone(), Mutex::default());
-        Self { name, settings, password, client, connection, is_public: false }
+        Self { name, settings, password, client, connection, is_public: false, is_slow: Arc::default() }
     }
 
     /// Returns the connection, and whether it is new.
@@ -79,6 +82,7 @@ impl SshTransport {
             persist: self.settings.persist.unwrap_or_default(),
             is_public: self.is_public,
             deadlines,
+            is_slow: &self.is_slow,
         }
     }
 
@@ -129,7 +133,7 @@ impl Transport for SshTransport {
         let settings = model::Ssh { persist: None, ..self.settings.clone() };
         let is_public = self.password.is_none() && settings.sudo_password.is_none();
         let new = Self::new(self.name.clone(), settings, self.password.clone(), &self.client);
-        Some(Box::new(Self { is_public, ..new }))
+        Some(Box::new(Self { is_public, is_slow: Arc::clone(&self.is_slow), ..new }))
     }
 
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
@@ -138,11 +142,27 @@ impl Transport for SshTransport {
             let mut may_log_in_again = true;
             loop {
                 let (connection, is_new) = self.connection(&deadlines).await?;
-                let error = match start(&connection, &cmd, deadlines.answer).await {
-                    Ok(process) => return Ok(process),
-                    Err(error) => error,
+                let was_slow = self.is_slow.load(Ordering::Relaxed);
+                let limit = if was_slow { deadlines.answer.max(limits::LOGIN) } else { deadlines.answer };
+                let limit = connection.patience(limit);
+                let (error, has_stalled) = match tokio::time::timeout(limit, start(&connection, &cmd)).await {
+                    Ok(Ok(process)) => return Ok(process),
+                    Ok(Err(error)) => (error, false),
+                    Err(_) => {
+                        let why = format!("no answer within {} s", limit.as_secs());
+                        (not_started(HostErrorKind::Unreachable, &why), true)
+                    }
                 };
                 self.forget(&connection).await;
+                // PAM opens its session after ssh has reported the login.
+                if is_new && has_stalled && !was_slow {
+                    self.is_slow.store(true, Ordering::Relaxed);
+                    continue;
+                }
+                if is_new && has_stalled {
+                    let LoginFailure { kind, what, hint } = LoginFailure::stalled();
+                    return Err(HostError { hint, ..HostError::new(kind, what) });
+                }
                 // An old connection ended after its last use. Sessions that used it report that themselves. A new one ends unused if
                 // this program stands still for a few seconds after the login.
                 let has_ended = error.kind == HostErrorKind::Disconnected;
@@ -155,24 +175,23 @@ impl Transport for SshTransport {
     }
 }
 
-async fn start(connection: &Arc<Connection>, cmd: &Cmd, limit: Duration) -> Result<Process, HostError> {
+fn not_started(kind: HostErrorKind, why: &str) -> HostError {
+    HostError::new(kind, format!("cannot start a command: {why}"))
+}
+
+async fn start(connection: &Arc<Connection>, cmd: &Cmd) -> Result<Process, HostError> {
     use HostErrorKind::{Disconnected, Unreachable};
-    let failed = |kind, why: String| HostError::new(kind, format!("cannot start a command: {why}"));
-    let limit = connection.patience(limit);
     let mut command = Arc::clone(&connection.session).arc_raw_command(&cmd.text);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = tokio::time::timeout(limit, command.spawn())
-        .await
-        .map_err(|_| failed(Unreachable, format!("no answer within {} s", limit.as_secs())))?
-        .map_err(|error| {
-            let kind = if matches!(error, openssh::Error::Disconnected) { Disconnected } else { Unreachable };
-            failed(kind, master::chain(&error))
-        })?;
+    let mut child = command.spawn().await.map_err(|error| {
+        let kind = if matches!(error, openssh::Error::Disconnected) { Disconnected } else { Unreachable };
+        not_started(kind, &master::chain(&error))
+    })?;
     connection.works();
     let (Some(stdin), Some(stdout), Some(stderr)) =
         (child.stdin().take(), child.stdout().take(), child.stderr().take())
     else {
-        return Err(failed(Unreachable, "its pipes are missing".to_owned()));
+        return Err(not_started(Unreachable, "its pipes are missing"));
     };
     let stdout = Stdout { stdout, _child: child };
     Ok(Process { stdin: Box::pin(stdin), stdout: Box::pin(stdout), stderr: Box::pin(stderr) })

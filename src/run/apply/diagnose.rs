@@ -8,7 +8,7 @@ use crate::diagnosis::{self, Evidence};
 use crate::event::Cause;
 use crate::host::session::Session;
 use crate::inventory::Inventory;
-use crate::limits;
+use crate::limits::{self, Pace};
 use crate::plan::model::{Action, Job, UnitChange};
 use crate::profile::{Folder, Profile};
 use crate::resource::HostName;
@@ -18,8 +18,6 @@ use crate::services::{self, Service};
 const FIRST: Duration = Duration::from_secs(5);
 /// The time between two diagnoses of a wait.
 const INTERVAL: Duration = Duration::from_secs(4);
-/// For how long a wait may be hindered before it ends. With the diagnoses, it ends within 60 s.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Collects evidence about a step that failed or waits; `None` if the host does not provide it.
 pub(super) async fn collect(
@@ -106,17 +104,18 @@ pub(super) struct StuckDetector {
 
 impl StuckDetector {
     /// Whether the next diagnosis is due, in a wait that started at `wait_started`.
-    pub(super) fn is_due(&self, wait_started: Instant) -> bool {
+    pub(super) fn is_due(&self, wait_started: Instant, pace: Pace) -> bool {
         match self.last_diagnosis {
-            None => wait_started.elapsed() >= FIRST,
-            Some(last) => last.elapsed() >= INTERVAL,
+            None => wait_started.elapsed() >= pace.stretch(FIRST),
+            Some(last) => last.elapsed() >= pace.stretch(INTERVAL),
         }
     }
 
-    /// Records whether the wait is hindered at `now`, and returns whether this has lasted too long.
-    pub(super) fn loses_patience(&mut self, is_hindered: bool, now: Instant) -> bool {
+    /// Records whether the wait is hindered at `now`, and returns whether this has lasted too long. With the diagnoses, it ends
+    /// within 60 s on quick hosts.
+    pub(super) fn loses_patience(&mut self, is_hindered: bool, now: Instant, pace: Pace) -> bool {
         self.hindered_since = is_hindered.then(|| self.hindered_since.unwrap_or(now));
-        self.hindered_since.is_some_and(|since| now - since >= PATIENCE)
+        self.hindered_since.is_some_and(|since| now - since >= pace.stretch(limits::QUICK))
     }
 
     /// Records a diagnosis and returns whether the wait cannot succeed.
@@ -189,7 +188,7 @@ mod tests {
         let (mut detector, start) = (StuckDetector::default(), Instant::now());
         let ends =
             [(0, true), (20, false), (40, true), (69, true), (70, true)].map(|(seconds, is_hindered)| {
-                detector.loses_patience(is_hindered, start + Duration::from_secs(seconds))
+                detector.loses_patience(is_hindered, start + Duration::from_secs(seconds), Pace::NORMAL)
             });
         assert_eq!(ends, [false, false, false, false, true]);
     }

@@ -205,7 +205,7 @@ impl<'a> Run<'a> {
         let connected = self.connected;
         let (run_started, stuck_hosts) = (self.started, self.stuck_hosts.clone());
         let (mut diagnosis, mut wait_started) = (Box::<Diagnosis>::default(), Instant::now());
-        let mut wait_ends = wait_started;
+        let (mut wait_ends, pace) = (wait_started, context.fleet.paces.slowest());
         let mut request = None;
         let first = batch.first_step();
         if let Batch::Wait(step) = batch {
@@ -215,7 +215,7 @@ impl<'a> Run<'a> {
                 events::step_started(job, step, context.sink);
             }
             let slice = self.scheduler.slice(index);
-            wait_ends = wait_started + job.steps[step].limit;
+            wait_ends = Instant::now() + pace.stretch(self.scheduler.remaining_wait(index));
             request = request_of(job, step).map(|(procedure, reader)| (procedure, reader, slice));
         }
         work.push(Box::pin(async move {
@@ -248,7 +248,7 @@ impl<'a> Run<'a> {
                 let JobEnd::Failed { step, rc, output } = end else { return Ok(end) };
                 let still_waits =
                     writer.is_waiting && Instant::now() < wait_ends && matches!(rc, NOT_YET | 124);
-                diagnosis.is_postponed = still_waits && !diagnosis.detector.is_due(wait_started);
+                diagnosis.is_postponed = still_waits && !diagnosis.detector.is_due(wait_started, pace);
                 let evidence = if diagnosis.is_postponed || context.cancel.is_cancelled() {
                     None
                 } else {
@@ -261,7 +261,7 @@ impl<'a> Run<'a> {
                     let is_hindered = is_hindered(cause.as_ref(), evidence, connected);
                     diagnosis.is_stuck =
                         diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
-                            || diagnosis.detector.loses_patience(is_hindered, Instant::now());
+                            || diagnosis.detector.loses_patience(is_hindered, Instant::now(), pace);
                 }
                 diagnosis.explanation =
                     diagnose::explain(context.inventory, job, first + step, evidence.as_ref());

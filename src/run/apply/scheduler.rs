@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::batch::{self, Batch};
 use super::diagnose::StuckDetector;
+use crate::limits::Pace;
 use crate::plan::model::{Job, JobId, Plan};
 use crate::resource::HostName;
 
@@ -57,6 +58,8 @@ enum JobState {
 pub(super) struct Wait {
     /// When it started.
     pub(super) started: Instant,
+    /// How much of its limit is used up, and when that was counted.
+    spent: (Duration, Instant),
     /// The last observation.
     pub(super) observed: String,
     /// Whether it can still succeed.
@@ -180,6 +183,7 @@ impl<'a> Scheduler<'a> {
         (
             wait.get_or_insert_with(|| Wait {
                 started: Instant::now(),
+                spent: (Duration::ZERO, Instant::now()),
                 observed: String::new(),
                 detector: StuckDetector::default(),
             })
@@ -188,11 +192,22 @@ impl<'a> Scheduler<'a> {
         )
     }
 
-    /// The time until the waiting step of the job reaches its limit.
+    fn limit(&self, index: usize) -> Duration {
+        self.job(index).steps.get(self.jobs[index].step).map_or(Duration::ZERO, |step| step.limit)
+    }
+
+    /// Counts the time since the last call against the limit of the job's wait. It counts less while a host is slow.
+    pub(super) fn spend_wait(&mut self, index: usize, pace: Pace) {
+        let limit = self.limit(index);
+        if let Some(Wait { spent: (spent, counted), .. }) = &mut self.jobs[index].wait {
+            *spent += pace.spent(limit, std::mem::replace(counted, Instant::now()).elapsed());
+        }
+    }
+
+    /// What is left of the limit of the job's waiting step.
     pub(super) fn remaining_wait(&self, index: usize) -> Duration {
-        let run = &self.jobs[index];
-        let limit = self.job(index).steps.get(run.step).map_or(Duration::ZERO, |step| step.limit);
-        limit.saturating_sub(run.wait.as_ref().map_or(Duration::ZERO, |wait| wait.started.elapsed()))
+        let spent = self.jobs[index].wait.as_ref().map_or(Duration::ZERO, |wait| wait.spent.0);
+        self.limit(index).saturating_sub(spent)
     }
 
     /// Runs no more steps of the job.

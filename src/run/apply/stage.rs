@@ -35,7 +35,7 @@ pub(super) async fn stage(
         Transfer::Push => push(artifact, host, context).await,
         // The host reports no progress, so the whole download has one limit.
         Transfer::Pull => {
-            let limit = script.limit;
+            let limit = context.fleet.paces.slowest().stretch(script.limit);
             let pulled = tokio::time::timeout(limit, pull(host, script, context)).await;
             pulled.map_err(|_| StageFailure {
                 error: tr!("the download timed out after {} s", "下载在 {} 秒后超时", limit.as_secs()),

@@ -18,7 +18,7 @@ accepts() {
 		port=${address##*=}
 		address=${address%=*}
 		# shellcheck disable=SC2016  # the inner bash expands its own arguments
-		"$@" timeout 2 bash -c "$opens"'opens "$@"' - "$address" "$port" && continue
+		timeout 2 "$@" bash -c "$opens"'opens "$@"' - "$address" "$port" && continue
 		# The watch keeps the replica from a member for some time after a fault.
 		[ $# = 0 ] || ! "$@" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' 2>/dev/null | grep -q " $address/.* $port .*kuboard-ha" || continue
 		# Other hosts see this host's address, even if a container connects.

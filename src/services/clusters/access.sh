@@ -8,7 +8,7 @@ access() {
 	done
 	access_token=$(access_value token)
 	{
-		printf '%s\n' silent show-error globoff 'noproxy = "*"' 'connect-timeout = 2'
+		printf '%s\n' silent show-error globoff 'noproxy = "*"' "connect-timeout = $((2 * pace))"
 		[ -z "$(access_value insecure-skip-tls-verify)" ] || echo insecure
 		[ ! -s "$access/certificate-authority" ] || printf 'cacert = "%s"\n' "$access/certificate-authority"
 		[ -z "$access_token" ] || printf 'header = "Authorization: Bearer %s"\n' "$access_token"

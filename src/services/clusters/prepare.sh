@@ -8,7 +8,7 @@ access "$name" "$WORK/access.$name"
 
 for server in $apiservers none; do
 	[ "$server" != none ] || fail "no apiserver of $name answers: $output"
-	output=$(curl -K "$access/curl" -f -m 5 "$server/version" 2>&1) && break
+	output=$(curl -K "$access/curl" -f -m $((5 * pace)) "$server/version" 2>&1) && break
 done
 version=$(printf '%s' "$output" | tr -d '\n')
 
@@ -16,7 +16,7 @@ version=$(printf '%s' "$output" | tr -d '\n')
 login=$access/curl
 ask() {
 	set -- "$1" "$server$2" "${3:-}"
-	curl -K "$login" -m 10 -X "$1" -H 'Accept: application/yaml' -H 'Content-Type: application/json' ${3:+--data-binary "$3"} \
+	curl -K "$login" -m $((10 * pace)) -X "$1" -H 'Accept: application/yaml' -H 'Content-Type: application/json' ${3:+--data-binary "$3"} \
 		-w '\n%{http_code}' "$2" 2>&1
 }
 

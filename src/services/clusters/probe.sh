@@ -5,7 +5,8 @@ command -v curl >/dev/null 2>&1 || exit 0
 find /run -maxdepth 1 -name 'kuboard-ha-look.*.access' -mmin +1 -exec rm -rf {} + 2>/dev/null
 ask_apiserver() {
 	code=0
-	text=$(curl -K "$access/curl" -m 3 -w ' %{http_code}' "$2/version" 2>&1) || code=$?
+	text=$(curl -K "$access/curl" -m $((3 * pace)) -w ' %{http_code}' "$2/version" 2>&1) || code=$?
+	[ "$code" != 28 ] || note_late
 	text=$(printf '%s' "$text" | tr '\n' ' ')
 	printf '%s %s %s %s %.2000s\n' "$1" "$2" "$code" "${text##* }" "${text% *}"
 }

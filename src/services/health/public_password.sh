@@ -2,7 +2,7 @@
 [ -e "$STATE/manifest" ] || exit 0
 if [ -n "$external" ]; then
 	# shellcheck disable=SC2086  # words
-	answer=$(curl -sfg --noproxy '*' -m 1.5 --data-binary "$request" $external)
+	answer=$(timeout 2 curl -sfg --noproxy '*' --data-binary "$request" $external)
 else
 	answer=$(http_post 127.0.0.1 "$port" /v3/kv/range "$request")
 fi

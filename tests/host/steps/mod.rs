@@ -37,7 +37,7 @@ use crate::interpreters;
 const HOSTILE: &str = "quote ' double \" dollar $(touch pwned) back `id` \\ {{x}} %n é\nsecond";
 
 /// Lengthens the time limits of probes and requests, which a busy machine can exceed.
-const PATIENT: &str = "patience=60 http_limit=120\n";
+const PATIENT: &str = "pace=60 http_limit=120\n";
 
 struct Scratch {
     folder: tempfile::TempDir,

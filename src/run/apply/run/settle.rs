@@ -119,6 +119,8 @@ impl<'a> Run<'a> {
             self.stuck_hosts.insert(job.host.clone());
             return self.failed(index, step, error, output, diagnosis.explanation, FailureKind::GaveUp);
         }
+        let pace = self.context.fleet.paces.slowest();
+        self.scheduler.spend_wait(index, pace);
         let is_over = self.scheduler.remaining_wait(index).is_zero() && !diagnosis.is_postponed;
         if self.scheduler.continue_wait(index, observed, diagnosis.detector) && !is_over {
             self.context.sink.emit(Event::StepWaiting {
@@ -129,7 +131,8 @@ impl<'a> Run<'a> {
             });
         }
         if is_over {
-            let seconds = job.steps[step].limit.as_secs();
+            let waited = self.scheduler.wait(index).0.started.elapsed();
+            let seconds = pace.stretch(job.steps[step].limit).min(waited).as_secs();
             let error = match observed {
                 "" => format!("timed out after {seconds} s"),
                 observed => format!("timed out after {seconds} s: {observed}"),
@@ -170,7 +173,8 @@ impl<'a> Run<'a> {
 
     fn settle_status(&mut self, index: usize, step: usize, rc: i32, output: &str, explanation: Explanation) {
         let job = self.scheduler.job(index);
-        let (error, kind) = events::failure_reason(rc, output, job.steps[step].limit);
+        let limit = self.context.fleet.paces.slowest().stretch(job.steps[step].limit);
+        let (error, kind) = events::failure_reason(rc, output, limit);
         if matches!(&job.steps[step].action, Action::Call(call) if call.is_optional()) {
             let error = format!("{error}; the run continues without this step");
             events::step_failed(job, step, error, output, explanation, kind, self.context.sink);

@@ -14,7 +14,8 @@ margin=4096
 {
 	umask 022
 	# env starts a program, never a function of this shell. A daemon that the command leaves must not inherit the lease.
-	timeout -k 5 "$limit" env -- "$@" </dev/null 9>&- &
+	# The user has chosen this limit, so the pace does not change it.
+	exec timeout -k 5 "$limit" env -- "$@" </dev/null 9>&- &
 	group=$!
 	status=0
 	wait "$group" || status=$?
