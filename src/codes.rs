@@ -11,6 +11,7 @@ pub(crate) const DISK_READ_ONLY: &str = "disk.read-only";
 pub(crate) const ETCD_EMPTIED: &str = "etcd.emptied";
 pub(crate) const ETCD_TLS_WAITS: &str = "etcd.tls-waits";
 pub(crate) const IMPORT_WAITS: &str = "kubernetes.import-waits";
+pub(crate) const HOST_LATE: &str = "host.late";
 pub(crate) const HOST_UNREACHABLE: &str = "host.unreachable";
 pub(crate) const EXAMPLE_RECIPIENT: &str = "backup.example-key";
 pub(crate) const EXAMPLE_ADDRESS: &str = "hosts.example-address";

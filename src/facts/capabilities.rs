@@ -25,6 +25,8 @@ pub struct Capabilities {
     /// `None` on a host without a replica.
     pub(crate) docker_settings: Option<super::probe::docker_settings::DockerSettings>,
     #[serde(flatten)]
+    pub(crate) host: later::Host,
+    #[serde(flatten)]
     pub(crate) etcd: later::Etcd,
     #[serde(flatten)]
     pub(crate) questdb: later::Questdb,

@@ -8,11 +8,26 @@ use std::net::{IpAddr, SocketAddr};
 use serde::{Deserialize, Serialize};
 
 use super::Observed;
+use super::late::Late;
 use super::ownership::Ownership;
 use super::probe::docker::ReplicaSetup;
 use super::probe::sizes::DirectorySize;
 use super::rules::Ruleset;
+use crate::limits::Pace;
 use crate::resource::Sha256Digest;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Host {
+    pub pace: Pace,
+    /// The seconds until the root shell, if that is slow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slow_login: Option<u64>,
+    /// Whether DNS is silent about the host's own name. It is asked only after a slow login.
+    pub awaits_own_name: bool,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub late: BTreeSet<Late>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -1,28 +1,108 @@
-# The time limits of probes. On a busy host, a limit can run out although the service works. Needs observe.sh before it.
+# Runs the parts of an observation side by side, so that one that hangs hides no other. Needs observe.sh before it. facts/late.rs reads the
+# section `late`:
+#   started NAME...   the parts; one that is missing in the section `parts` has not ended within the limit of the whole script
+#   late NAME         a limit ran out in this part
+#   hangs THING       systemd or the package manager gave no answer
 
-read -r reading_started _ </proc/uptime
+# The seconds that systemd, Docker and rpm may need. They stand still while they reload, or while another program has their lock.
+stall=${stall:-4}
 
-# timeout [-k SECONDS] LIMIT COMMAND... : the program, with its limit multiplied by $patience. Notes a limit that ran out.
-timeout() {
-	timeout_kill=
-	if [ "$1" = -k ]; then timeout_kill="-k $2" && shift 2; fi
-	timeout_limit=$(($1 * ${patience:-1}))
+# The start of the names of the files.
+probes=/run/kuboard-ha-look.$mark
+printf '%s parts\n' "$mark" >"$probes.took" || {
+	echo 'cannot write to /run: check its free space with df -h /run'
+	exit 1
+}
+printf '%s late\n' "$mark" >"$probes.late"
+trap 'rm -rf "$probes"*' EXIT
+trap 'exit 1' TERM HUP INT
+
+probe_name=units started='' hanging=''
+note_late() { echo "late $probe_name" >>"$probes.late"; }
+
+# awaiting THING COMMAND... : runs a program that waits for this thing, unless that is known to hang.
+awaiting() {
+	awaited=$1
 	shift
-	# shellcheck disable=SC2086  # words
-	command timeout $timeout_kill "$timeout_limit" "$@" && return
+	[ "$hanging" != "$awaited" ] || return 124
+	timeout "$stall" "$@" && return
 	set -- "$?"
-	# busybox returns the status of the process that it killed.
-	case $1 in 124 | 137 | 143) echo >"$probes-late" ;; esac
+	case $1 in 124 | 137 | 143) hanging=$awaited && echo "hangs $awaited" >>"$probes.late" ;; esac
 	return "$1"
 }
+systemctl() { awaiting systemd systemctl "$@"; }
+rpm() { awaiting packages rpm "$@"; }
 
-# end_probes : waits for the probes and prints them. The section `busy` says that a limit ran out while this host needed more than 1 s
-# for its own reading, which usually takes 0.1 s. On a host without a manifest, nothing has to answer.
+# beside NAME FUNCTION [ARGUMENT...] : starts a part in the background.
+beside() {
+	started="$started $1"
+	{
+		# With exec, a part that cannot be killed has no copy of the script's output, whose end the resident shell awaits.
+		exec >"$probes.$1" 2>/dev/null </dev/null
+		probe_name=$1 part_times=''
+		shift
+		printf '%s probe %s\n' "$mark" "$probe_name"
+		trap probe_ended EXIT
+		# Only bash runs that trap when it is killed.
+		[ -z "${BASH_VERSION:-}" ] || trap 'trap - EXIT; exit 1' TERM
+		# shellcheck disable=SC2030  # probe_ended runs in the same subshell
+		read -r probe_started _ </proc/uptime
+		"$@"
+	} &
+}
+
+# probe_ended : notes how long the part took.
+probe_ended() {
+	read -r time_now _ </proc/uptime
+	# shellcheck disable=SC2031
+	printf '%s %s %s\n' "$probe_name" "$probe_started" "$time_now" >>"$probes.took"
+	[ -z "$part_times" ] || printf '%s %s\n' "$part_times" "$time_now" >>"$probes.took"
+}
+
+# ask_all LIMIT NAME HOST PORT PATH BODY NEXT_NAME NEXT ... : sends the requests from one bash, all at once, so
+# that each has the whole limit, also on a busy host. The answer, or `exit N`, goes to the section `probe NAME`,
+# which stays empty if there is none in time. NEXT is bash text that continues with $answer and writes to the
+# section `probe NEXT_NAME`; its background processes are waited for.
+ask_all() {
+	beside requests ask_each "$@"
+}
+
+ask_each() {
+	limit=$1
+	shift
+	# shellcheck disable=SC2016  # bash fills in its own variables
+	timeout "$limit" bash -c "$http_ask"'
+		mark=$1 probes=$2
+		shift 2
+		header() { printf "%s probe %s\n" "$mark" "$1" >"$probes.$1"; }
+		request() {
+			read -r started _ </proc/uptime
+			if ask "$2" "$3" "$4" "$5"; then printf "%s" "$answer"; else printf "\nexit %s" "$?"; fi >>"$probes.$1"
+			read -r ended _ </proc/uptime
+			printf "%s %s %s\n" "$1" "$started" "$ended" >>"$probes.took"
+			[ -n "$6" ] || return
+			header "$6"
+			eval "$7" >>"$probes.$6"
+			wait
+		}
+		while [ "$#" -ge 7 ]; do
+			header "$1"
+			request "$@" &
+			shift 7
+		done
+		wait' - "$mark" "$probes" "$@"
+}
+
+# end_probes : waits for the parts, until TERM says that the limit of the script has run out. Then it prints them.
 end_probes() {
-	section wait
-	reading_took=$((${time_now%.*}${time_now#*.} - ${reading_started%.*}${reading_started#*.}))
+	read -r time_now _ </proc/uptime
+	printf '%s %s\n' "$part_times" "$time_now" >>"$probes.took"
+	echo "started$started" >>"$probes.late"
+	trap : TERM
 	wait
-	print_probes
-	if [ "$reading_took" -gt 100 ] && [ -e "$probes-late" ] && [ -n "$manifest" ]; then section busy; fi
+
+	trap '' TERM
+	section mounted
+	cat /proc/self/mountinfo "$probes".*
 	section end
 }

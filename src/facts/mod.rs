@@ -8,6 +8,7 @@ pub mod existing;
 pub mod fsync;
 pub mod health;
 pub mod history;
+pub(crate) mod late;
 pub(crate) mod later;
 pub(crate) mod lineage;
 pub(crate) mod manifest;

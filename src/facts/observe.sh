@@ -112,14 +112,26 @@ $(cat "$STATE/manifest")"
 	done
 }
 
+# recorded 'KIND NAME' : as in a step, which reads the file byte by byte.
+recorded() {
+	case $manifest in *"
+$1 "*)
+		set -- "${manifest#*"
+$1 "}"
+		printf '%s\n' "${1%%
+*}"
+		;;
+	esac
+}
+
 # is_recorded PATH : whether the manifest lists this file as ours.
 is_recorded() {
 	case $manifest in *"
 file $1 "*) return 0 ;; *) return 1 ;; esac
 }
 
-# read_mounts PATH... : each path with its nearest existing parent or itself, the free space there, its real
-# path, and all mounts. Also for $docker_root, if a probe has set it.
+# read_mounts PATH... : each path with its nearest existing parent or itself, the free space there, and its real
+# path. Also for $docker_root, if a probe has set it.
 read_mounts() {
 	section mounts
 	nears=
@@ -137,7 +149,6 @@ read_mounts() {
 		if cd -P -- "$near" 2>/dev/null; then pwd -P; else realpath "$near"; fi
 	done
 	cd /
-	print_later mounted /proc/self/mountinfo
 }
 
 # read_disks : the UUID of each mount, by its number.
@@ -173,6 +184,7 @@ read_paths() {
 	# A path that is not listed does not exist. So a find without -printf, such as busybox's, must not look
 	# like one that found nothing.
 	case $paths in '/ d '*) ;; *)
+		section broken
 		echo 'find does not support -printf: install GNU findutils'
 		exit 1
 		;;
@@ -318,8 +330,16 @@ read_users() {
 # processes were started with.
 read_units() {
 	section units
+	# systemd would search its disks for each unit that does not exist. Ours have only one place.
+	for unit; do
+		shift
+		case $unit in kuboard-*) [ -e "/etc/systemd/system/$unit" ] || [ -L "/run/systemd/units/invocation:$unit" ] || continue ;; esac
+		set -- "$@" "$unit"
+	done
+	[ "$#" != 0 ] || return 0
 	units=$(systemctl show -p Id,LoadState,ActiveState,SubState,UnitFileState,Result,NRestarts,MainPID,NeedDaemonReload \
 		-p FragmentPath,DropInPaths,IPIngressBytes,InvocationID,ActiveEnterTimestampMonotonic,ExecMainStartTimestampMonotonic "$@" 2>/dev/null)
+	case $? in 124 | 137 | 143) hanging=systemd ;; esac
 	printf '%s\n' "$units"
 	section stamps
 	for unit in "$@"; do
@@ -362,6 +382,7 @@ read_docker() {
 	is_active docker.service || return 0
 	grep -s '^pulled ' "$STATE/created"
 	docker_said=$(ask_docker "$2")
+	case $? in 124 | 137 | 143) echo silent && return ;; esac
 	# The list has an id in place of an image name that now belongs to another image. A missing list is not an
 	# empty one.
 	case $docker_said in
@@ -374,14 +395,14 @@ read_docker() {
 
 # ask_docker 'IMAGE...' : answers of the engine, each followed by `url ADDRESS STATUS`, with status 000 if there was
 # none. The list of containers does not contain environments. The version is taken from the headers, because the
-# engine runs programs to answer a question for it. Prints nothing without curl. Needs a subshell.
+# engine runs programs to answer a question for it. Prints nothing without curl.
 docker_socket=/run/docker.sock
 ask_docker() {
 	[ -S "$docker_socket" ] || return 0
 	set -- "$1" 'http://docker/containers/json?all=1'
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
-	exec curl -s -g -i -m 4 --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
+	timeout "$stall" curl -s -g -i --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
 }
 
 # call_docker 'CONTAINER...' 'IMAGE...' : the same with the docker client. Its calls are slow, so they run in
@@ -401,89 +422,9 @@ call_docker() {
 	wait
 }
 
-# docker_or_silent ARGUMENT... : the output of the docker client, and `silent` if it does not answer within 4 s.
+# docker_or_silent ARGUMENT... : the output of the docker client, and `silent` if it does not answer in time.
 docker_or_silent() {
-	timeout 4 docker "$@"
+	timeout "$stall" docker "$@"
 	# busybox returns the status of the process that it killed.
 	case $? in 124 | 137 | 143) echo silent ;; esac
-}
-
-# ---- slow probes run in parallel; each limits its own time
-
-# The start of the names of their files.
-probes=/run/kuboard-ha-look.$mark
-printf '%s parts\n' "$mark" >"$probes.took" || {
-	echo 'cannot write to /run: check its free space with df -h /run'
-	exit 1
-}
-trap 'rm -rf "$probes"*' EXIT
-trap 'exit 1' TERM HUP INT
-
-# beside NAME FUNCTION [ARGUMENT...] : starts a probe in the background.
-beside() {
-	probe_name=$1
-	shift
-	{
-		printf '%s probe %s\n' "$mark" "$probe_name"
-		trap probe_ended EXIT
-		# shellcheck disable=SC2030  # probe_ended runs in the same subshell
-		read -r probe_started _ </proc/uptime
-		"$@"
-	} >"$probes.$probe_name" 2>/dev/null </dev/null &
-}
-
-# probe_ended : notes how long the probe took, however it ended.
-probe_ended() {
-	read -r time_now _ </proc/uptime
-	# shellcheck disable=SC2031
-	printf '%s %s %s\n' "$probe_name" "$probe_started" "$time_now" >>"$probes.took"
-}
-
-# ask_all LIMIT NAME HOST PORT PATH BODY NEXT_NAME NEXT ... : sends the requests from one bash, all at once, so
-# that each has the whole limit, also on a busy host. The answer, or `exit N`, goes to the section `probe NAME`,
-# which stays empty if there is none in time. NEXT is bash text that continues with $answer and writes to the
-# section `probe NEXT_NAME`; its background processes are waited for.
-ask_all() {
-	beside requests ask_each "$@"
-}
-
-ask_each() {
-	limit=$1
-	shift
-	# shellcheck disable=SC2016  # bash fills in its own variables
-	timeout "$limit" bash -c "$http_ask"'
-		mark=$1 probes=$2
-		shift 2
-		header() { printf "%s probe %s\n" "$mark" "$1" >"$probes.$1"; }
-		request() {
-			read -r started _ </proc/uptime
-			if ask "$2" "$3" "$4" "$5"; then printf "%s" "$answer"; else printf "\nexit %s" "$?"; fi >>"$probes.$1"
-			read -r ended _ </proc/uptime
-			printf "%s %s %s\n" "$1" "$started" "$ended" >>"$probes.took"
-			[ -n "$6" ] || return
-			header "$6"
-			eval "$7" >>"$probes.$6"
-			wait
-		}
-		while [ "$#" -ge 7 ]; do
-			header "$1"
-			request "$@" &
-			shift 7
-		done
-		wait' - "$mark" "$probes" "$@"
-}
-
-later=
-# print_later SECTION FILE : prints a file with the output of the probes, which saves a process.
-print_later() {
-	printf '%s %s\n' "$mark" "$1" >"$probes-$1"
-	later="$later $probes-$1 $2"
-}
-
-# print_probes : prints the sections of the probes, which have ended.
-print_probes() {
-	printf '%s\n' "${part_times%
-*}" >>"$probes.took"
-	# shellcheck disable=SC2086  # our paths contain no spaces
-	cat $later "$probes".*
 }

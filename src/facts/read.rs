@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::facts::late::Late;
 use crate::facts::model::{FileState, HostFacts, Observed};
 use crate::facts::probe::files::FileFacts;
 use crate::facts::probe::units::Configured;
@@ -19,6 +20,16 @@ const EDITED: &str = "changed-by-hand";
 pub fn read(requests: &FactRequests, text: &str) -> (HostFacts, bool) {
     let text = printable(text);
     let all = sections(&text);
+    (read_sections(requests, &all), is_complete(&all))
+}
+
+/// Whether the script has reached its end, and nothing that it needs is missing on the host.
+pub(crate) fn is_complete(all: &[Section<'_>]) -> bool {
+    all.last().is_some_and(|section| section.name == "end")
+        && all.iter().all(|section| section.name != "broken")
+}
+
+pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> HostFacts {
     let lines = |name: &str| -> Vec<&str> {
         all.iter().filter(|section| section.name == name).flat_map(|section| section.lines.clone()).collect()
     };
@@ -29,7 +40,7 @@ pub fn read(requests: &FactRequests, text: &str) -> (HostFacts, bool) {
     let entries = files::found(&paths);
     let (mut found, changed) =
         files::files(&entries, &lines("sums"), &lines("defaults"), requested, &manifest);
-    texts(&all, &mut found);
+    texts(all, &mut found);
     let trees: Vec<_> = all
         .iter()
         .filter(|section| section.name == "install")
@@ -78,9 +89,9 @@ pub fn read(requests: &FactRequests, text: &str) -> (HostFacts, bool) {
     }
     let edited = changed.iter().filter(|(path, _)| keys.get(*path).is_some_and(|key| key == EDITED));
     facts.capabilities.files.edited = edited.map(|(path, time)| (path.clone(), time.to_string())).collect();
-    probes(requests, &all, &mut facts);
+    probes(requests, all, &mut facts);
     units::compare_with_files(&mut facts);
-    (facts, all.last().is_some_and(|section| section.name == "end"))
+    facts
 }
 
 /// How long the parts of the script took on the host, by name.
@@ -92,16 +103,14 @@ pub fn parts(text: &str) -> BTreeMap<String, Duration> {
         .unwrap_or_default()
 }
 
-/// Whether a time limit ran out while the host was busy. Then a missing answer proves nothing.
-pub(crate) fn was_busy(text: &str) -> bool {
-    sections(text).iter().any(|section| section.name == "busy")
-}
-
 fn probes(requests: &FactRequests, all: &[Section<'_>], facts: &mut HostFacts) {
     for section in all.iter().filter(|section| section.name == "probe") {
         match section.argument {
             "docker" => {
                 facts.docker = docker::docker(&section.lines);
+                if docker::is_silent(&section.lines) {
+                    facts.capabilities.host.late.insert(Late::Docker);
+                }
                 facts.capabilities.kuboard.image_content = docker::image_content(&section.lines);
                 facts.capabilities.kuboard.other_image_architecture =
                     docker::image_architecture(&section.lines)

@@ -9,16 +9,34 @@ use crate::shell::{UNLESS, quote, without_comments, words};
 
 const FUNCTIONS: &str = concat!(include_str!("observe.sh"), include_str!("limits.sh"));
 
-/// The script. It needs the functions of `shell/steps.sh` before it. Probes that may wait run in parallel.
+/// The part with all that a disk can stop: files, directories, packages, and the probes without a limit.
+pub(crate) const FILES: &str = "files";
+/// The part with all HTTP requests.
+const REQUESTS: &str = "requests";
+const DOCKER: &str = "docker";
+
+/// The script. It needs the functions of `shell/steps.sh` before it. Its parts run in parallel.
 pub fn script(requests: &FactRequests) -> String {
+    script_of(requests, |_| true)
+}
+
+/// The same with only some parts. What they depend on is quick, and is always read.
+pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> bool) -> String {
     let mut text = format!("secret_words='{}'\n{}", SECRET_WORDS.join("|"), without_comments(FUNCTIONS));
+    // First, because the probes use the manifest and the state of the units.
+    text.push_str("read_state\n");
     if !requests.units.is_empty() {
-        // First, because the probes use the state of the units.
         let _ = writeln!(text, "read_units{}", words(requests.units.keys()));
     }
     let mut reading = String::new();
+    let mut reads_files = is_wanted(FILES);
     for (index, probe) in requests.probes.iter().enumerate() {
         let (name, limit) = (probe.procedure.name, probe.limit.map(|limit| limit.as_secs().max(1)));
+        if limit.is_none() {
+            reads_files |= is_wanted(name);
+        } else if !is_wanted(name) {
+            continue;
+        }
         let script = without_comments(&probe.procedure.script());
         let limit_line = limit.map_or_else(String::new, |limit| format!("http_limit={limit}\n"));
         let _ = writeln!(text, "probe_{index}() {{\n{limit_line}{script}}}");
@@ -29,7 +47,7 @@ pub fn script(requests: &FactRequests) -> String {
             None => writeln!(reading, "section probe {name}\n{unless}probe_{index} 2>/dev/null"),
         };
     }
-    if !requests.http.is_empty() {
+    if !requests.http.is_empty() && is_wanted(REQUESTS) {
         let _ = write!(text, "ask_all {}", HttpRequest::LIMIT.as_secs());
         for HttpRequest { name, host, port, path, body, next, .. } in &requests.http {
             let (next_name, next) =
@@ -39,16 +57,31 @@ pub fn script(requests: &FactRequests) -> String {
         }
         text.push('\n');
     }
-    if let Some(docker) = &requests.docker {
+    if let Some(docker) = &requests.docker
+        && is_wanted(DOCKER)
+    {
         let _ = writeln!(
             text,
-            "beside docker read_docker {} {}",
+            "beside {DOCKER} read_docker {} {}",
             quote(&joined(&docker.containers)),
             quote(&joined(&docker.images))
         );
     }
     let ports: String = requests.ports.iter().map(|port| format!(" {port}")).collect();
-    let _ = writeln!(text, "read_system\nread_network{ports}\nread_state\n{reading}");
+    if reads_files {
+        let _ = writeln!(
+            text,
+            "read_files() {{\n{reading}{}wait\n}}\nbeside {FILES} read_files",
+            files(requests)
+        );
+    }
+    let _ = writeln!(text, "read_system\nread_network{ports}\nend_probes");
+    text
+}
+
+/// The calls that read the requested files and directories.
+fn files(requests: &FactRequests) -> String {
+    let mut text = String::new();
     // Also without paths: a host that lost its role may still have secrets.
     let _ = writeln!(text, "read_paths{}", words(&requests.named()));
     for (function, names) in [
@@ -77,7 +110,6 @@ pub fn script(requests: &FactRequests) -> String {
         let _ = writeln!(text, "{function} {}{}", quote(path), words(names));
     }
     text.push_str("read_texts\n");
-    text.push_str("end_probes\n");
     text
 }
 

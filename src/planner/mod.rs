@@ -3,6 +3,7 @@
 
 pub(crate) mod exec;
 mod hosts;
+pub(crate) mod late;
 pub mod lint;
 pub mod network;
 pub mod preflight;
@@ -28,6 +29,10 @@ pub(crate) use prepare::is_conflict;
 
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
+    late::plan(inventory, facts, goal, |known| plan_known(inventory, known, goal))
+}
+
+fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     if let Goal::Exec(request) = goal {
         return exec::whole(inventory, facts, request);
     }
@@ -64,7 +69,11 @@ pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         builder.keep_installations();
         builder.end_part(Rest::CheckedLater);
     }
-    let is_first_part = builder.is_first_part;
+    finish(builder)
+}
+
+fn finish(builder: PlanBuilder<'_>) -> Planning {
+    let (goal, is_first_part) = (builder.goal, builder.is_first_part);
     let (stages, jobs, mut findings) = builder.into_parts();
     if let Goal::Prepare { beside: Some(host) } = goal {
         findings.retain(|finding| !is_conflict(finding, host));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT};
+use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE};
 use crate::facts::Facts;
 use crate::limits;
 use crate::plan::model::{
@@ -72,6 +72,9 @@ pub fn is_always_shown(finding: &Finding) -> bool {
         "etcd.certificate-expires",
         "etcd.slow-disk",
         "moving.done",
+        "unit.frozen",
+        HOST_LATE,
+        super::late::SLOW,
     ]
     .contains(&finding.code.as_str())
 }

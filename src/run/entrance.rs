@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use crate::facts::later::Answer;
 use crate::inventory::Inventory;
+use crate::limits::Pace;
 use crate::resource::HostName;
 use crate::services::network::socket_to_test;
 
@@ -16,20 +18,21 @@ const LIMIT: Duration = Duration::from_secs(1);
 const REQUEST: &str = "GET /kuboard-resources/version.json HTTP/1.0\r\n\r\n";
 
 /// Asks Kuboard for its version. `None` if other hosts test the entrance.
-pub(super) async fn ask_kuboard(inventory: &Inventory, host: &HostName) -> Option<Answer> {
+pub(super) async fn ask_kuboard(inventory: &Inventory, host: &HostName, pace: Pace) -> Option<Answer> {
     let is_version = |head: &str| head.split(' ').nth(1) == Some("200") && !head.contains("text/html");
-    Some(ask(inventory, host, socket_to_test(inventory, host)?, is_version).await)
+    Some(ask(inventory, host, socket_to_test(inventory, host)?, pace, is_version).await)
 }
 
 /// Asks the listener of a connection test, which repeats what it gets.
-pub(super) async fn ask_listener(inventory: &Inventory, host: &HostName, port: u16) -> Answer {
-    ask(inventory, host, SocketAddr::new(inventory.address(host), port), |head| head == REQUEST).await
+pub(super) async fn ask_listener(inventory: &Inventory, host: &HostName, port: u16, pace: Pace) -> Answer {
+    ask(inventory, host, SocketAddr::new(inventory.address(host), port), pace, |head| head == REQUEST).await
 }
 
 async fn ask(
     inventory: &Inventory,
     host: &HostName,
     socket: SocketAddr,
+    pace: Pace,
     is_ours: fn(&str) -> bool,
 ) -> Answer {
     // Behind a bastion or NAT, another machine may have this address in our network.
@@ -41,22 +44,23 @@ async fn ask(
         return Answer::Nothing;
     }
 
-    match tokio::time::timeout(LIMIT, first_answer(socket)).await {
-        Ok(Ok(Some(head))) if is_ours(&head) => Answer::Ours,
-        Ok(Ok(Some(head))) if !head.is_empty() => Answer::Other,
+    match first_answer(socket, pace).await {
+        Ok(Some(head)) if is_ours(&head) => Answer::Ours,
+        Ok(Some(head)) if !head.is_empty() => Answer::Other,
         _ => Answer::Nothing,
     }
 }
 
 /// `None` if this machine is the host, so that no packet crosses its firewall.
-async fn first_answer(socket: SocketAddr) -> std::io::Result<Option<String>> {
-    let mut stream = TcpStream::connect(socket).await?;
+async fn first_answer(socket: SocketAddr, pace: Pace) -> std::io::Result<Option<String>> {
+    // The kernel accepts a connection, so that is quick on any host.
+    let mut stream = timeout(LIMIT, TcpStream::connect(socket)).await??;
     if stream.local_addr()?.ip() == socket.ip() {
         return Ok(None);
     }
 
     stream.write_all(REQUEST.as_bytes()).await?;
     let mut head = [0; 1024];
-    let length = stream.read(&mut head).await?;
+    let length = timeout(pace.stretch(LIMIT), stream.read(&mut head)).await??;
     Ok(Some(String::from_utf8_lossy(&head[..length]).into_owned()))
 }

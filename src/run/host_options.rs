@@ -19,7 +19,7 @@ pub struct HostOptions {
     pub cancel: Cancel,
     /// How long to wait for hosts that do not answer.
     pub connect: ConnectLimits,
-    /// How long observing one host may take. A host that takes longer counts as unreachable.
+    /// How long observing a quick host may take, after the login.
     pub observe: Option<ObserveLimits>,
     /// Whether to test the connections and the package sources that services will need.
     pub test_network: bool,

@@ -27,8 +27,9 @@ use super::reviewed::SavedPlan;
 use super::{network, offers};
 use crate::event::{Event, EventSink};
 use crate::facts::history::is_current;
-use crate::facts::{Facts, HostState};
+use crate::facts::{Facts, HostFacts, HostState};
 use crate::host::fleet::Fleet;
+use crate::host::pace::Paces;
 use crate::host::session::{Session, SessionOptions, Sudo};
 use crate::host::ssh::askpass::Password;
 use crate::host::ssh::{SshClient, SshTransport};
@@ -37,6 +38,7 @@ use crate::inventory::model::{SecretSource, Ssh};
 use crate::inventory::{Inventory, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
+use crate::planner::late::continue_frozen;
 use crate::resource::HostName;
 use crate::services::exec::command_hosts;
 use crate::shell::RUNTIME;
@@ -104,7 +106,8 @@ impl<'a> Hosts<'a> {
         Self::of_fleet(target, options, fleet)
     }
 
-    fn of_fleet(target: Target<'a>, options: HostOptions, fleet: Fleet) -> Self {
+    fn of_fleet(target: Target<'a>, options: HostOptions, mut fleet: Fleet) -> Self {
+        fleet.paces = Paces::new(Arc::clone(&options.events));
         Self {
             target,
             options,
@@ -230,8 +233,6 @@ impl Cluster for Hosts<'_> {
         for (name, observation) in observed {
             match observation.session {
                 Some(session) => drop(self.sessions.insert(name.clone(), session)),
-                // The second observation took too long. The next round connects again.
-                None if matches!(observation.state, HostState::Reached(_)) => {}
                 None => self.given_up.insert(&name, &observation.state),
             }
             facts.hosts.insert(name, observation.state);
@@ -248,7 +249,8 @@ impl Cluster for Hosts<'_> {
                 receivers.into_iter().flatten().filter(|host| self.sessions.contains_key(*host)),
             );
         }
-        if self.options.test_network {
+        let is_partial = facts.hosts.keys().filter_map(|host| facts.host(host)).any(HostFacts::is_partial);
+        if self.options.test_network && !is_partial {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
             network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
         }
@@ -260,7 +262,11 @@ impl Cluster for Hosts<'_> {
     }
 
     fn plan(&self, facts: &Facts) -> Planning {
-        let mut planning = self.target.plan(facts);
+        // `status` has limits, and shows all drift.
+        let repairs = self.target.goal.applies_inventory() && self.options.observe.is_none();
+        let first =
+            repairs.then(|| continue_frozen(self.target.inventory, facts, self.target.goal)).flatten();
+        let mut planning = first.unwrap_or_else(|| self.target.plan(facts));
         if let Some(reviewed) = &self.reviewed {
             reviewed.restrict(&self.target, facts, &mut planning, self.record.is_some());
         }

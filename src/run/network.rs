@@ -13,7 +13,7 @@ use crate::facts::later::Answer;
 use crate::facts::model::{Facts, HostState};
 use crate::host::session::Session;
 use crate::inventory::Inventory;
-use crate::limits;
+use crate::limits::{self, Pace};
 use crate::planner::network::requests;
 use crate::resource::HostName;
 use crate::services::network::socket_to_test;
@@ -72,6 +72,7 @@ impl Results {
 async fn ask_entrances(
     inventory: &Inventory,
     requests: &BTreeMap<HostName, ConnectionRequests>,
+    pace: Pace,
     results: &mut Results,
 ) {
     let ask = |(host, requests): (&HostName, &ConnectionRequests)| {
@@ -81,7 +82,7 @@ async fn ask_entrances(
             .listen
             .iter()
             .any(|(_, listened)| *listened == port)
-            .then_some(async move { (ask_listener(inventory, &host, port).await, host, port) })
+            .then_some(async move { (ask_listener(inventory, &host, port, pace).await, host, port) })
     };
     for (answer, host, port) in join_all(requests.iter().filter_map(ask)).await {
         if answer == Answer::Other {
@@ -137,7 +138,8 @@ async fn attempt(
         results.strangers.extend(strangers(output));
         results.narrow.extend(narrow_paths(output).map(|address| (host.clone(), address)));
     }
-    ask_entrances(inventory, requests, &mut results).await;
+    let pace = sessions.values().map(Session::pace).max().unwrap_or_default();
+    ask_entrances(inventory, requests, pace, &mut results).await;
 
     let stop: BTreeMap<_, _> =
         listening.iter().map(|(host, ids)| (host.clone(), stop_listening(ids))).collect();

@@ -1,4 +1,4 @@
-//! Observes a host with one read-only request.
+//! Observes a host with one read-only request, and repeats the parts that were late.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -6,70 +6,199 @@ use std::time::{Duration, Instant};
 use super::Target;
 use super::entrance::ask_kuboard;
 use crate::facts::history;
-use crate::facts::model::HostFacts;
-use crate::facts::read::{parts, read, was_busy};
+use crate::facts::late::{self, Delays, Late};
+use crate::facts::later::Answer;
+use crate::facts::model::{HostFacts, Observed};
+use crate::facts::probe::{Section, printable, sections};
+use crate::facts::read::{is_complete, parts, read_sections};
 use crate::facts::requests::FactRequests;
-use crate::facts::script::script;
+use crate::facts::script::{FILES, script_of};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
-use crate::limits;
+use crate::language::tr;
+use crate::limits::{self, Pace};
 use crate::plan::goal::Goal;
 use crate::services;
 use crate::services::etcd::FsyncSource;
 use crate::shell::quote;
 
-/// The result of an observation.
-pub struct Gathered {
-    /// The facts.
-    pub facts: HostFacts,
-    /// How long it took, including the network.
-    pub elapsed: Duration,
-    /// How long each part took on the host, by name.
-    pub parts: BTreeMap<String, Duration>,
-    /// Whether a time limit ran out while the host was busy.
-    pub was_busy: bool,
+/// The parts that run beside all others, and wait for nothing.
+const QUICK_PARTS: [&str; 5] = ["stamps", "manifest", "system", "addresses", "sockets"];
+
+/// The observation of one host.
+pub(super) struct Observation {
+    requests: FactRequests,
+    /// The limit of each attempt on a quick host.
+    limit: Duration,
+    started: Instant,
+    attempts: u32,
+    /// The output of the attempts that reached their end, the newest first.
+    outputs: Vec<String>,
+    /// The pace of the last attempt.
+    pub(super) pace: Pace,
+    /// Those of the last attempt, or why it did not reach its end.
+    delays: Result<Delays, HostError>,
+    /// The output of [`late::MOUNTS`].
+    hanging_mounts: String,
+    lease: Option<String>,
+    answer_to_user: Option<Answer>,
 }
 
-/// Observes the host of the session. `patience` multiplies the time limits of the observation and of each `timeout` in its probes.
-pub async fn gather(
-    session: &mut Session,
-    target: &Target<'_>,
-    fsync: Option<FsyncSource>,
-    patience: u32,
-) -> Result<Gathered, HostError> {
-    let started = Instant::now();
-    let mut requests = services::requests(target.inventory, session.host());
-    requests.probes.push(history::probe(target.text));
-    requests.probes.extend(fsync.and_then(|source| source.probe(target.inventory, session.host())));
-    if *target.goal == Goal::MoveOut {
-        services::moving::requests(target.inventory, session.host(), &mut requests);
+impl Observation {
+    pub(super) fn new(
+        session: &Session,
+        target: &Target<'_>,
+        fsync: Option<FsyncSource>,
+        limit: Duration,
+    ) -> Self {
+        let host = session.host();
+        let mut requests = services::requests(target.inventory, host);
+        requests.probes.push(history::probe(target.text));
+        requests.probes.extend(fsync.and_then(|source| source.probe(target.inventory, host)));
+        requests.probes.extend(slow_login(session).map(|_| late::name_probe()));
+        if *target.goal == Goal::MoveOut {
+            services::moving::requests(target.inventory, host, &mut requests);
+        }
+        if target.goal.down().is_some() {
+            services::down::requests(target.inventory, &mut requests);
+        }
+
+        Self {
+            requests,
+            limit,
+            started: Instant::now(),
+            attempts: 0,
+            outputs: Vec::new(),
+            pace: Pace::NORMAL,
+            delays: Err(HostError::new(HostErrorKind::Local, "not observed")),
+            hanging_mounts: String::new(),
+            lease: None,
+            answer_to_user: None,
+        }
     }
-    if target.goal.down().is_some() {
-        services::down::requests(target.inventory, &mut requests);
+
+    /// Runs all parts, or else those that were late. An error means that the session is lost.
+    pub(super) async fn attempt(
+        &mut self,
+        session: &mut Session,
+        target: &Target<'_>,
+        pace: Pace,
+    ) -> Result<(), HostError> {
+        let is_wanted = |part: &str| self.delays.as_ref().map_or(true, |delays| delays.concern(part));
+        let stall = self.limit.as_secs() / 2;
+        let script = script_of(&self.requests, is_wanted);
+        let script = format!("stall={stall}\n{}{script}", supplied(&self.requests, target));
+        let host = session.host().clone();
+        let (output, answer) = tokio::join!(
+            session.gather_at(pace, &script, self.limit),
+            ask_kuboard(target.inventory, &host, pace)
+        );
+        let output = output?;
+
+        self.attempts += 1;
+        (self.pace, self.answer_to_user) = (pace, answer);
+        self.lease = output.holder.map(|holder| holder.describe(session.time()));
+        let text = printable(&output.text).into_owned();
+        let all = sections(&text);
+        if is_complete(&all) {
+            self.delays = Ok(Delays::read(&all));
+            self.outputs.insert(0, text);
+        } else {
+            self.delays = Err(ended_early(output.rc, &all, &text, pace.stretch(self.limit)));
+        }
+        Ok(())
     }
-    let text = format!("patience={patience}\n{}{}", supplied(&requests, target), script(&requests));
-    let limit = limits::READ * patience;
-    let host = session.host().clone();
-    let (observation, answer) =
-        tokio::join!(session.gather(&text, limit), ask_kuboard(target.inventory, &host));
-    let observation = observation?;
-    let (mut facts, complete) = read(&requests, &observation.text);
-    if !complete {
-        let last = last_line(&observation.text);
-        return Err(HostError::new(
-            HostErrorKind::Protocol,
-            format!(
-                "the observation ended early (status {}, time limit {} s). Its last line: {last}",
-                observation.rc,
-                limit.as_secs()
-            ),
-        ));
+
+    /// Whether a limit ran out in the last attempt.
+    pub(super) fn is_late(&self) -> bool {
+        self.delays
+            .as_ref()
+            .map_or_else(|error| error.kind == HostErrorKind::Broken, |delays| !delays.is_empty())
     }
-    facts.capabilities.network.answer_to_user = answer;
-    facts.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
-    facts.lease = observation.holder.map(|holder| holder.describe(session.time()));
-    let (parts, was_busy) = (parts(&observation.text), was_busy(&observation.text));
-    Ok(Gathered { facts, elapsed: started.elapsed(), parts, was_busy })
+
+    /// Whether this was the first attempt, and the host needed over 1 s for what usually takes 0.1 s.
+    pub(super) fn was_busy(&self) -> bool {
+        let (1, Some(output)) = (self.attempts, self.outputs.first()) else { return false };
+        let quick = parts(output).into_iter().filter(|(name, _)| QUICK_PARTS.contains(&name.as_str()));
+        quick.map(|(_, time)| time).sum::<Duration>() > self.pace.stretch(Duration::from_secs(1))
+    }
+
+    /// Whether every part of the last attempt has ended.
+    pub(super) fn has_ended(&self) -> bool {
+        self.delays.as_ref().is_ok_and(|delays| delays.unfinished.is_empty())
+    }
+
+    /// Asks which file system has stopped the parts that did not end.
+    pub(super) async fn find_hanging_mounts(&mut self, session: &mut Session) -> Result<(), HostError> {
+        if self.delays.is_ok() && !self.has_ended() {
+            let output = session.gather_at(self.pace, late::MOUNTS, limits::READ).await?;
+            self.hanging_mounts = printable(&output.text).into_owned();
+        }
+        Ok(())
+    }
+
+    /// The newest result of each part.
+    pub(super) fn facts(&self, session: &Session) -> Result<HostFacts, HostError> {
+        let delays = self.delays.as_ref().map_err(Clone::clone)?;
+        let mut all: Vec<Section<'_>> = Vec::new();
+        for output in &self.outputs {
+            let mut older = sections(output);
+            older.retain(|old| !all.iter().any(|new| (new.name, new.argument) == (old.name, old.argument)));
+            all.extend(older);
+        }
+
+        let mut facts = read_sections(&self.requests, &all);
+        if delays.unfinished.contains(FILES) {
+            facts.files.values_mut().for_each(|file| *file = Observed::Unknown(late::NO_ANSWER.to_owned()));
+        }
+        let host = &mut facts.capabilities.host;
+        host.late.extend(delays.causes(&self.hanging_mounts));
+        // Docker is the name server of its containers.
+        if host.late.contains(&Late::Docker) {
+            host.late.remove(&Late::Resolver);
+        }
+        (host.pace, host.slow_login) = (session.pace(), slow_login(session));
+        facts.capabilities.network.answer_to_user = self.answer_to_user;
+        facts.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
+        facts.lease.clone_from(&self.lease);
+        Ok(facts)
+    }
+
+    /// How long it took, including the network, and how long each part took on the host.
+    pub(super) fn times(&self) -> (Duration, BTreeMap<String, Duration>) {
+        (self.started.elapsed(), self.outputs.iter().rev().flat_map(|output| parts(output)).collect())
+    }
+}
+
+fn slow_login(session: &Session) -> Option<u64> {
+    (session.login_time() >= limits::CHECK).then(|| session.login_time().as_secs())
+}
+
+fn ended_early(status: i32, all: &[Section<'_>], text: &str, limit: Duration) -> HostError {
+    if matches!(status, 124 | 137) {
+        return too_slow(limit);
+    }
+    let broken =
+        all.iter().find(|section| section.name == "broken").and_then(|section| section.lines.first());
+    let last = broken.copied().unwrap_or_else(|| last_line(text));
+    let message = tr!(
+        "the observation ended early (status {status}). Its last line: {last}",
+        "读取状态提前结束（退出码 {status}）。最后一行：{last}"
+    );
+    HostError::new(HostErrorKind::Protocol, message)
+}
+
+/// The error for a host that has let us in, but has not described itself in time.
+pub(super) fn too_slow(limit: Duration) -> HostError {
+    let seconds = limit.as_secs();
+    let message = tr!(
+        "the login works, but reading the state took over {seconds} s",
+        "可以登录，但读取状态超过了 {seconds} 秒"
+    );
+    HostError::new(HostErrorKind::Broken, message).hint(tr!(
+        "look on the host for a high load, or a disk that hangs:\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
+        "请在主机上检查负载是否过高、磁盘是否挂起：\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
+    ))
 }
 
 /// The shell function that gives the probes the user's secrets. They are in no file and no argument of a process.

@@ -5,10 +5,10 @@
 # The only supported login method is the one of QuestDB: the password in clear text.
 pgwire_login() {
     # shellcheck disable=SC2016  # a program for bash
-    timeout -k 1 "${6:-5}" bash -c '
+    timeout -k 1 "${6:-3}" bash -c '
         set -u
         export LC_ALL=C
-        host=$1 port=$2 user=$3 database=$4 query=${5:-} wait=${6:-2}
+        host=$1 port=$2 user=$3 database=$4 query=${5:-}
         say() { printf "%s\n" "$*" >&2; exit 1; }
         IFS= read -r password || [ -n "$password" ] || say "no password on standard input"
         { exec 3<>"/dev/tcp/$host/$port"; } 2>/dev/null || say "nothing accepts connections on $host:$port"
@@ -21,7 +21,7 @@ pgwire_login() {
         # Reads one byte into $byte, as a number. A NUL is read as the empty string.
         byte() {
             local c
-            IFS= read -r -d "" -n 1 -t "$wait" -u 3 c || return 1
+            IFS= read -r -d "" -n 1 -u 3 c || return 1
             printf -v byte %d "'\''$c"
             byte=$((byte & 255))
         }
@@ -41,7 +41,7 @@ pgwire_login() {
             [ "$left" -ge 0 ] && [ "$left" -le 65536 ] || say "$host:$port does not speak the PostgreSQL protocol"
             if [ "$type" = R ] && [ "$left" -ge 4 ]; then number || return 1; code=$value left=$((left - 4)); fi
             while [ "$left" -gt 0 ]; do
-                IFS= read -r -d "" -n 1 -t 2 -u 3 c || return 1
+                IFS= read -r -d "" -n 1 -u 3 c || return 1
                 left=$((left - 1))
                 field=$field$c
                 [ -z "$c" ] || continue

@@ -207,7 +207,11 @@ fn interval(inventory: &Inventory) -> u64 {
 }
 
 fn observed(facts: &Facts) -> impl Iterator<Item = (&HostName, &HostFacts)> {
-    facts.hosts.keys().filter_map(|name| Some((name, facts.host(name)?)))
+    facts
+        .hosts
+        .keys()
+        .filter_map(|name| Some((name, facts.host(name)?)))
+        .filter(|(_, host)| !host.is_partial())
 }
 
 /// The failure that the script has recorded, or that of its unit. A temporary one needs attention after `patience` seconds.

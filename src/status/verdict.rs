@@ -30,6 +30,11 @@ pub(super) fn assess(
     let mut reasons = Reasons::default();
     if status.hosts.values().any(|host| host.reachable) {
         hosts(status, &mut reasons);
+        for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
+            for late in &observed.capabilities.host.late {
+                reasons.add(Verdict::Degraded, late.summary(host));
+            }
+        }
         for fault in health::faults(inventory, facts) {
             reasons.add(Verdict::Degraded, fault.summary());
         }

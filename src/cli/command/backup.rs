@@ -19,6 +19,7 @@ use crate::cli::output::outcome_view::outcome_view;
 use crate::cli::output::text::elapsed;
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
+use crate::codes::HOST_LATE;
 use crate::run::operations::{BackupFile, Ending, backup};
 use crate::services::backup::NEWEST;
 use crate::services::backup::SKIPPED;
@@ -91,7 +92,7 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
     }
     if outcome.is_success() {
         let mut skipped = outcome.planning.findings.clone();
-        skipped.retain(|finding| finding.code == SKIPPED);
+        skipped.retain(|finding| [SKIPPED, HOST_LATE].contains(&finding.code.as_str()));
         console.say(&findings_view(&skipped, console.stderr_canvas()));
         return print(&site, &outcome.facts, console);
     }

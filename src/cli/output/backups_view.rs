@@ -13,8 +13,8 @@ use crate::cli::output::console::Console;
 use crate::cli::output::login_view::login_view;
 use crate::cli::output::text::{Canvas, columns};
 use crate::cli::site::Site;
-use crate::facts::Facts;
 use crate::facts::backup::{AuditLogBackup, Backup};
+use crate::facts::{Facts, HostFacts};
 use crate::resource::HostName;
 use crate::run::operations::backup::FetchedBackup;
 use crate::services::backup::{age, all, members};
@@ -80,7 +80,8 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     let backups = all(facts);
     let newest = data_history(&site.inventory, facts).newest().map(|(_, backup)| backup.name.as_str());
     let hosts = members(&site.inventory).iter();
-    let unreachable: Vec<&HostName> = hosts.filter(|host| facts.host(host).is_none()).collect();
+    let unreachable: Vec<&HostName> =
+        hosts.filter(|host| facts.host(host).is_none_or(HostFacts::is_partial)).collect();
     let observed = facts.hosts.keys().filter_map(|host| facts.host(host));
     let mut audit_log: Vec<&AuditLogBackup> =
         observed.flat_map(|observed| &observed.backups.audit_log).collect();

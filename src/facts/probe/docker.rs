@@ -14,8 +14,7 @@ use crate::resource::Sha256Digest;
 /// Parses the output of `read_docker`. Empty output means that it timed out, `silent` or status 000 that one
 /// call did. What that call would have listed is then unknown, not absent.
 pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
-    let is_silent = |line: &&str| *line == "silent" || (line.starts_with("url ") && line.ends_with(" 000"));
-    if lines.is_empty() || lines.iter().any(is_silent) {
+    if is_silent(lines) {
         return Observed::Unknown("docker did not answer in time".to_owned());
     }
     if lines[0] == "absent" {
@@ -70,6 +69,11 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
         container.image = original_image(&container.image);
     }
     Observed::Known(Some(docker))
+}
+
+pub(crate) fn is_silent(lines: &[&str]) -> bool {
+    let is_silent = |line: &&str| *line == "silent" || (line.starts_with("url ") && line.ends_with(" 000"));
+    lines.is_empty() || lines.iter().any(is_silent)
 }
 
 /// The description of the requested image, from the same output.

@@ -6,83 +6,162 @@ use futures::{StreamExt as _, stream};
 
 use super::Hosts;
 use crate::event::Event;
-use crate::facts::HostState;
+use crate::facts::{HostFacts, HostState};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
+use crate::limits::{self, Pace};
 use crate::resource::HostName;
 use crate::run::given_up;
-use crate::run::observe::{Gathered, gather};
+use crate::run::observe::{Observation, too_slow};
 
-/// How many times longer the limits are when a busy host is observed again.
-const PATIENCE: u32 = 3;
+/// The time for the request and the answer, which the limit of a command leaves beside that of the script.
+const TRANSFER: Duration = Duration::from_secs(3);
+
+/// One observed host.
+pub(super) struct ObservedHost {
+    pub(super) session: Option<Session>,
+    pub(super) state: HostState,
+}
+
+/// A host after its first attempt.
+enum Attempted {
+    Done(ObservedHost),
+    /// A limit ran out. What follows depends on the other hosts.
+    Late(Session, Box<Observation>),
+}
 
 impl Hosts<'_> {
-    /// Observes these hosts. Busy ones are observed once more, unless a missing host explains the limits that ran out.
+    /// Observes these hosts. Parts that were late run again if a slow host explains that, and no missing host does.
     pub(super) async fn observe_hosts(
         &self,
         hosts: Vec<(HostName, Option<Session>)>,
     ) -> Vec<(HostName, ObservedHost)> {
         let first = hosts.into_iter().map(|(name, session)| async move {
-            let observed = self.observe_in_time(&name, session).await;
-            (name, observed)
+            let attempted = self.begin(&name, session).await;
+            (name, attempted.unwrap_or_else(Attempted::Done))
         });
         let first: Vec<_> = first.collect();
-        let mut observed: Vec<_> =
-            stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
-        let reached = observed.iter().filter(|(_, host)| host.session.is_some()).count();
+        let first: Vec<_> = stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
+        let is_lost = |host: &Attempted| matches!(host, Attempted::Done(ObservedHost { session: None, .. }));
+        let reached = first.iter().filter(|(_, host)| !is_lost(host)).count();
         let is_complete = reached == self.fleet.names().count() && self.options.without.is_empty();
 
-        let busy = observed
-            .iter_mut()
-            .filter(|(_, host)| host.was_busy && (is_complete || host.has_silent_service()));
-        let second: Vec<_> = busy.map(|(name, host)| self.observe_patiently(name, host)).collect();
-        stream::iter(second).buffer_unordered(self.options.parallel).collect::<()>().await;
-        observed
+        let rest = first.into_iter().map(|(name, host)| async move {
+            let observed = match host {
+                Attempted::Done(observed) => observed,
+                Attempted::Late(session, observation) => {
+                    self.complete(session, *observation, is_complete).await
+                }
+            };
+            (name, observed)
+        });
+        let rest: Vec<_> = rest.collect();
+        stream::iter(rest).buffer_unordered(self.options.parallel).collect().await
     }
 
-    /// Observes a host again, with longer limits. If the command cannot wait that long, the first result stays.
-    async fn observe_patiently(&self, name: &HostName, host: &mut ObservedHost) {
-        let Some(mut session) = host.session.take() else { return };
-        let again = gather(&mut session, &self.target, self.disk_speed.source, PATIENCE);
-        let result = match self.options.observe {
-            Some(limits) => tokio::time::timeout(limits.fast, again).await.ok(),
-            None => Some(again.await),
-        };
-        match result {
-            Some(Ok(gathered)) => *host = self.observed(name, session, gathered),
-            Some(Err(error)) => *host = self.unreachable(name, error),
-            None => {}
-        }
-    }
-
-    /// Observes one host within the limits of the command.
-    async fn observe_in_time(&self, name: &HostName, session: Option<Session>) -> ObservedHost {
-        let Some(limits) = self.options.observe else {
-            return self.observe_host(name, session).await;
-        };
-        let mut observation = std::pin::pin!(self.observe_host(name, session));
-        if let Ok(observed) = tokio::time::timeout(limits.fast, &mut observation).await {
-            return observed;
-        }
-        let mut limit = limits.fast;
-        if self.fleet.is_slow() {
-            limit = limits.slow;
-            if let Ok(observed) =
-                tokio::time::timeout(limits.slow.saturating_sub(limits.fast), &mut observation).await
-            {
-                return observed;
+    /// Makes the first attempt, over the open session or a new one.
+    async fn begin(&self, name: &HostName, open: Option<Session>) -> Result<Attempted, ObservedHost> {
+        if let Some(session) = open {
+            match self.first_attempt(session).await {
+                Ok(attempted) => {
+                    // Shows that the network works, but not how fast logins are.
+                    self.fleet.answered(Duration::ZERO);
+                    return Ok(attempted);
+                }
+                // The command has no time for a new login.
+                Err(error) if self.options.observe.is_some() && error.kind == HostErrorKind::Broken => {
+                    let silent = HostError::new(
+                        HostErrorKind::Silent,
+                        tr!("{name} did not answer", "{name} 没有应答"),
+                    );
+                    return Err(self.unreachable(name, silent));
+                }
+                Err(_) => {}
             }
         }
-        let error = HostError::new(
-            HostErrorKind::Silent,
-            tr!(
-                "it answers, but observing it took longer than {} s",
-                "主机有应答，但读取状态超过了 {} 秒",
-                limit.as_secs()
-            ),
-        );
-        self.unreachable(name, error)
+
+        let session = self.fleet.open(name, self.options.events.as_ref()).await;
+        let session = session.map_err(|error| self.without_facts(name, error))?;
+        self.first_attempt(session).await.map_err(|error| self.unreachable(name, error))
+    }
+
+    async fn first_attempt(&self, mut session: Session) -> Result<Attempted, HostError> {
+        let limit = self.options.observe.map_or(limits::READ, |limits| limits.fast.saturating_sub(TRANSFER));
+        let mut observation = Observation::new(&session, &self.target, self.disk_speed.source, limit);
+        let pace = session.pace().min(session.observed_at);
+        self.attempt(&mut session, &mut observation, pace).await?;
+
+        Ok(if observation.is_late() {
+            Attempted::Late(session, Box::new(observation))
+        } else {
+            Attempted::Done(self.observed(session, &observation))
+        })
+    }
+
+    /// Makes one attempt within the limits of the command.
+    async fn attempt(
+        &self,
+        session: &mut Session,
+        observation: &mut Observation,
+        pace: Pace,
+    ) -> Result<(), HostError> {
+        let host = session.host().clone();
+        let mut attempt = std::pin::pin!(observation.attempt(session, &self.target, pace));
+        let Some(limits) = self.options.observe else { return attempt.await };
+
+        let paces = &self.fleet.paces;
+        let mut result = paces.within(&host, pace, |pace| pace.stretch(limits.fast), &mut attempt).await;
+        if result.is_err() && self.fleet.is_slow() {
+            let rest = tokio::time::timeout(limits.slow.saturating_sub(limits.fast), attempt).await;
+            result = rest.map_err(|_| limits.slow);
+        }
+        result.map_err(too_slow)?
+    }
+
+    /// Repeats the late parts once if the host was busy, and while the pace rises.
+    async fn complete(
+        &self,
+        mut session: Session,
+        mut observation: Observation,
+        is_complete: bool,
+    ) -> ObservedHost {
+        let repeated = async {
+            while let Some(pace) = self.next_pace(&session, &observation, is_complete) {
+                self.attempt(&mut session, &mut observation, pace).await?;
+            }
+            observation.find_hanging_mounts(&mut session).await
+        };
+        match repeated.await {
+            Ok(()) => self.observed(session, &observation),
+            Err(error) => self.unreachable(session.host(), error),
+        }
+    }
+
+    /// The pace for another attempt, if one may help.
+    fn next_pace(&self, session: &Session, observation: &Observation, is_complete: bool) -> Option<Pace> {
+        let measured = if is_complete { self.fleet.paces.slowest() } else { session.pace() };
+        let same = (observation.was_busy() && observation.has_ended()).then_some(observation.pace);
+        let pace = observation.pace.raised_towards(measured).or(same).filter(|_| observation.is_late())?;
+
+        // Connections to a missing host are late at any pace.
+        let is_own_fault = || {
+            !observation.has_ended()
+                || observation.facts(session).is_ok_and(|facts| has_silent_service(&facts))
+        };
+        (is_complete || measured >= Pace::NOTICED || is_own_fault()).then_some(pace)
+    }
+
+    /// Reports the result of an observation.
+    fn observed(&self, mut session: Session, observation: &Observation) -> ObservedHost {
+        session.observed_at = observation.pace;
+        let facts = match observation.facts(&session) {
+            Ok(facts) => facts,
+            Err(error) => return self.unreachable(session.host(), error),
+        };
+        let (elapsed, parts) = observation.times();
+        self.options.events.emit(Event::HostGathered { host: session.host().clone(), elapsed, parts });
+        ObservedHost { session: Some(session), state: HostState::Reached(Box::new(facts)) }
     }
 
     /// Reports a host that could not be observed.
@@ -92,59 +171,19 @@ impl Hosts<'_> {
     }
 
     fn without_facts(&self, name: &HostName, mut error: HostError) -> ObservedHost {
+        self.fleet.paces.forget(name);
         // A host that ran no command has not told the name.
         if let Some(user) = self.target.inventory.hosts.get(name).and_then(|host| host.ssh.user.as_ref()) {
             error.hint = error.hint.map(|hint| hint.replace("USER", user));
         }
-        ObservedHost::nothing(error)
-    }
-
-    /// Observes one host over its open session, or a new one.
-    async fn observe_host(&self, name: &HostName, open: Option<Session>) -> ObservedHost {
-        let events = self.options.events.as_ref();
-        if let Some(mut session) = open
-            && let Ok(gathered) = gather(&mut session, &self.target, self.disk_speed.source, 1).await
-        {
-            // Shows that the network works, but not how fast logins are.
-            self.fleet.answered(Duration::ZERO);
-            return self.observed(name, session, gathered);
-        }
-        let mut session = match self.fleet.open(name, events).await {
-            Ok(session) => session,
-            Err(error) => return self.without_facts(name, error),
-        };
-        match gather(&mut session, &self.target, self.disk_speed.source, 1).await {
-            Ok(gathered) => self.observed(name, session, gathered),
-            Err(error) => self.unreachable(name, error),
-        }
-    }
-
-    /// Reports a host that was observed.
-    fn observed(&self, name: &HostName, session: Session, gathered: Gathered) -> ObservedHost {
-        let Gathered { facts, elapsed, parts, was_busy } = gathered;
-        self.options.events.emit(Event::HostGathered { host: name.clone(), elapsed, parts });
-        ObservedHost { session: Some(session), state: HostState::Reached(Box::new(facts)), was_busy }
+        ObservedHost { session: None, state: given_up::unreachable(error) }
     }
 }
 
-/// One observed host.
-pub(super) struct ObservedHost {
-    pub(super) session: Option<Session>,
-    pub(super) state: HostState,
-    was_busy: bool,
-}
-
-impl ObservedHost {
-    /// Whether a service did not answer on its own host.
-    fn has_silent_service(&self) -> bool {
-        let HostState::Reached(observed) = &self.state else { return false };
-
-        observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
-            || observed.etcd.as_ref().is_some_and(|member| member.health.known() != Some(&Ok(())))
-            || observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy.known() == Some(&false))
-    }
-
-    fn nothing(error: HostError) -> Self {
-        Self { session: None, state: given_up::unreachable(error), was_busy: false }
-    }
+/// Whether something did not answer on its own host.
+fn has_silent_service(observed: &HostFacts) -> bool {
+    !observed.capabilities.host.late.is_empty()
+        || observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
+        || observed.etcd.as_ref().is_some_and(|member| member.health.known() != Some(&Ok(())))
+        || observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy.known() == Some(&false))
 }

@@ -123,11 +123,12 @@ async fn host_that_returns_is_observed_again() {
     assert!(is_observed());
 }
 
-/// A host that answers observations with these sections, one after another.
-fn observations(sections: &[&str]) -> Vec<Act> {
-    let mark = "0".repeat(36);
-    let answers = sections.iter().flat_map(|section| {
-        let text = format!("mark {mark}\n{mark} clusters\n{section}\n{mark} {section}\n{mark} end\n");
+/// The first attempt finds the host busy, and `etcd.local` is late. The second one has only that part.
+fn busy_then_quick() -> Vec<Act> {
+    let first = "M clusters\nfirst\nM probe etcd.local\nM probe history\ncurrent\nM probe etcd.health\nHTTP/1.0 200 OK\n\n{\"health\":true}\nM late\nlate etcd.local\nM parts\nsystem 1 3\n";
+    let second = "M clusters\nsecond\nM probe etcd.local\nend\n";
+    let answers = [first, second].into_iter().flat_map(|sections| {
+        let text = format!("mark M\n{sections}M end\n");
         [Act::Hear("\nend_probes\n".to_owned()), Act::Say(format!("\ngathered 0 {} \n{text}", text.len()))]
     });
     let hello = Act::Say("\nkuboard-ha hello 1\nready 1\n".to_owned());
@@ -135,14 +136,18 @@ fn observations(sections: &[&str]) -> Vec<Act> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn busy_host_is_observed_again_unless_a_host_is_missing() {
-    for (without, result) in [(vec![], "patient"), (vec![HostName::new("etcd1")], "busy")] {
-        let cluster = OneHost::new(Goal::Converge, vec![observations(&["busy", "patient"])]);
+async fn busy_host_repeats_only_late_parts_unless_a_host_is_missing() {
+    for (without, result, attempts) in [(vec![], "second", 2), (vec![HostName::new("etcd1")], "first", 1)] {
+        let cluster = OneHost::new(Goal::Converge, vec![busy_then_quick()]);
         let mut hosts = cluster.hosts();
         hosts.options.without = without;
         let facts = hosts.observe().await;
-        assert_eq!(Vec::from_iter(&facts.host(&etcd3()).unwrap().clusters), [result]);
-        assert_eq!(cluster.host.received().contains("patience=3\n"), result == "patient");
+
+        let observed = facts.host(&etcd3()).unwrap();
+        assert_eq!(Vec::from_iter(&observed.clusters), [result]);
+        assert!(observed.history.is_current, "the result of the first attempt stays");
+        let runs = |part: &str| cluster.host.received().matches(&format!("beside {part} ")).count();
+        assert_eq!([runs("etcd.local"), runs("etcd.data"), runs("files")], [attempts, 1, 1]);
     }
 }
 

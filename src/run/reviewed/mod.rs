@@ -26,7 +26,7 @@ const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff 
 const LISTED: usize = 20;
 
 /// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
-const REVISIONS: [&[&str]; 3] = [
+const REVISIONS: [&[&str]; 4] = [
     &[
         "/etc/haproxy/haproxy.cfg",
         "/etc/keepalived/keepalived.conf",
@@ -58,6 +58,7 @@ const REVISIONS: [&[&str]; 3] = [
     ],
     // That of the container.
     &[kuboard::resolver::HOSTS_FILE],
+    &["/opt/kuboard-ha/questdb/backup", "/opt/kuboard-ha/questdb/retention"],
 ];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.

@@ -3,14 +3,14 @@
 [ -e "$STATE/manifest" ] || exit 0
 if [ -e "$script" ] && timeout 4 sh "$script" check; then
 	echo loaded
-	! grep -qF "file $script $key " "$STATE/manifest" || exit 0
+	case $manifest in *"file $script $key "*) exit 0 ;; esac
 fi
 
 ss -Htne state established dst 127.0.0.1 "( $ports )" | awk -v etcd="uid:$(id -u etcd)" '
 	match($0, /uid:[0-9]+/) && substr($0, RSTART, RLENGTH) != etcd { print $3, $4, "the user with", substr($0, RSTART, RLENGTH) }'
 
 replica=
-if is_active docker.service; then replica=$(timeout 4 docker inspect --type container -f '{{.State.Pid}}' "$container") || [ $? = 1 ] || exit 0; fi
+if is_active docker.service; then replica=$(timeout "$stall" docker inspect --type container -f '{{.State.Pid}}' "$container") || [ $? = 1 ] || exit 0; fi
 # The first process in each network namespace.
 find /proc/[0-9]*/ns/net -maxdepth 0 -printf '%l %p\n' | awk '!seen[$1]++ { print $2 }' | while read -r namespace; do
 	# shellcheck disable=SC3013  # dash, bash and busybox have -ef

@@ -6,11 +6,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::probe::http::{HttpAnswer, answer, number, text, texts};
 use crate::facts::service::{MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::WebUrl;
-use crate::limits;
 
 /// The client port, as reasons name it.
 const CLIENT_PORT: &str = "the client port";
@@ -161,7 +161,7 @@ fn member(value: &Value) -> Option<Member> {
 pub(super) fn health(answer: &HttpAnswer<'_>) -> Result<(), String> {
     match answer {
         HttpAnswer::Refused => Err("nothing listens on the client port".to_owned()),
-        HttpAnswer::Silent => Err(format!("no answer within {} s", limits::ANSWER.as_secs())),
+        HttpAnswer::Silent => Err(NO_ANSWER.to_owned()),
         HttpAnswer::Given { code, body, .. } => {
             let value: Value = serde_json::from_str(body).unwrap_or_default();
             match text(&value["reason"]) {

@@ -81,10 +81,10 @@ fn unhealthy_members_have_a_reason() {
     let health = |output: &str| observed("etcd.health", output).health.known().cloned().unwrap();
     assert_eq!(health(captured!("health_formed")), Ok(()));
     assert_eq!(health(captured!("health_leaderless")), Err("RAFT NO LEADER".to_owned()));
-    assert_eq!(health(captured!("health_dying")), Err("no answer within 2 s".to_owned()));
+    assert_eq!(health(captured!("health_dying")), Err("it did not answer in time".to_owned()));
     assert_eq!(health(captured!("refused")), Err("nothing listens on the client port".to_owned()));
     assert_eq!(health("HTTP/1.0 404 Not Found\r\n\r\nx"), Err("/health answered with status 404".to_owned()));
-    assert_eq!(health(""), Err("no answer within 2 s".to_owned()));
+    assert_eq!(health(""), Err("it did not answer in time".to_owned()));
 }
 
 #[test]

@@ -12,8 +12,10 @@ use crate::services::common::units::{ETCD_WATCH, KEEPALIVED};
 use crate::services::{kuboard, load_balancer};
 
 pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
-    let observed =
-        |service: Service| service.hosts(inventory).iter().filter_map(|host| Some((host, facts.host(host)?)));
+    let observed = |service: Service| {
+        let reached = service.hosts(inventory).iter().filter_map(|host| Some((host, facts.host(host)?)));
+        reached.filter(|(_, observed)| !observed.is_partial())
+    };
 
     let holder =
         Service::LoadBalancer.hosts(inventory).iter().find(|host| load_balancer::holds_address(facts, host));

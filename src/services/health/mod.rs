@@ -127,6 +127,15 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let faults = faults(builder.inventory, builder.observed);
     // A change may end a fault, and the next observation shows whether it did.
     let is_idle = builder.busy().is_empty();
+    remedy(builder, faults, is_idle);
+}
+
+/// Adds only the jobs that let frozen processes continue.
+pub(crate) fn continue_frozen(builder: &mut PlanBuilder<'_>) {
+    remedy(builder, frozen(builder.observed), true);
+}
+
+fn remedy(builder: &mut PlanBuilder<'_>, faults: Vec<Fault>, is_idle: bool) {
     for (number, fault) in faults.into_iter().enumerate() {
         let reason = fault.summary();
         let Fault { host, cause, remedy, .. } = fault;

@@ -5,29 +5,34 @@ use std::net::SocketAddr;
 use super::audit_table;
 use super::replica::targets;
 use crate::facts::health::TableFault;
+use crate::facts::late::Late;
 use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::limits;
 use crate::resource::HostName;
+use crate::services::common::units;
 use crate::services::{kuboard, load_balancer, questdb};
 use crate::shell::Procedure;
 
-/// The units whose frozen processes no other probe explains.
-const WATCHED: [(Service, &str); 3] = [
+/// The units whose frozen processes `up` lets continue.
+const WATCHED: [(Service, &str); 9] = [
+    (Service::Etcd, units::ETCD.name),
     (Service::Questdb, questdb::UNIT),
+    (Service::EtcdProxy, units::ETCD_PROXY.name),
+    (Service::Kuboard, units::DOCKER.name),
+    (Service::Kuboard, units::CONTAINERD.name),
+    (Service::Kuboard, "containerd.service"),
     (Service::Kuboard, kuboard::WATCH_UNIT),
+    (Service::LoadBalancer, units::HAPROXY.name),
     (Service::LoadBalancer, load_balancer::KEEPALIVED),
 ];
 
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     super::public_password::requests(inventory, host, requests);
     let has = |service: Service| service.hosts(inventory).contains(host);
-    let watched: Vec<&str> =
-        WATCHED.iter().filter(|(service, _)| has(*service)).map(|(_, unit)| *unit).collect();
-    if watched.is_empty() {
-        return;
-    }
+    let watched = WATCHED.iter().filter(|(service, _)| has(*service)).map(|(_, unit)| *unit);
+    let watched: Vec<&str> = watched.chain(["dbus.service", "dbus-broker.service"]).collect();
     let sockets =
         targets(inventory, host).map(|target| format!("{}={} ", target.socket.ip(), target.socket.port()));
     let args = [
@@ -58,6 +63,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             ["frozen", name, pid] => {
                 health.frozen.entry(name.to_owned()).or_default().extend(pid.parse::<u32>());
             }
+            ["locks", pid] => facts.capabilities.host.late.extend(pid.parse().map(Late::PackageLock)),
             ["forwards", value] => health.lacks_forwarding = value == "0",
             ["untested"] => health.is_untested = true,
             ["unreachable", address, port] => health.unreachable.extend(socket(address, port)),

@@ -1,16 +1,25 @@
 # Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...),
 # watch_error (a file), and those of find_replica.
 
-# frozen NAME CGROUP : prints its processes that a signal has stopped.
+# The processes that a signal has stopped. The name of a program may contain brackets.
+stopped=$(grep -ls ') T [^)]*$' /proc/[0-9]*/stat)
+
+# frozen NAME CGROUP : prints those of them in this cgroup.
 frozen() {
-	for list in "/sys/fs/cgroup$2/cgroup.procs" "/sys/fs/cgroup/systemd$2/cgroup.procs"; do
-		[ -e "$list" ] || continue
-		while read -r pid; do
-			read -r line <"/proc/$pid/stat" && case ${line##*) } in T*) echo "frozen $1 $pid" ;; esac
-		done <"$list"
+	for stat in $stopped; do
+		pid=${stat#/proc/} pid=${pid%/stat}
+		while read -r line; do
+			case $line in *":$2") echo "frozen $1 $pid" && break ;; esac
+		done <"/proc/$pid/cgroup"
 	done
 }
 for unit in $watched; do frozen "$unit" "/system.slice/$unit"; done
+frozen systemd /init.scope
+
+for stat in $stopped; do
+	pid=${stat#/proc/} pid=${pid%/stat}
+	find "/proc/$pid/fd" \( -lname '/var/lib/dpkg/lock*' -o -lname /var/lib/apt/lists/lock -o -lname '*/.rpm.lock' \) -printf "locks $pid\n" -quit
+done
 [ -n "$container" ] && [ -d "$STATE" ] || exit 0
 
 find_replica || exit 0

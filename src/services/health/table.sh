@@ -5,5 +5,5 @@ exec 2>&1
 [ -z "$(find "$data_dir/db/$table" -maxdepth 1 ! -type l \( ! -user "$owner" -o ! -perm -u+w \) -print -quit 2>/dev/null)" ] ||
 	fail 'it is not writable'
 # This opens the files of the newest partition, where Kuboard writes, and reads no record.
-secret_raw "$password" | pgwire_login "$address" "$port" "$user" "$database" "select 1 from $table limit -1" 3 >/dev/null || exit 1
+pgwire_login "$address" "$port" "$user" "$database" "select 1 from $table limit -1" 3 <"$STATE/secrets/$password" >/dev/null || exit 1
 echo 'it works'

@@ -10,6 +10,7 @@ use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
 use crate::inventory::sources::CN_IMAGE;
+use crate::language::choose;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
@@ -45,7 +46,10 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
             let message = format!("Cannot read the state of Docker: {why}.");
             Some(
                 Finding::on(host, Severity::Unknown, "docker.unseen", message)
-                    .hint("check: systemctl status docker"),
+                    .hint(choose(
+                        "restart it on the host. That also restarts its containers:\n  systemctl restart containerd docker",
+                        "请在主机上重启它，其中的容器也会重启：\n  systemctl restart containerd docker",
+                    )),
             )
         }
         Observed::Known(None) if builder.inventory.kuboard.docker == Packages::Present => {

@@ -1,7 +1,7 @@
 # Prints the settings of a container that a user created, without secret values. Arguments: container, key (the secret's id), plain
 # (names of variables). After `up` there is an environment file, and Docker is not asked.
 command -v docker >/dev/null 2>&1 && is_active docker.service || exit 0
-found=$(timeout 9 docker inspect --type container --format '{{println .Image}}{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}{{println}}{{range .Config.Env}}{{println .}}{{end}}' "$container" 2>/dev/null) || exit 0
+found=$(timeout "$stall" docker inspect --type container --format '{{println .Image}}{{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}{{println}}{{range .Config.Env}}{{println .}}{{end}}' "$container" 2>/dev/null) || exit 0
 image=${found%%
 *}
 found=${found#*
@@ -18,7 +18,7 @@ e3b0c442*) ;;
 	;;
 esac
 defaults="
-$(timeout 9 docker image inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$image")
+$(timeout "$stall" docker image inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$image")
 "
 printf '%s\n' "$found" | while IFS= read -r line; do
 	case $defaults in *"
@@ -34,4 +34,4 @@ $line
 		;;
 	esac
 done
-timeout 9 docker inspect --type container --format '{{range $port, $bound := .HostConfig.PortBindings}}{{println "port" $port}}{{end}}' "$container"
+timeout "$stall" docker inspect --type container --format '{{range $port, $bound := .HostConfig.PortBindings}}{{println "port" $port}}{{end}}' "$container"

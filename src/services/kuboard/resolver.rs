@@ -9,6 +9,7 @@ use super::names::{CONTAINER, KEY_IN_CONTAINER};
 use super::requests::PROCESSES;
 use super::state::runs;
 use crate::event::Cause;
+use crate::facts::late::Late;
 use crate::facts::later::Resolution;
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};
@@ -215,6 +216,10 @@ pub(super) fn probe(inventory: &Inventory) -> Probe {
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
+    if output.lines().any(|line| line == "silent") {
+        facts.capabilities.host.late.insert(Late::Resolver);
+    }
+
     let names = &mut facts.capabilities.kuboard.names;
     for line in output.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();

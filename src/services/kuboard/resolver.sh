@@ -1,5 +1,5 @@
 # Resolves $names as the container of the replica does. Prints `file NAME ADDRESS...` from the host's /etc/hosts, and `dns NAME [ADDRESS]`
-# unless DNS is silent. Arguments: names, entry (of the manifest, with the names that the container has got), and those of find_replica.
+# or `silent`. Arguments: names, entry (of the manifest, with the names that the container has got), and those of find_replica.
 passed=" $(recorded "$entry") "
 for pair in $passed; do
 	case " $names " in *" ${pair%%:*} "*) ;; *) names="$names ${pair%%:*}" ;; esac
@@ -22,8 +22,8 @@ fi >"$servers"
 for name in $names; do
 	case $passed in *" $name:"*) continue ;; esac
 	# shellcheck disable=SC2016,SC2086  # the inner shell fills in its own arguments; $enter is a command
-	command timeout 2 $enter unshare -m sh -c 'mount --bind "$1" /etc/resolv.conf || exit
+	timeout 2 $enter unshare -m sh -c 'mount --bind "$1" /etc/resolv.conf || exit
 		answer=$(getent -s dns ahosts "$2")
-		case $? in 0 | 2) echo "dns $2 ${answer%% *}" ;; esac' - "$servers" "$name" &
+		case $? in 0 | 2) echo "dns $2 ${answer%% *}" ;; esac' - "$servers" "$name" || [ $? != 124 ] || echo silent &
 done
 wait

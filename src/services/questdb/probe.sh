@@ -26,8 +26,7 @@ fi
 
 if [ ! -f "$STATE/secrets/$password" ]; then
 	echo 'login no'
-elif secret_raw "$password" | pgwire_login "$address" "$port" "$user" "$database" 2>/dev/null; then
-	echo 'login yes'
 else
-	echo 'login no'
+	pgwire_login "$address" "$port" "$user" "$database" <"$STATE/secrets/$password" 2>/dev/null
+	case $? in 0) echo 'login yes' ;; 124 | 137 | 143) ;; *) echo 'login no' ;; esac
 fi

@@ -211,27 +211,43 @@ fn silent_request_leaves_the_others_their_time() {
     });
 }
 
+fn probe(name: &'static str, text: &'static str) -> Probe {
+    Probe { procedure: Procedure::new(name, text, []), limit: Some(Duration::from_secs(1)), parse: |_, _| {} }
+}
+
+fn section(output: &str, name: &str) -> Vec<String> {
+    let found = sections(output).into_iter().find(|section| section.name == name);
+    found.unwrap().lines.into_iter().map(str::to_owned).collect()
+}
+
 #[test]
-fn busy_host_says_that_a_limit_ran_out_and_patience_lengthens_it() {
-    let probe =
-        |name, text, limit| Probe { procedure: Procedure::new(name, text, []), limit, parse: |_, _| {} };
-    let late = probe("late", "timeout 1 late && echo answered", Some(Duration::from_secs(1)));
-    let script = |probes| facts_script(&FactRequests { probes, ..FactRequests::default() });
-    // The reading seems to start at boot, so it is always slow.
-    let busy = script(vec![late.clone(), probe("reading", "reading_started=0.00", None)]);
-    // The reading seems to start in the future, so it is never slow.
-    let idle = script(vec![late, probe("reading", "reading_started=99999999.00", None)]);
+fn late_probe_is_named_and_the_pace_lengthens_its_limit() {
+    let probes = vec![probe("slow", "timeout 1 slow && echo answered"), probe("quick", "timeout 1 quick")];
+    let script = facts_script(&FactRequests { probes, ..FactRequests::default() });
     in_every_shell(|scratch| {
-        // `late` needs 3 s, and no other program times out.
-        let path = scratch.stub("timeout", r#"[ "$2" != late ] || [ "$1" -ge 3 ] || exit 124"#);
-        let result = |script: &str| {
-            let output = scratch.run(&format!("{path}unset patience\n{script}")).unwrap();
-            (output.contains("answered"), sections(&output).iter().any(|section| section.name == "busy"))
+        // `slow` needs 3 s, and no other program times out.
+        let path = scratch.stub("timeout", r#"[ "$2" != slow ] || [ "$1" -ge 3 ] || exit 124"#);
+        let result = |pace: u32| {
+            let output = scratch.run(&format!("{path}pace={pace}\n{script}")).unwrap();
+            let late = section(&output, "late").into_iter().filter(|line| line.starts_with("late "));
+            (output.contains("answered"), late.collect::<Vec<_>>())
         };
-        scratch.run("record 'file /etc/a' key").unwrap();
-        assert_eq!(result(&busy), (false, true));
-        assert_eq!(result(&format!("patience=20\n{busy}")), (true, false));
-        assert_eq!(result(&idle), (false, false));
+        assert_eq!(result(1), (false, vec!["late slow".to_owned()]));
+        assert_eq!(result(3), (true, vec![]));
+    });
+}
+
+#[test]
+fn systemd_that_hangs_is_asked_once() {
+    let units = [("a.service".to_owned(), Vec::new())].into();
+    let probes = vec![probe("second", "systemctl is-active a")];
+    let script = facts_script(&FactRequests { units, probes, ..FactRequests::default() });
+    in_every_shell(|scratch| {
+        let path = scratch.stub("timeout", &format!("echo >>{}; exit 124", scratch.path("asked").display()));
+        let output = scratch.run(&format!("{path}{script}")).unwrap();
+
+        assert!(section(&output, "late").contains(&"hangs systemd".to_owned()), "{output}");
+        assert_eq!(fs::read_to_string(scratch.path("asked")).unwrap(), "\n");
     });
 }
 
@@ -242,7 +258,9 @@ fn failed_find_is_an_error() {
         let script = facts_script(&FactRequests { files, ..FactRequests::default() });
         assert!(sections(&scratch.run(&script).unwrap()).iter().any(|section| section.name == "end"));
         let stub = "mkdir bin; printf '%s\\n' '#!/bin/sh' 'exit 1' >bin/find; chmod +x bin/find; PATH=$PWD/bin:$PATH";
-        assert!(scratch.run(&format!("{stub}\n{script}")).is_err());
+        let (_, is_complete) =
+            read(&FactRequests::default(), &scratch.run(&format!("{stub}\n{script}")).unwrap());
+        assert!(!is_complete);
     });
 }
 

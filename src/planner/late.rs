@@ -1,0 +1,147 @@
+//! Hosts that are slow, or on which something hangs.
+
+use std::borrow::Cow;
+
+use super::{finish, new_builder};
+use crate::codes::HOST_LATE;
+use crate::facts::late::Late;
+use crate::facts::{Facts, HostFacts, HostState};
+use crate::inventory::Inventory;
+use crate::language::{choose, tr};
+use crate::limits::Pace;
+use crate::plan::builder::Rest;
+use crate::plan::goal::Goal;
+use crate::plan::model::{Finding, Planning, Severity};
+use crate::resource::HostName;
+use crate::services::{backup, health};
+use crate::shell::quote;
+
+pub(super) const SLOW: &str = "host.slow";
+
+fn reached(facts: &Facts) -> impl Iterator<Item = (&HostName, &HostFacts)> {
+    facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?)))
+}
+
+/// Plans without the hosts whose state is partly hidden, because their missing facts would pass for something absent.
+pub(super) fn plan(
+    inventory: &Inventory,
+    facts: &Facts,
+    goal: &Goal,
+    plan: impl FnOnce(&Facts) -> Planning,
+) -> Planning {
+    let mut known = Cow::Borrowed(facts);
+    for (host, observed) in reached(facts) {
+        if let Some(late) = observed.capabilities.host.late.iter().find(|late| late.hides_state()) {
+            let unknown = HostState::Unreachable { why: late.summary(host), answered: true, hint: None };
+            known.to_mut().hosts.insert(host.clone(), unknown);
+        }
+    }
+    let mut planning = plan(&known);
+
+    let is_partial = |host: &HostName| facts.host(host).is_some_and(HostFacts::is_partial);
+    planning.findings.retain(|finding| !finding.host.as_ref().is_some_and(is_partial));
+    // The other members still get a backup.
+    let continues =
+        *goal == Goal::BackUp && backup::members(inventory).iter().any(|host| known.host(host).is_some());
+    if matches!(known, Cow::Owned(_)) && !continues {
+        // These would call the host unreachable.
+        planning.findings.retain(|finding| finding.severity != Severity::Unknown || finding.host.is_some());
+    }
+
+    for (host, observed) in reached(facts) {
+        planning.findings.extend(slow(inventory, host, observed));
+        for late in &observed.capabilities.host.late {
+            let severity =
+                if late.hides_state() && !continues { Severity::Unknown } else { Severity::Warning };
+            planning.findings.extend(finding(host, late, severity));
+        }
+    }
+    planning.findings.sort();
+    planning
+}
+
+/// The plan that only lets frozen processes continue, if a cluster has any. They hide facts, so the rest is planned from new ones.
+pub(crate) fn continue_frozen(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Planning> {
+    let is_frozen =
+        |observed: &HostFacts| !observed.health.frozen.is_empty() && !observed.manifest.is_empty();
+    if !reached(facts).any(|(_, observed)| is_frozen(observed)) || facts.has_unreachable_host() {
+        return None;
+    }
+
+    let mut builder = new_builder(inventory, facts, goal);
+    health::continue_frozen(&mut builder);
+    builder.end_part(Rest::CheckedLater);
+    Some(finish(builder))
+}
+
+fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> {
+    let hint = match late {
+        // Only Kuboard's jobs need Docker, so they report it.
+        Late::Docker => return None,
+        Late::Systemd => tr!(
+            "reboot the host if this fails there:\n  kill -CONT 1; timeout 60 systemctl daemon-reexec",
+            "如果在主机上执行以下命令失败，请重启主机：\n  kill -CONT 1; timeout 60 systemctl daemon-reexec"
+        ),
+        Late::Packages => tr!(
+            "another program has its lock. Wait for it, or end it. To find it on the host:\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper",
+            "另一个程序持有它的锁。请等待或结束该程序。在主机上查找：\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper"
+        ),
+        Late::Mount(path) => tr!(
+            "repair its disk or its server. If it has no data of the cluster, you can detach it on the host:\n  umount -c -f -l {}",
+            "请修复它的磁盘或服务器。如果其中没有集群的数据，可以在主机上卸载：\n  umount -c -f -l {}",
+            quote(path)
+        ),
+        Late::Part(_) => tr!(
+            "look on the host for processes that wait for a disk, then run the same command again:\n  ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
+            "请在主机上查找正在等待磁盘的进程，再执行同一条命令：\n  ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
+        ),
+        Late::Resolver => choose(
+            "repair the name servers in /etc/resolv.conf, or add the names of the inventory to /etc/hosts. Then run `kuboard-ha up`",
+            "请修复 /etc/resolv.conf 中的 DNS 服务器，或把清单中的域名加入 /etc/hosts，然后执行 `kuboard-ha up`",
+        )
+        .to_owned(),
+        Late::PackageLock(pid) => tr!(
+            "no package can be installed meanwhile. Let it continue on the host:\n  kill -CONT {pid}",
+            "在此期间无法安装软件包。请在主机上让它继续：\n  kill -CONT {pid}"
+        ),
+    };
+    let message = tr!("The login works, but {}.", "可以登录，但{}。", late.summary(host));
+    Some(Finding::on(host, severity, HOST_LATE, message).hint(hint))
+}
+
+fn slow(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
+    let own = &observed.capabilities.host;
+    let (message, hint) = match own.slow_login {
+        Some(seconds) if own.awaits_own_name => (
+            tr!(
+                "A login takes {seconds} s, and DNS does not answer for the host's own name. sudo waits for that.",
+                "登录需要 {seconds} 秒，且 DNS 对主机自己的名字没有应答。sudo 会等待这个应答。"
+            ),
+            tr!(
+                "run this on the host:\n  echo \"{} $(uname -n)\" >> /etc/hosts",
+                "请在主机上执行：\n  echo \"{} $(uname -n)\" >> /etc/hosts",
+                inventory.address(host)
+            ),
+        ),
+        _ if own.pace >= Pace::NOTICED => (
+            tr!(
+                "This host is slow, so its time limits are {} times as long.",
+                "这台主机很慢，时限已放宽到 {} 倍。",
+                own.pace.factor()
+            ),
+            tr!(
+                "to see its load, run on the host:\n  top -b -n 1 | head -n 15",
+                "在主机上查看负载：\n  top -b -n 1 | head -n 15"
+            ),
+        ),
+        Some(seconds) => (
+            tr!("A login takes {seconds} s.", "登录需要 {seconds} 秒。"),
+            tr!(
+                "sshd, PAM or sudo may wait for DNS or a directory. On the host:\n  journalctl -t sshd -t sshd-session -t sudo -n 20",
+                "sshd、PAM 或 sudo 可能在等待 DNS 或目录服务。请在主机上执行：\n  journalctl -t sshd -t sshd-session -t sudo -n 20"
+            ),
+        ),
+        None => return None,
+    };
+    Some(Finding::on(host, Severity::Warning, SLOW, message).hint(hint))
+}
