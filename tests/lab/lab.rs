@@ -300,13 +300,13 @@ impl Lab {
 
     /// A file of the host's `/proc/net`. Reading it needs no process, while each call of Docker takes 0.1 s of a core.
     pub fn network_file(&self, host: &str, name: &str) -> PathBuf {
-        let container = format!("kuboard-ha-lab-{}-{host}", self.name);
+        let container = self.container(host);
         let process = output(docker().args(["inspect", "-f", "{{.State.Pid}}", &container])).unwrap();
         PathBuf::from(format!("/proc/{}/net/{name}", process.trim()))
     }
 
     fn shell(&self, host: &str, script: &str) -> Command {
-        let container = format!("kuboard-ha-lab-{}-{host}", self.name);
+        let container = self.container(host);
         // Calls Docker directly: `lab exec` takes twice as long, and the tests call this thousands of times.
         let mut command = docker();
         command.args(["exec", "-i", &container, "sh", "-c", script]);
@@ -342,6 +342,24 @@ impl Lab {
                 _ => faulty.remove(&host),
             };
         }
+    }
+
+    fn container(&self, host: &str) -> String {
+        format!("kuboard-ha-lab-{}-{host}", self.name)
+    }
+
+    /// Gives a host this many percent of one core.
+    pub fn limit_cpu(&self, host: &str, percent: u32) {
+        let (quota, container) = (format!("--cpu-quota={}", 1000 * percent), self.container(host));
+        output(docker().args(["update", "--cpu-period=100000", &quota, &container])).unwrap();
+    }
+
+    /// The id that the first process of a host has on this machine.
+    pub fn init_process(&self, host: &str) -> String {
+        output(docker().args(["inspect", "-f", "{{.State.Pid}}", &self.container(host)]))
+            .unwrap()
+            .trim()
+            .to_owned()
     }
 
     /// The hosts that are off.

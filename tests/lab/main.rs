@@ -72,6 +72,7 @@ mod separate_hosts;
 mod sequences;
 mod shared_etcd;
 mod single_host;
+mod slow;
 mod slow_disk;
 mod tool;
 mod torture;

@@ -99,6 +99,7 @@ pub struct Running {
     command: String,
     child: KillOnDrop,
     started: Instant,
+    limit: Duration,
     lines: Receiver<String>,
     stdout: String,
     stderr: JoinHandle<String>,
@@ -149,15 +150,21 @@ impl Running {
             command: format!("kuboard-ha {}", arguments.join(" ")),
             child: KillOnDrop(child),
             started: Instant::now(),
+            limit: TIME_LIMIT,
             lines,
             stdout: String::new(),
             stderr,
         }
     }
 
+    /// Sets another time limit.
+    pub fn within(self, limit: Duration) -> Self {
+        Self { limit, ..self }
+    }
+
     /// The next event on stdout; `None` at its end.
     pub fn next_event(&mut self) -> Option<Value> {
-        let left = TIME_LIMIT.saturating_sub(self.started.elapsed());
+        let left = self.limit.saturating_sub(self.started.elapsed());
         let line = self.lines.recv_timeout(left).ok()?;
         self.stdout.push_str(&line);
         self.stdout.push('\n');
@@ -182,11 +189,11 @@ impl Running {
 
     /// Waits for the end. After the time limit, kills the command and fails the test.
     pub fn finish(mut self) -> Outcome {
-        while let Ok(line) = self.lines.recv_timeout(TIME_LIMIT.saturating_sub(self.started.elapsed())) {
+        while let Ok(line) = self.lines.recv_timeout(self.limit.saturating_sub(self.started.elapsed())) {
             self.stdout.push_str(&line);
             self.stdout.push('\n');
         }
-        let late = self.started.elapsed() >= TIME_LIMIT;
+        let late = self.started.elapsed() >= self.limit;
         if late {
             let _ = self.child.0.kill();
         }

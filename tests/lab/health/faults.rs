@@ -249,7 +249,7 @@ pub const FAULTS: [Fault; 30] = [
         undo: "systemctl kill -s CONT etcd",
         harm: Harm::Redundancy,
         words: &["etcd member"],
-        repair: Repair::Undo,
+        repair: Repair::Up,
     },
     Fault {
         name: "QuestDB is frozen",

@@ -1,0 +1,114 @@
+//! Slowness changes how long a command takes, and not its result.
+
+mod hanging;
+
+use std::time::Duration;
+
+use crate::checks::{built, login_works};
+use crate::course::Course;
+use crate::lab::{Image, Lab};
+use crate::poll::LIMIT;
+use crate::tool::Outcome;
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn one_of_three_hosts_has_2_percent_of_a_core() {
+    let lab = Lab::boot("slow/three", "10.99.66", Image::Full, "three", |text| text);
+    lab.limit_cpu("node-3", 2);
+    life(&lab, &["node-1", "node-2"], "node-3 the host is slow");
+}
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn only_host_has_5_percent_of_a_core() {
+    let lab = Lab::boot("slow/one", "10.99.67", Image::Full, "one", |text| text);
+    lab.limit_cpu("node-1", 5);
+    life(&lab, &["node-1"], "node-1 the host is slow");
+}
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn logins_take_40_seconds() {
+    let as_user = |text: String| text.replace("user: root", "user: ops");
+    let lab = Lab::boot("slow/login", "10.99.68", Image::Full, "one", as_user);
+    lab.exec(
+        "node-1",
+        r#"hosts=$(grep -vw "$(uname -n)" /etc/hosts); echo "$hosts" >/etc/hosts
+        iptables -I INPUT -d 127.0.0.9 -j DROP
+        printf 'nameserver 127.0.0.9\noptions timeout:20 attempts:2\n' >/etc/resolv.conf"#,
+    );
+    life(&lab, &["node-1"], "node-1 the login is slow");
+
+    let mut course = Course::new(&lab);
+    course.step("the hint for dead DNS makes sudo quick", |lab| {
+        let finding = || {
+            let status = lab.run(&["status", "-o", "json"]).exits(0).document();
+            let findings = status["findings"].as_array().unwrap();
+            findings.iter().find(|finding| finding["message"].to_string().contains("A login takes")).cloned()
+        };
+        let hint = finding().unwrap()["hint"].as_str().unwrap().to_owned();
+        assert!(hint.contains("/etc/hosts"), "{hint}");
+        lab.exec("node-1", hint.lines().last().unwrap());
+        assert_eq!(finding(), None);
+    });
+    for phase in ["account", "session"] {
+        course.step(&format!("PAM's {phase} phase takes 40 s"), |lab| {
+            lab.exec(
+                "node-1",
+                &format!(
+                    "sed -i '1i {phase} optional pam_exec.so type={} /bin/sleep 40' /etc/pam.d/sshd",
+                    phase.replace("session", "open_session")
+                ),
+            );
+            let up = lab.run(&["up"]);
+            lab.exec("node-1", "sed -i 1d /etc/pam.d/sshd");
+            up.exits(0).says("nothing changed");
+        });
+    }
+    course.end();
+}
+
+/// The first `up`, a rolling change, a backup and a restore, without an option for the slowness.
+fn life(lab: &Lab, members: &[&str], notice: &str) {
+    let run = |arguments: &[&str]| -> Outcome {
+        let outcome = lab.start(arguments).within(Duration::from_hours(1)).finish();
+        lab.record(&outcome);
+        outcome.exits(0)
+    };
+    let etcd = lab.etcd(members);
+    let keys = ["/slow/saved", "/slow/later"].map(str::to_owned);
+
+    let mut course = Course::new(lab);
+    course.must("the first up", |_| run(&["up", "-o", "plain"]).says(notice));
+    course.must("a rolling change", |lab| {
+        lab.inventory.edit("\netcd:\n", "\netcd:\n  settings: { ETCD_SNAPSHOT_COUNT: '5000' }\n");
+        lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { SLOW: 'yes' }\n");
+        run(&["up", "--yes"]);
+        lab.exec_all(
+            lab.hosts.keys(),
+            "grep -qaF ETCD_SNAPSHOT_COUNT=5000 /proc/$(systemctl show -p MainPID --value etcd)/environ &&
+            grep -qaF SLOW=yes /proc/$(pidof -s kuboard-standin)/environ",
+        );
+    });
+    course.must("a backup and its restore", |lab| {
+        etcd.put(&keys[0], 0, LIMIT).unwrap();
+        run(&["backup"]);
+        etcd.put(&keys[1], 0, LIMIT).unwrap();
+        run(&["up", "--restore", "newest", "--yes"]);
+        assert_eq!(etcd.missing("/slow/", &keys), keys[1..]);
+        login_works(lab.address("node-1"), 80);
+    });
+    course.end();
+}
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn part_that_hangs_hides_only_itself() {
+    let with_name =
+        |text: String| text.replace("\nkuboard:\n", "\nkuboard:\n  url: http://kuboard.lab.test\n");
+    let lab = Lab::boot("slow/hanging", "10.99.69", Image::Full, "three", with_name);
+    let mut course = Course::new(&lab);
+    course.must("up builds the cluster", built);
+    hanging::scenarios(&mut course);
+    course.end();
+}
