@@ -6,7 +6,7 @@ lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
 tools = target/tools
 with_tools = PATH="$$PWD/$(tools)/bin:$$PATH"
-checked_python = benches/race/readme.py src/services/load_balancer/survey.py
+checked_python = benches/race/loops.py benches/race/readme.py src/services/load_balancer/survey.py
 ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:

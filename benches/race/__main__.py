@@ -87,7 +87,7 @@ def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
         benchmark.counted()
     for count in options.hosts:
         announce(f"{count} hosts")
-        benchmark.scale(count, options.rounds)
+        benchmark.scale(count)
 
 
 def announce(text: str) -> None:

@@ -4,7 +4,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import lab, tools, verify
+from . import lab, loops, tools, verify
 from .measure import timed
 from .quorum import Quorum
 from .route import Route
@@ -33,6 +33,8 @@ class Benchmark:
         for tool in self._tools():
             with self.built(tool, Site(6), rtt_ms, "first") as (machines, route):
                 self._again(tool, machines, rtt_ms, 3)
+                if tool.name == "floor":
+                    self._logins(machines, route, rtt_ms)
                 self.rolled(tool, machines, route, rtt_ms)
 
     def first_runs(self, rtt_ms: int) -> None:
@@ -41,13 +43,20 @@ class Benchmark:
             with self.built(tool, Site(6), rtt_ms, "first") as (machines, _):
                 self.timed("again", machines, rtt_ms, tool, tool.up())
 
-    def scale(self, count, rounds):
+    def scale(self, count: int) -> None:
         """`count` hosts: runs that change nothing, and `status`. Ansible would take longer than all others together."""
+        copies: dict[str, str] = {}
         for tool in self._tools(without=("ansible",)):
             with self.built(tool, Site(count), 0, "first") as (machines, route):
-                self._again(tool, machines, 0, rounds)
+                if tool.name == tools.Ours.name:
+                    copies = loops.copy(machines.hosts)
+                elif copies:
+                    for _ in range(3):
+                        self.timed("alone", machines, 0, tool, tool.up())
+                    loops.start(copies)
+                self._again(tool, machines, 0, 3)
                 if tool.name == "floor":
-                    self._logins(machines, route, rounds)
+                    self._logins(machines, route, 0)
 
     def counted(self):
         """Connections, remote commands and bytes of a first run and of a run that changes nothing."""
@@ -94,11 +103,11 @@ class Benchmark:
             for _ in range(times):
                 self.timed("next", machines, rtt_ms, tool, tool.next())
 
-    def _logins(self, machines, route, times):
+    def _logins(self, machines: Site, route: Route, rtt_ms: int) -> None:
         plain = Logins(self.folder)
         plain.configure(machines, route)
-        for _ in range(times):
-            self.timed("logins", machines, 0, plain, plain.up())
+        for _ in range(3):
+            self.timed("logins", machines, rtt_ms, plain, plain.up())
 
     def rolled(self, tool: Tool, machines: Site, route: Route, rtt_ms: int, value: int = CHANGED) -> None:
         """A rolling update to this value of the setting."""

@@ -132,6 +132,19 @@ def scale(figures):
         shown = " | ".join(spread(cell) if cell else "" for cell in cells)
         yield f"| {hosts} | {shown} | {f'{max(peak) / 1e6:.0f} MB' if peak else ''} |"
     yield ""
+    yield from scale_ratios(figures, many)
+
+
+def scale_ratios(figures: Figures, many: list[int]) -> Iterator[str]:
+    yield "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | connections open / only logins | floor without our loops | pyinfra without our loops |"
+    yield "|---" * 6 + "|"
+    for hosts in many:
+        ours = ("again", hosts, 0, OURS)
+        pairs = [(ours, ("again", hosts, 0, FLOOR)), (("again", hosts, 0, PYINFRA), ours), (("next", hosts, 0, OURS), ("logins", hosts, 0, "ssh true"))]
+        cells = ["" if value is None else f"{value:.2f}" for value in (figures.ratio(*pair) for pair in pairs)]
+        cells += [f"{spread(values)} s" if values else "" for values in (figures.of("seconds", "alone", hosts, 0, name) for name in (FLOOR, PYINFRA))]
+        yield f"| {hosts} | {' | '.join(cells)} |"
+    yield ""
 
 
 def counts(figures):
