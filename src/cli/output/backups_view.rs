@@ -15,6 +15,7 @@ use crate::cli::output::text::{Canvas, columns};
 use crate::cli::site::Site;
 use crate::facts::backup::{AuditLogBackup, Backup};
 use crate::facts::{Facts, HostFacts};
+use crate::language::choose;
 use crate::resource::HostName;
 use crate::run::operations::backup::FetchedBackup;
 use crate::services::backup::{age, all, members};
@@ -137,10 +138,12 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     }
     console.result(&text)?;
     for host in unreachable {
-        console.say(&tr!(
-            "{host} is unreachable and may have other backups\n",
-            "{host} 无法连接，可能还有其他备份\n"
-        ));
+        let state = match facts.host(host) {
+            Some(_) => choose("could not be read completely", "的状态未能完整读取"),
+            None => choose("is unreachable", "无法连接"),
+        };
+        console
+            .say(&tr!("{host} {state} and may have other backups\n", "{host} {state}，可能还有其他备份\n"));
     }
     console.say(&login_view(facts, console.stderr_canvas()));
     Ok(Exit::Ok)

@@ -58,7 +58,7 @@ const REVISIONS: [&[&str]; 4] = [
     ],
     // That of the container.
     &[kuboard::resolver::HOSTS_FILE],
-    &["/opt/kuboard-ha/questdb/backup", "/opt/kuboard-ha/questdb/retention"],
+    &["/opt/kuboard-ha/etcd/backup", "/opt/kuboard-ha/questdb/backup", "/opt/kuboard-ha/questdb/retention"],
 ];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.

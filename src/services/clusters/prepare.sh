@@ -77,7 +77,7 @@ YAML
 
 # soon COMMAND... : tries a command for 30 s.
 soon() {
-	tries=60
+	tries=$((60 * pace))
 	until "$@"; do
 		tries=$((tries - 1))
 		[ "$tries" -gt 0 ] || return 1

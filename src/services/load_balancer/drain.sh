@@ -9,7 +9,7 @@ if $is_optional && ! admin 'show stat' | grep -qF "logins,$replica,"; then exit 
 logins() { admin 'show stat' | awk -F , -v state="$1" '$1 == "logins" && $2 != "BACKEND" && $18 ~ state { print $2 }'; }
 
 # After a failure, Kuboard needs up to 15 s to report that it works.
-tries=40
+tries=$((40 * pace))
 while $needs_spare && ! logins ^UP | grep -qvxF "$replica"; do
 	tries=$((tries - 1))
 	if [ "$tries" = 0 ]; then

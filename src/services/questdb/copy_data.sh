@@ -11,7 +11,7 @@ if [ -n "$found" ]; then
 	tries=0
 	while [ -d "/proc/${found%% *}" ]; do
 		tries=$((tries + 1))
-		[ "$tries" -lt 120 ] || fail "QuestDB (process ${found%% *}) does not stop"
+		[ "$tries" -lt $((120 * pace)) ] || fail "QuestDB (process ${found%% *}) does not stop"
 		sleep 0.5
 	done
 fi

@@ -26,7 +26,8 @@ hash_at() { echo 7; }
 is_healthy() { :; }
 
 etcdctl() {
-	case $* in
+	call=$*
+	case ${call% --dial-timeout=*} in
 	*'snapshot save'*) echo "$REVISION" >"$6" ;;
 	*hashkv*) echo "\"Hash\" : $(hash_at "$1" "$7")" ;;
 	*'endpoint health') is_healthy ;;

@@ -23,7 +23,7 @@ tries=0
 # A full database is not healthy until its alarm ends.
 until ask alarm disarm >/dev/null; do
 	tries=$((tries + 1))
-	if [ $tries -gt 600 ] || ! kill -0 $pid 2>/dev/null; then
+	if [ $tries -gt $((600 * pace)) ] || ! kill -0 $pid 2>/dev/null; then
 		fail "etcd does not start with the copy of $folder/etcd-data: $(tail -n 1 log)"
 	fi
 	sleep 0.2
