@@ -16,5 +16,12 @@ for directory in $directories; do
 		[ "$(stat -c %u:%g:%a "$directory")" != 0:0:755 ] || continue
 		;;
 	esac
-	entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*)\$"
+
+	# Most directories have nothing else, which the shell sees without a process.
+	has_others=false
+	for entry in "$directory"/* "$directory"/.[!.]* "$directory"/..?*; do
+		case "|$data|" in *"|${entry##*/}|"*) continue ;; esac
+		if [ -L "$entry" ] || [ -e "$entry" ]; then has_others=true && break; fi
+	done
+	! $has_others || entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*)\$"
 done

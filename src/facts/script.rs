@@ -29,12 +29,9 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
         let _ = writeln!(text, "read_units{}", words(requests.units.keys()));
     }
     let mut reading = String::new();
-    let mut reads_files = is_wanted(FILES);
     for (index, probe) in requests.probes.iter().enumerate() {
         let (name, limit) = (probe.procedure.name, probe.limit.map(|limit| limit.as_secs().max(1)));
-        if limit.is_none() {
-            reads_files |= is_wanted(name);
-        } else if !is_wanted(name) {
+        if !is_wanted(if limit.is_some() { name } else { FILES }) {
             continue;
         }
         let script = without_comments(&probe.procedure.script());
@@ -68,12 +65,8 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
         );
     }
     let ports: String = requests.ports.iter().map(|port| format!(" {port}")).collect();
-    if reads_files {
-        let _ = writeln!(
-            text,
-            "read_files() {{\n{reading}{}wait\n}}\nbeside {FILES} read_files",
-            files(requests)
-        );
+    if is_wanted(FILES) {
+        let _ = writeln!(text, "read_files() {{\n{reading}{}}}\nbeside {FILES} read_files", files(requests));
     }
     let _ = writeln!(text, "read_system\nread_network{ports}\nend_probes");
     text

@@ -54,9 +54,11 @@ if command -v "$iptables-save" >/dev/null 2>&1; then
 	printf '%s\n' "$printed"
 	# The kernel has two packet filters, and a container such as kube-proxy may use the older one.
 	# shellcheck disable=SC3013  # dash, bash and busybox have -ef
-	if [ "$(command -v "$iptables")" -ef "$(command -v "$iptables-legacy")" ]; then
+	if ! read -r _ <"/proc/net/${iptables%tables}_tables_names"; then
+		:
+	elif [ "$(command -v "$iptables")" -ef "$(command -v "$iptables-legacy")" ]; then
 		printed=
-	elif command -v "$iptables-legacy-save" >/dev/null 2>&1 && read -r _ <"/proc/net/${iptables%tables}_tables_names"; then
+	elif command -v "$iptables-legacy-save" >/dev/null 2>&1; then
 		print_iptables "$iptables-legacy"
 	fi
 fi
