@@ -56,6 +56,11 @@ impl Pace {
         if pace < Self::SLOW { Self::NORMAL } else { pace.min(Self::SLOWEST) }
     }
 
+    /// The pace for an observation of a host that needs this time to start five processes. Its probes will slow each other down.
+    pub(crate) fn before_probes(start: Duration) -> Self {
+        if Self::of(start / 5) == Self::NORMAL { Self::NORMAL } else { Self::of(start / 2) }
+    }
+
     pub(crate) fn factor(self) -> u32 {
         self.0
     }
@@ -93,6 +98,10 @@ mod tests {
         let paces = [0, 29, 30, 250, u64::MAX].map(|millis| Pace::of(Duration::from_millis(millis)).factor());
 
         assert_eq!(paces, [1, 1, 3, 25, 60]);
+        assert_eq!(
+            [149, 150].map(|millis| Pace::before_probes(Duration::from_millis(millis)).factor()),
+            [1, 7]
+        );
     }
 
     #[test]

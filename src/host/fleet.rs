@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::pace::Paces;
 use super::session::{Session, SessionOptions};
 use super::{HostError, HostErrorKind, Transport};
-use crate::event::{Event, EventSink, Silent};
+use crate::event::{Event, EventSink, Silent, Slowness};
 use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
@@ -152,6 +152,22 @@ impl Fleet {
             tokio::time::sleep(spread(*pause)).await;
         }
         Err(HostError::new(HostErrorKind::Silent, tr!("{name} did not answer", "{name} 没有应答")))
+    }
+
+    /// Whether the host has accepted a connection on which sshd stayed silent.
+    pub(crate) fn has_accepted(&self, name: &HostName) -> bool {
+        self.members.get(name).is_some_and(|(host, _)| host.has_accepted())
+    }
+
+    /// Opens a session on a host that is known to run.
+    pub(crate) async fn open_patiently(
+        &self,
+        name: &HostName,
+        sink: &dyn EventSink,
+    ) -> Result<Session, HostError> {
+        self.paces.notice(name, Slowness::Login);
+        let limits = ConnectLimits { accept: limits::UNIT, again: limits::UNIT, insists: false };
+        self.clone().with(limits).open(name, sink).await
     }
 
     /// Logs in on a new connection, up to the root shell.

@@ -54,6 +54,11 @@ pub trait Transport: Send + Sync {
         None
     }
 
+    /// Whether the kernel of the host has accepted the last connection that failed. The host is then frozen, or slow.
+    fn has_accepted(&self) -> bool {
+        false
+    }
+
     /// Makes the next command log in again. sshd reads the user's groups, shell and settings only at the login.
     fn discard_login(&self) {}
 }

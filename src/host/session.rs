@@ -52,7 +52,7 @@ pub struct Session {
     watchdog: Duration,
     paces: Paces,
     /// The pace that its last observation has needed.
-    pub(crate) observed_at: Pace,
+    pub(crate) observed_at: Option<Pace>,
     login_time: Duration,
     /// How many answers to requests that were sent ahead are still to come.
     unread: usize,
@@ -89,7 +89,7 @@ impl Session {
             deadlines: Box::new(deadlines),
             watchdog: options.watchdog,
             paces: paces.clone(),
-            observed_at: Pace::NORMAL,
+            observed_at: None,
             login_time: started.elapsed(),
             unread: 0,
             has_default_runtime: options.runtime == RUNTIME,

@@ -9,7 +9,7 @@ use crate::facts::history;
 use crate::facts::late::{self, Delays, Late};
 use crate::facts::later::Answer;
 use crate::facts::model::{HostFacts, Observed};
-use crate::facts::probe::{Section, printable, sections};
+use crate::facts::probe::{self, Section, printable, sections};
 use crate::facts::read::{is_complete, parts, read_sections};
 use crate::facts::requests::FactRequests;
 use crate::facts::script::{FILES, script_of};
@@ -24,6 +24,26 @@ use crate::shell::quote;
 
 /// The parts that run beside all others, and wait for nothing.
 const QUICK_PARTS: [&str; 5] = ["stamps", "manifest", "system", "addresses", "sockets"];
+
+/// Prints when the resident shell began to start it, and when it ran. That is the work of about five processes.
+const START_TIMES: &str = "read -r started _ </proc/uptime; echo \"$up $started\"";
+/// A quick host in the same country needs less for a login.
+const QUICK_LOGIN: Duration = Duration::from_millis(1500);
+
+/// The pace for the first attempt. If the login was slow, a small request measures it, because an attempt that is cut off wastes what a slow
+/// host has least of. Later observations start at the pace that the last one needed.
+pub(super) async fn first_pace(session: &mut Session) -> Result<Pace, HostError> {
+    if let Some(needed) = session.observed_at {
+        return Ok(needed.min(session.pace()));
+    }
+    if session.login_time() < QUICK_LOGIN {
+        return Ok(Pace::NORMAL);
+    }
+
+    let output = session.gather_at(Pace::NORMAL, START_TIMES, limits::READ).await?;
+    let took = probe::parts::parts(&[&format!("start {}", output.text.trim())]).remove("start");
+    Ok(took.map(Pace::before_probes).unwrap_or_default())
+}
 
 /// The observation of one host.
 pub(super) struct Observation {

@@ -107,6 +107,7 @@ impl RunProgress {
                 self.label_width = names.chain([columns(DOWNLOAD)]).max().unwrap_or_default();
             }
             Event::HostConnecting { host } => {
+                self.failures.retain(|(failed, _)| failed != host);
                 self.host(host, choose("connecting", "正在连接").to_owned(), now);
             }
             Event::HostConnected { host } => {

@@ -11,7 +11,7 @@ fn read(log: &str) -> LoginFailure {
 
 fn read_through(log: &str, bastion: Option<&str>) -> LoginFailure {
     let login = master::Login {
-        is_slow: &false.into(),
+        earlier: &master::EarlierLogins::default(),
         host: "10.0.0.1",
         user: Some("ops"),
         port: Some(2222),

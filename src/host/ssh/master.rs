@@ -48,8 +48,16 @@ pub(super) struct Login<'a> {
     pub(super) is_public: bool,
     /// The time limits.
     pub(super) deadlines: &'a Deadlines,
-    /// Whether sshd has stalled in an earlier login. It answers no keepalive while it waits for DNS or PAM.
-    pub(super) is_slow: &'a AtomicBool,
+    pub(super) earlier: &'a EarlierLogins,
+}
+
+/// What the logins so far have shown about a host.
+#[derive(Default)]
+pub(super) struct EarlierLogins {
+    /// sshd has stalled. It answers no keepalive while it waits for DNS or PAM.
+    pub(super) is_slow: AtomicBool,
+    /// The last one that failed got a connection, but no word from sshd.
+    pub(super) was_accepted: AtomicBool,
 }
 
 impl Login<'_> {
@@ -149,7 +157,7 @@ impl Login<'_> {
     ) -> Result<Connection, FailedLogin> {
         loop {
             match self.attempt(client, secret).await {
-                Err(failed) if failed.has_stalled() && self.is_slow.swap(true, Ordering::Relaxed) => {
+                Err(failed) if failed.has_stalled() && self.earlier.is_slow.swap(true, Ordering::Relaxed) => {
                     return Err(FailedLogin { cause: Some(LoginFailure::stalled()), ..failed });
                 }
                 Err(failed) if failed.has_stalled() => {}
@@ -183,7 +191,7 @@ impl Login<'_> {
         ssh.args(["-o", &format!("ControlPersist={}s", persist.as_secs().max(1))]);
         ssh.args(["-o", &format!("ConnectTimeout={}", self.deadlines.accept.as_secs().max(1))]);
         let mut limit = self.deadlines.accept + self.deadlines.login;
-        if self.is_slow.load(Ordering::Relaxed) {
+        if self.earlier.is_slow.load(Ordering::Relaxed) {
             limit = limit.max(limits::LOGIN);
             // The first value of an option counts.
             ssh.args(["-o", &format!("ServerAliveCountMax={}", limits::LOGIN.as_secs() / 5)]);
@@ -273,6 +281,9 @@ impl Login<'_> {
     }
 
     fn error(&self, failed: &FailedLogin) -> HostError {
+        self.earlier
+            .was_accepted
+            .store(Log(&failed.log).has("timed out during banner exchange"), Ordering::Relaxed);
         let hints = LoginHints(self);
         let failure = if let Some(cause) = &failed.cause {
             let hint = cause.hint.clone().or_else(|| hints.hint(cause.kind, Log(&failed.log)));

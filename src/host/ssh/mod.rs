@@ -13,7 +13,7 @@ mod refusal;
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use futures::FutureExt;
@@ -26,7 +26,7 @@ use self::askpass::Password;
 use self::bastion::Route;
 pub use self::client::SshClient;
 use self::failure::LoginFailure;
-use self::master::{Connection, Login};
+use self::master::{Connection, EarlierLogins, Login};
 use self::persistent::REUSE_LIMIT;
 use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
 use crate::inventory::model;
@@ -41,14 +41,14 @@ pub struct SshTransport {
     client: SshClient,
     connection: Mutex<Option<Arc<Connection>>>,
     is_public: bool,
-    is_slow: Arc<AtomicBool>,
+    earlier: Arc<EarlierLogins>,
 }
 
 impl SshTransport {
     /// Creates a host that is not connected yet. Hosts with the same `client` share the connections to bastions.
     pub fn new(name: HostName, settings: model::Ssh, password: Option<Password>, client: &SshClient) -> Self {
         let (client, connection) = (client.clone(), Mutex::default());
-        Self { name, settings, password, client, connection, is_public: false, is_slow: Arc::default() }
+        Self { name, settings, password, client, connection, is_public: false, earlier: Arc::default() }
     }
 
     /// Returns the connection, and whether it is new.
@@ -82,7 +82,7 @@ impl SshTransport {
             persist: self.settings.persist.unwrap_or_default(),
             is_public: self.is_public,
             deadlines,
-            is_slow: &self.is_slow,
+            earlier: &self.earlier,
         }
     }
 
@@ -123,6 +123,10 @@ impl Transport for SshTransport {
         &self.name
     }
 
+    fn has_accepted(&self) -> bool {
+        self.earlier.was_accepted.load(Ordering::Relaxed)
+    }
+
     fn discard_login(&self) {
         if let Some(connection) = self.connection.try_lock().ok().and_then(|mut open| open.take()) {
             connection.hide();
@@ -133,7 +137,7 @@ impl Transport for SshTransport {
         let settings = model::Ssh { persist: None, ..self.settings.clone() };
         let is_public = self.password.is_none() && settings.sudo_password.is_none();
         let new = Self::new(self.name.clone(), settings, self.password.clone(), &self.client);
-        Some(Box::new(Self { is_public, is_slow: Arc::clone(&self.is_slow), ..new }))
+        Some(Box::new(Self { is_public, earlier: Arc::clone(&self.earlier), ..new }))
     }
 
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
@@ -142,7 +146,7 @@ impl Transport for SshTransport {
             let mut may_log_in_again = true;
             loop {
                 let (connection, is_new) = self.connection(&deadlines).await?;
-                let was_slow = self.is_slow.load(Ordering::Relaxed);
+                let was_slow = self.earlier.is_slow.load(Ordering::Relaxed);
                 let limit = if was_slow { deadlines.answer.max(limits::LOGIN) } else { deadlines.answer };
                 let limit = connection.patience(limit);
                 let (error, has_stalled) = match tokio::time::timeout(limit, start(&connection, &cmd)).await {
@@ -156,7 +160,7 @@ impl Transport for SshTransport {
                 self.forget(&connection).await;
                 // PAM opens its session after ssh has reported the login.
                 if is_new && has_stalled && !was_slow {
-                    self.is_slow.store(true, Ordering::Relaxed);
+                    self.earlier.is_slow.store(true, Ordering::Relaxed);
                     continue;
                 }
                 if is_new && has_stalled {

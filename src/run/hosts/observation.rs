@@ -1,7 +1,10 @@
 //! Observes hosts, over their open sessions or new ones.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
+use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 
 use super::Hosts;
@@ -13,7 +16,7 @@ use crate::language::tr;
 use crate::limits::{self, Pace};
 use crate::resource::HostName;
 use crate::run::given_up;
-use crate::run::observe::{Observation, too_slow};
+use crate::run::observe::{Observation, first_pace, too_slow};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
 const TRANSFER: Duration = Duration::from_secs(3);
@@ -31,6 +34,24 @@ enum Attempted {
     Late(Session, Box<Observation>),
 }
 
+impl Attempted {
+    fn is_lost(&self) -> bool {
+        matches!(self, Self::Done(ObservedHost { session: None, .. }))
+    }
+
+    /// The addresses of the hosts whose services have answered this one.
+    fn live_peers(&self) -> BTreeSet<IpAddr> {
+        let peers = |facts: &HostFacts| facts.capabilities.network.live_peers.clone();
+        match self {
+            Self::Done(ObservedHost { state: HostState::Reached(facts), .. }) => peers(facts),
+            Self::Late(session, observation) => {
+                observation.facts(session).as_ref().map(peers).unwrap_or_default()
+            }
+            Self::Done(_) => BTreeSet::new(),
+        }
+    }
+}
+
 impl Hosts<'_> {
     /// Observes these hosts. Parts that were late run again if a slow host explains that, and no missing host does.
     pub(super) async fn observe_hosts(
@@ -42,9 +63,9 @@ impl Hosts<'_> {
             (name, attempted.unwrap_or_else(Attempted::Done))
         });
         let first: Vec<_> = first.collect();
-        let first: Vec<_> = stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
-        let is_lost = |host: &Attempted| matches!(host, Attempted::Done(ObservedHost { session: None, .. }));
-        let reached = first.iter().filter(|(_, host)| !is_lost(host)).count();
+        let mut first: Vec<_> = stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
+        self.await_slow_sshd(&mut first).await;
+        let reached = first.iter().filter(|(_, host)| !host.is_lost()).count();
         let is_complete = reached == self.fleet.names().count() && self.options.without.is_empty();
 
         let rest = first.into_iter().map(|(name, host)| async move {
@@ -58,6 +79,25 @@ impl Hosts<'_> {
         });
         let rest: Vec<_> = rest.collect();
         stream::iter(rest).buffer_unordered(self.options.parallel).collect().await
+    }
+
+    /// A frozen host and an overloaded one both accept a connection and stay silent. Only the second answers other hosts, and gets more time.
+    async fn await_slow_sshd(&self, hosts: &mut [(HostName, Attempted)]) {
+        let is_silent =
+            |(name, host): &(HostName, Attempted)| host.is_lost() && self.fleet.has_accepted(name);
+        if !hosts.iter().any(is_silent) {
+            return;
+        }
+
+        let live: BTreeSet<IpAddr> = hosts.iter().flat_map(|(_, host)| host.live_peers()).collect();
+        let slow = hosts
+            .iter_mut()
+            .filter(|host| is_silent(host) && live.contains(&self.target.inventory.address(&host.0)));
+        let attempts = slow.map(|(name, host)| async {
+            let session = self.fleet.open_patiently(name, self.options.events.as_ref()).await;
+            *host = self.begin_with(name, session).await.unwrap_or_else(Attempted::Done);
+        });
+        join_all(attempts.collect::<Vec<_>>()).await;
     }
 
     /// Makes the first attempt, over the open session or a new one.
@@ -81,7 +121,14 @@ impl Hosts<'_> {
             }
         }
 
-        let session = self.fleet.open(name, self.options.events.as_ref()).await;
+        self.begin_with(name, self.fleet.open(name, self.options.events.as_ref()).await).await
+    }
+
+    async fn begin_with(
+        &self,
+        name: &HostName,
+        session: Result<Session, HostError>,
+    ) -> Result<Attempted, ObservedHost> {
         let session = session.map_err(|error| self.without_facts(name, error))?;
         self.first_attempt(session).await.map_err(|error| self.unreachable(name, error))
     }
@@ -89,7 +136,7 @@ impl Hosts<'_> {
     async fn first_attempt(&self, mut session: Session) -> Result<Attempted, HostError> {
         let limit = self.options.observe.map_or(limits::READ, |limits| limits.fast.saturating_sub(TRANSFER));
         let mut observation = Observation::new(&session, &self.target, self.disk_speed.source, limit);
-        let pace = session.pace().min(session.observed_at);
+        let pace = first_pace(&mut session).await?;
         self.attempt(&mut session, &mut observation, pace).await?;
 
         Ok(if observation.is_late() {
@@ -154,7 +201,7 @@ impl Hosts<'_> {
 
     /// Reports the result of an observation.
     fn observed(&self, mut session: Session, observation: &Observation) -> ObservedHost {
-        session.observed_at = observation.pace;
+        session.observed_at = Some(observation.pace);
         let facts = match observation.facts(&session) {
             Ok(facts) => facts,
             Err(error) => return self.unreachable(session.host(), error),

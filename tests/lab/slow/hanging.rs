@@ -43,6 +43,7 @@ pub fn scenarios(course: &mut Course<'_>) {
         lab.up();
         converged(lab);
     });
+    course.step("sshd answers late, or the whole host is frozen", late_sshd);
     course.step("a stopped apt has the lock", package_lock);
     for path in ["/var/lib/kuboard-ha/kuboard/backups", "/var/log"] {
         course.step(&format!("the file system {path} hangs"), |lab| mount(lab, path));
@@ -76,7 +77,7 @@ fn names(lab: &Lab, words: &str, breaks: &str) -> Value {
     eprintln!("  status: {}", status["reasons"]);
     let said = format!("{} {}", status["reasons"], status["findings"]);
     assert!(!said.contains("unreachable") && !said.contains("the watch"), "{said}");
-    assert_eq!(said.contains("DNS"), words.contains("DNS"), "{said}");
+    assert_eq!(status["reasons"].to_string().contains("DNS"), words.contains("DNS"), "{said}");
     status
 }
 
@@ -84,6 +85,19 @@ fn names(lab: &Lab, words: &str, breaks: &str) -> Value {
 fn follow_hint(lab: &Lab, document: &Value) {
     let late = document["findings"].as_array().unwrap().iter().find(|finding| finding["code"] == "host.late");
     lab.exec(HOST, late.unwrap()["hint"].as_str().unwrap().lines().last().unwrap());
+}
+
+/// Only a host whose services answer gets more time for its sshd.
+fn late_sshd(lab: &Lab) {
+    lab.exec(HOST, "kill -STOP $(cat /run/sshd.pid); systemd-run --on-active=15 --timer-property=AccuracySec=1 kill -CONT $(cat /run/sshd.pid)");
+    let status = lab.run(&["status", "-o", "json"]).exits(0).document();
+    assert_eq!(status["hosts"][HOST]["reachable"], true, "{}", brief(&status));
+
+    lab.hosts_do("pause", &[HOST]);
+    let up = lab.run(&["up"]);
+    lab.hosts_do("unpause", &[HOST]);
+    assert!(!up.exits(4).stderr.contains("the login is slow"));
+    healthy(lab);
 }
 
 /// apt has the lock while it waits for the answer to its question.
