@@ -1,5 +1,4 @@
-# Finds paths that lose only large packets. Prints `narrow ADDRESS` for each one to $large_targets (ADDRESS=PORT ...), and `answers ADDRESS`
-# for each server that answers.
+# Finds paths that lose only large packets. Prints `narrow ADDRESS` for each one to $large_targets (ADDRESS=PORT ...).
 
 # Bash text: `reacts ADDRESS PORT SIZE` sends a request with this much padding, and waits for any reaction. bash sends each line
 # by itself, so the padding is in the first one.
@@ -7,7 +6,7 @@
 reacts='reacts() {
 	{ exec 3<>"/dev/tcp/$1/$2"; } 2>/dev/null || return 0
 	printf "GET /kuboard-resources/version.json?%0$3d HTTP/1.0\r\n\r\n" 0 >&3
-	! read -r -n 1 -u 3 || answered=yes
+	read -r -n 1 -u 3
 	exec 3>&-
 } 2>/dev/null
 '
@@ -29,13 +28,10 @@ is_narrow() {
 if [ -n "${large_targets:-}" ] && [ -e "$STATE/manifest" ]; then
 	# shellcheck disable=SC2016,SC2086  # bash fills in its own variables; $large_targets is a list
 	narrow_passed=$(command timeout 1 bash -c "$reacts"'
-		for target; do reacts "${target%=*}" "${target#*=}" 1600 && echo "<$target>$answered" & done
+		for target; do reacts "${target%=*}" "${target#*=}" 1600 && echo "<$target>" & done
 		wait' - $large_targets)
 	for target in $large_targets; do
-		case $narrow_passed in
-		*"<$target>yes"*) echo "answers ${target%=*}" && continue ;;
-		*"<$target>"*) continue ;;
-		esac
+		case $narrow_passed in *"<$target>"*) continue ;; esac
 		is_narrow "${target%=*}" "${target#*=}" && echo "narrow ${target%=*}" &
 	done
 	wait

@@ -1,6 +1,8 @@
 //! What gave no answer in time. A limit that ran out makes only that fact unknown, and is no evidence for another cause.
 
 use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +18,10 @@ use crate::shell::Procedure;
 pub(crate) const NO_ANSWER: &str = "it did not answer in time";
 /// Finds the file systems that hang. It is worth its time only if a part has not ended.
 pub(crate) const MOUNTS: &str = include_str!("late_mounts.sh");
+/// Prints each peer of the host with the milliseconds since its last data. A connection without any would show its age.
+pub(crate) const CONNECTIONS: &str = r#"ss -Htni state established | awk '
+/^[0-9]/ { peer = $4 }
+/bytes_received:/ && match($0, /lastrcv:[0-9]+/) { print peer, substr($0, RSTART + 8, RLENGTH - 8) }'"#;
 
 /// Something on a host that hangs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -133,6 +139,16 @@ impl Delays {
     }
 }
 
+/// The peers in the output of [`CONNECTIONS`] that have sent data within this time.
+pub(crate) fn senders(output: &str, time: Duration) -> Vec<IpAddr> {
+    let sender = |line: &str| {
+        let (peer, millis) = line.split_once(' ')?;
+        let peer: SocketAddr = peer.parse().ok()?;
+        (Duration::from_millis(millis.parse().ok()?) < time).then(|| peer.ip().to_canonical())
+    };
+    output.lines().filter_map(sender).collect()
+}
+
 /// After a slow login: whether the host waits for DNS to learn its own name, as sudo does.
 pub(crate) fn name_probe() -> Probe {
     let text = r#"timeout 2 getent hosts "$(uname -n)" >/dev/null; [ $? != 124 ] || echo silent
@@ -160,6 +176,15 @@ mod tests {
         assert_eq!(repeated(""), [false, false, true]);
         assert_eq!(repeated("late b\n"), [false, true, true]);
         assert_eq!(repeated("late units\n"), [true, true, true]);
+    }
+
+    #[test]
+    fn only_recent_data_shows_that_a_peer_runs() {
+        let output = "10.0.0.1:2380 200\n10.0.0.2:2380 4000\n[::ffff:10.0.0.3]:80 3999\nnoise\n";
+
+        let found = senders(output, Duration::from_secs(4));
+
+        assert_eq!(found, ["10.0.0.1", "10.0.0.3"].map(|address| address.parse::<IpAddr>().unwrap()));
     }
 
     #[test]

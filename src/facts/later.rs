@@ -93,9 +93,6 @@ pub(crate) struct Network {
     /// The hosts to which only small packets get through.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub loses_large: BTreeSet<IpAddr>,
-    /// The hosts whose etcd or replica has answered this one.
-    #[serde(skip)]
-    pub live_peers: BTreeSet<IpAddr>,
     /// What the machine that runs kuboard-ha got at Kuboard's public port; `None` if it is not needed for that test.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer_to_user: Option<Answer>,

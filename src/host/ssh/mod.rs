@@ -143,6 +143,8 @@ impl Transport for SshTransport {
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
         let (cmd, deadlines) = (cmd.clone(), *deadlines);
         async move {
+            // Such a limit is for a host that is known to be slow. Its sshd may also miss keepalives.
+            self.earlier.is_slow.fetch_or(deadlines.accept >= limits::QUICK, Ordering::Relaxed);
             let mut may_log_in_again = true;
             loop {
                 let (connection, is_new) = self.connection(&deadlines).await?;

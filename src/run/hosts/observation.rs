@@ -1,15 +1,14 @@
 //! Observes hosts, over their open sessions or new ones.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 
 use super::Hosts;
 use crate::event::Event;
-use crate::facts::{HostFacts, HostState};
+use crate::facts::{HostFacts, HostState, late};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
@@ -39,15 +38,10 @@ impl Attempted {
         matches!(self, Self::Done(ObservedHost { session: None, .. }))
     }
 
-    /// The addresses of the hosts whose services have answered this one.
-    fn live_peers(&self) -> BTreeSet<IpAddr> {
-        let peers = |facts: &HostFacts| facts.capabilities.network.live_peers.clone();
+    fn session(&mut self) -> Option<&mut Session> {
         match self {
-            Self::Done(ObservedHost { state: HostState::Reached(facts), .. }) => peers(facts),
-            Self::Late(session, observation) => {
-                observation.facts(session).as_ref().map(peers).unwrap_or_default()
-            }
-            Self::Done(_) => BTreeSet::new(),
+            Self::Done(observed) => observed.session.as_mut(),
+            Self::Late(session, _) => Some(session),
         }
     }
 }
@@ -58,13 +52,14 @@ impl Hosts<'_> {
         &self,
         hosts: Vec<(HostName, Option<Session>)>,
     ) -> Vec<(HostName, ObservedHost)> {
+        let started = Instant::now();
         let first = hosts.into_iter().map(|(name, session)| async move {
             let attempted = self.begin(&name, session).await;
             (name, attempted.unwrap_or_else(Attempted::Done))
         });
         let first: Vec<_> = first.collect();
         let mut first: Vec<_> = stream::iter(first).buffer_unordered(self.options.parallel).collect().await;
-        self.await_slow_sshd(&mut first).await;
+        self.await_slow_sshd(&mut first, started).await;
         let reached = first.iter().filter(|(_, host)| !host.is_lost()).count();
         let is_complete = reached == self.fleet.names().count() && self.options.without.is_empty();
 
@@ -81,18 +76,23 @@ impl Hosts<'_> {
         stream::iter(rest).buffer_unordered(self.options.parallel).collect().await
     }
 
-    /// A frozen host and an overloaded one both accept a connection and stay silent. Only the second answers other hosts, and gets more time.
-    async fn await_slow_sshd(&self, hosts: &mut [(HostName, Attempted)]) {
-        let is_silent =
-            |(name, host): &(HostName, Attempted)| host.is_lost() && self.fleet.has_accepted(name);
-        if !hosts.iter().any(is_silent) {
+    /// A frozen host and an overloaded one both accept a connection and stay silent. Only the second still sends data to other hosts, and
+    /// gets more time.
+    async fn await_slow_sshd(&self, hosts: &mut [(HostName, Attempted)], started: Instant) {
+        let is_silent = |name: &HostName, host: &Attempted| host.is_lost() && self.fleet.has_accepted(name);
+        if !hosts.iter().any(|(name, host)| is_silent(name, host)) {
             return;
         }
 
-        let live: BTreeSet<IpAddr> = hosts.iter().flat_map(|(_, host)| host.live_peers()).collect();
-        let slow = hosts
-            .iter_mut()
-            .filter(|host| is_silent(host) && live.contains(&self.target.inventory.address(&host.0)));
+        let since = started.elapsed();
+        let witnesses = hosts.iter_mut().filter_map(|(_, host)| host.session()).map(|session| async move {
+            let output = session.gather(late::CONNECTIONS, limits::PROBE).await;
+            output.map(|output| late::senders(&output.text, since)).unwrap_or_default()
+        });
+        let senders: Vec<IpAddr> = join_all(witnesses.collect::<Vec<_>>()).await.concat();
+
+        let is_alive = |name: &HostName| senders.contains(&self.target.inventory.address(name));
+        let slow = hosts.iter_mut().filter(|(name, host)| is_silent(name, host) && is_alive(name));
         let attempts = slow.map(|(name, host)| async {
             let session = self.fleet.open_patiently(name, self.options.events.as_ref()).await;
             *host = self.begin_with(name, session).await.unwrap_or_else(Attempted::Done);

@@ -48,11 +48,7 @@ pub(super) fn probe(inventory: &Inventory, host: &HostName) -> Option<Probe> {
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
-    let network = &mut facts.capabilities.network;
-    network.loses_large.extend(crate::facts::connections::narrow_paths(output));
-    network
-        .live_peers
-        .extend(output.lines().filter_map(|line| line.strip_prefix("answers ")?.parse::<IpAddr>().ok()));
+    facts.capabilities.network.loses_large.extend(crate::facts::connections::narrow_paths(output));
 }
 
 /// One problem for the host that most of these paths share, and so on for the other paths.
