@@ -1,3 +1,4 @@
+# shellcheck disable=SC2030,SC2031  # each part has its own name and times
 # Runs the parts of an observation side by side, so that one that hangs hides no other. Needs observe.sh before it. facts/late.rs reads the
 # section `late`:
 #   started NAME...   the parts; one that is missing in the section `parts` has not ended within the limit of the whole script
@@ -45,7 +46,6 @@ beside() {
 		trap probe_ended EXIT
 		# Only bash runs that trap when it is killed.
 		[ -z "${BASH_VERSION:-}" ] || trap 'trap - EXIT; exit 1' TERM
-		# shellcheck disable=SC2030  # probe_ended runs in the same subshell
 		read -r probe_started _ </proc/uptime
 		"$@"
 	} &
@@ -54,7 +54,6 @@ beside() {
 # probe_ended : notes how long the part took.
 probe_ended() {
 	read -r time_now _ </proc/uptime
-	# shellcheck disable=SC2031
 	printf '%s %s %s\n' "$probe_name" "$probe_started" "$time_now" >>"$probes.took"
 	[ -z "$part_times" ] || printf '%s %s\n' "$part_times" "$time_now" >>"$probes.took"
 }
@@ -72,8 +71,8 @@ ask_each() {
 	shift
 	# shellcheck disable=SC2016  # bash fills in its own variables
 	timeout "$limit" bash -c "$http_ask"'
-		mark=$1 probes=$2
-		shift 2
+		mark=$1 probes=$2 pace=$3
+		shift 3
 		header() { printf "%s probe %s\n" "$mark" "$1" >"$probes.$1"; }
 		request() {
 			read -r started _ </proc/uptime
@@ -90,7 +89,7 @@ ask_each() {
 			request "$@" &
 			shift 7
 		done
-		wait' - "$mark" "$probes" "$@"
+		wait' - "$mark" "$probes" "$pace" "$@"
 }
 
 # end_probes : waits for the parts, until TERM says that the limit of the script has run out. Then it prints them.

@@ -93,6 +93,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     // One member is enough, and reading the clusters takes time.
     let agents = (etcd.hosts.first() == Some(host))
         .then(|| (cluster_agents::procedure(inventory), read_connections as Parser));
+    let port = [("port", etcd.client_port.to_string())];
+    let health_again = Procedure::new("etcd.health-again", include_str!("sh/probe_health.sh"), port);
     requests.http.extend([
         ask(
             "etcd.status",
@@ -130,15 +132,26 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         ask("etcd.peers", &own, etcd.peer_port, "/members", "", |output, facts| {
             etcd_facts(facts).peers = read::peers(&answer(output));
         }),
-        ask("etcd.health", loopback, etcd.client_port, "/health", "", |output, facts| {
-            etcd_facts(facts).health = Observed::Known(read::health(&answer(output)));
-        }),
+        HttpRequest {
+            next: Some((health_again, read_health_again)),
+            ..ask("etcd.health", loopback, etcd.client_port, "/health", "", read_health)
+        },
     ]);
 }
 
 /// Prints the start of the write-ahead log.
 pub(crate) fn read_data_ids(name: &'static str, inventory: &Inventory) -> Procedure {
     Procedure::new(name, DATA, [("data_dir", inventory.etcd.data_dir.clone())])
+}
+
+fn read_health(output: &str, facts: &mut HostFacts) {
+    etcd_facts(facts).health = Observed::Known(read::health(&answer(output)));
+}
+
+fn read_health_again(output: &str, facts: &mut HostFacts) {
+    if !output.is_empty() {
+        read_health(output, facts);
+    }
 }
 
 fn read_connections(output: &str, facts: &mut HostFacts) {

@@ -76,9 +76,9 @@ fn an_unavailable_service_is_named_first_in_the_reason() {
 #[test]
 fn unreadable_output_of_etcdctl_is_no_backup() {
     let mut host = Host::new(Kind::Snapshot);
-    host.fault = r#"etcdctl() { if [ "$4" = snapshot ]; then : >"$6"; fi; echo '"Hash" : 7'; }"#;
+    host.fault = r#"etcdctl() { if [ "${4:-}" = snapshot ]; then : >"$6"; fi; echo '"Hash" : 7'; }"#;
     assert_fails(host.run(&[]), "has no Count");
-    host.fault = r#"etcdctl() { if [ "$4" = snapshot ]; then : >"$6"; fi; }"#;
+    host.fault = r#"etcdctl() { if [ "${4:-}" = snapshot ]; then : >"$6"; fi; }"#;
     assert_fails(host.run(&[]), "another hash");
 }
 
