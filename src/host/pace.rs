@@ -44,12 +44,12 @@ impl Paces {
     }
 
     pub(crate) fn of(&self, host: &HostName) -> Pace {
-        self.state().reports.get(host).map(lower).unwrap_or_default()
+        self.state().reports.get(host).copied().map(lower).unwrap_or_default()
     }
 
     /// The pace for work that may wait for any host.
     pub(crate) fn slowest(&self) -> Pace {
-        self.state().reports.values().map(lower).max().unwrap_or_default()
+        self.state().reports.values().copied().map(lower).max().unwrap_or_default()
     }
 
     /// Drops the pace of a host that no longer answers.
@@ -103,8 +103,8 @@ impl Paces {
     }
 }
 
-fn lower([before, last]: &[Pace; 2]) -> Pace {
-    *before.min(last)
+fn lower([before, last]: [Pace; 2]) -> Pace {
+    before.min(last)
 }
 
 #[cfg(test)]

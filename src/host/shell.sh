@@ -362,15 +362,15 @@ start_watchdog() {
 }
 
 # Starts a process that reports every few seconds how many milliseconds this host needs to start a process (pace.rs). It takes the mean
-# of ten, of three if they are quick, or of those that start within 0.3 s. A quick command has ended before the first report.
+# of six, of three if they are quick, or of those that start within 0.3 s. A quick command has ended before the first report.
 start_pacer() {
     (
         # With exec, no copy of an earlier descriptor keeps the connection open.
         exec 5>&2 >/dev/null 2>&1
         reports=0
-        while sleep $((reports < 5 ? 1 : 4)) 5>&- && kill -0 "$$"; do
+        while sleep $((reports < 3 ? 1 : 4)) 5>&- && kill -0 "$$"; do
             read -r from _ </proc/uptime
-            for count in 1 2 3 4 5 6 7 8 9 10; do
+            for count in 1 2 3 4 5 6; do
                 cat /dev/null
                 read -r to _ </proc/uptime
                 took=$((${to%.*}${to#*.} - ${from%.*}${from#*.}))
