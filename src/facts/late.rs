@@ -35,6 +35,8 @@ pub(crate) enum Late {
     Mount(String),
     /// A part of the observation, without a known cause.
     Part(String),
+    /// The whole observation.
+    State,
     /// The name servers of the replica.
     Resolver,
     /// The stopped process that has the lock of the package manager.
@@ -45,7 +47,7 @@ impl Late {
     /// Whether facts are missing that would pass for something absent. No plan may rest on such a host.
     pub(crate) fn hides_state(&self) -> bool {
         match self {
-            Self::Systemd | Self::Packages | Self::Mount(_) | Self::Part(_) => true,
+            Self::Systemd | Self::Packages | Self::Mount(_) | Self::Part(_) | Self::State => true,
             Self::Docker | Self::Resolver | Self::PackageLock(_) => false,
         }
     }
@@ -65,6 +67,7 @@ impl Late {
                     "{host} 上的探测 `{name}` 没有按时结束"
                 )
             }
+            Self::State => tr!("reading the state of {host} takes too long", "读取 {host} 的状态耗时过长"),
             Self::Resolver => {
                 tr!("DNS does not answer the replica on {host}", "DNS 没有应答 {host} 上的副本")
             }

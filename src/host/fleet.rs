@@ -166,7 +166,7 @@ impl Fleet {
         sink: &dyn EventSink,
     ) -> Result<Session, HostError> {
         self.paces.notice(name, Slowness::Login);
-        let limits = ConnectLimits { accept: limits::UNIT, again: limits::UNIT, insists: false };
+        let limits = ConnectLimits { accept: limits::LOGIN, again: limits::LOGIN, insists: false };
         self.clone().with(limits).open(name, sink).await
     }
 

@@ -91,9 +91,9 @@ fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> 
             "请修复它的磁盘或服务器。如果其中没有集群的数据，可以在主机上卸载：\n  umount -c -f -l {}",
             quote(path)
         ),
-        Late::Part(_) => tr!(
-            "look on the host for processes that wait for a disk, then run the same command again:\n  ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
-            "请在主机上查找正在等待磁盘的进程，再执行同一条命令：\n  ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
+        Late::Part(_) | Late::State => tr!(
+            "look on the host for a high load, or processes that wait for a disk:\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
+            "请在主机上检查负载是否过高、是否有进程在等待磁盘：\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
         ),
         Late::Resolver => choose(
             "repair the name servers in /etc/resolv.conf, or add the names of the inventory to /etc/hosts. Then run `kuboard-ha up`",

@@ -13,7 +13,7 @@ use crate::facts::probe::{self, Section, printable, sections};
 use crate::facts::read::{is_complete, parts, read_sections};
 use crate::facts::requests::FactRequests;
 use crate::facts::script::{FILES, script_of};
-use crate::host::session::Session;
+use crate::host::session::{ClockSample, Session};
 use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
 use crate::limits::{self, Pace};
@@ -30,19 +30,32 @@ const START_TIMES: &str = "read -r started _ </proc/uptime; echo \"$up $started\
 /// A quick host in the same country needs less for a login.
 const QUICK_LOGIN: Duration = Duration::from_millis(1500);
 
-/// The pace for the first attempt. If the login was slow, a small request measures it, because an attempt that is cut off wastes what a slow
-/// host has least of. Later observations start at the pace that the last one needed.
+/// The pace for the first attempt. If the login or the last observation was slow, a small request measures it, because an attempt that is
+/// cut off wastes what a slow host has least of.
 pub(super) async fn first_pace(session: &mut Session) -> Result<Pace, HostError> {
-    if let Some(needed) = session.observed_at {
-        return Ok(needed.min(session.pace()));
-    }
-    if session.login_time() < QUICK_LOGIN {
+    let was_quick =
+        session.observed_at.map_or(session.login_time() < QUICK_LOGIN, |pace| pace == Pace::NORMAL);
+    if was_quick {
         return Ok(Pace::NORMAL);
     }
 
     let output = session.gather_at(Pace::NORMAL, START_TIMES, limits::READ).await?;
     let took = probe::parts::parts(&[&format!("start {}", output.text.trim())]).remove("start");
-    Ok(took.map(Pace::before_probes).unwrap_or_default())
+    Ok(took.map(Pace::before_probes).unwrap_or_default().max(session.pace()))
+}
+
+/// Why an observation has no facts.
+#[derive(Clone, Debug)]
+pub(super) enum Failure {
+    /// The login has worked, but not even the first facts came in time.
+    Late,
+    Host(HostError),
+}
+
+impl From<HostError> for Failure {
+    fn from(error: HostError) -> Self {
+        Self::Host(error)
+    }
 }
 
 /// The observation of one host.
@@ -51,13 +64,14 @@ pub(super) struct Observation {
     /// The limit of each attempt on a quick host.
     limit: Duration,
     started: Instant,
-    attempts: u32,
+    /// Whether an attempt has had the pace of the one before it.
+    has_repeated: bool,
     /// The output of the attempts that reached their end, the newest first.
     outputs: Vec<String>,
     /// The pace of the last attempt.
     pub(super) pace: Pace,
     /// Those of the last attempt, or why it did not reach its end.
-    delays: Result<Delays, HostError>,
+    delays: Result<Delays, Failure>,
     /// The output of [`late::MOUNTS`].
     hanging_mounts: String,
     lease: Option<String>,
@@ -87,10 +101,10 @@ impl Observation {
             requests,
             limit,
             started: Instant::now(),
-            attempts: 0,
+            has_repeated: false,
             outputs: Vec::new(),
             pace: Pace::NORMAL,
-            delays: Err(HostError::new(HostErrorKind::Local, "not observed")),
+            delays: Err(Failure::Late),
             hanging_mounts: String::new(),
             lease: None,
             answer_to_user: None,
@@ -115,7 +129,7 @@ impl Observation {
         );
         let output = output?;
 
-        self.attempts += 1;
+        self.has_repeated |= !self.outputs.is_empty() && pace == self.pace;
         (self.pace, self.answer_to_user) = (pace, answer);
         self.lease = output.holder.map(|holder| holder.describe(session.time()));
         let text = printable(&output.text).into_owned();
@@ -124,7 +138,7 @@ impl Observation {
             self.delays = Ok(Delays::read(&all));
             self.outputs.insert(0, text);
         } else {
-            self.delays = Err(ended_early(output.rc, &all, &text, pace.stretch(self.limit)));
+            self.delays = Err(ended_early(output.rc, &all, &text));
         }
         Ok(())
     }
@@ -133,14 +147,16 @@ impl Observation {
     pub(super) fn is_late(&self) -> bool {
         self.delays
             .as_ref()
-            .map_or_else(|error| error.kind == HostErrorKind::Broken, |delays| !delays.is_empty())
+            .map_or_else(|failure| matches!(failure, Failure::Late), |delays| !delays.is_empty())
     }
 
-    /// Whether this was the first attempt, and the host needed over 1 s for what usually takes 0.1 s.
-    pub(super) fn was_busy(&self) -> bool {
-        let (1, Some(output)) = (self.attempts, self.outputs.first()) else { return false };
-        let quick = parts(output).into_iter().filter(|(name, _)| QUICK_PARTS.contains(&name.as_str()));
-        quick.map(|(_, time)| time).sum::<Duration>() > self.pace.stretch(Duration::from_secs(1))
+    /// Whether the parts of the last attempt have starved each other, so that the late ones deserve one more at the same pace. The quick
+    /// parts usually take 0.1 s.
+    pub(super) fn was_starved(&self) -> bool {
+        let times = self.outputs.first().map(|output| parts(output)).unwrap_or_default();
+        let quick: Duration = QUICK_PARTS.iter().filter_map(|name| times.get(*name)).sum();
+
+        self.has_ended() && !self.has_repeated && (self.pace > Pace::NORMAL || quick > Duration::from_secs(1))
     }
 
     /// Whether every part of the last attempt has ended.
@@ -158,7 +174,7 @@ impl Observation {
     }
 
     /// The newest result of each part.
-    pub(super) fn facts(&self, session: &Session) -> Result<HostFacts, HostError> {
+    pub(super) fn facts(&self, session: &Session) -> Result<HostFacts, Failure> {
         let delays = self.delays.as_ref().map_err(Clone::clone)?;
         let mut all: Vec<Section<'_>> = Vec::new();
         for output in &self.outputs {
@@ -179,7 +195,12 @@ impl Observation {
         }
         (host.pace, host.slow_login) = (session.pace(), slow_login(session));
         facts.capabilities.network.answer_to_user = self.answer_to_user;
-        facts.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
+        // A slow host reads its clock late, which looks like an offset.
+        let is_proven = |clock: &ClockSample| {
+            self.pace == Pace::NORMAL
+                || u128::from(clock.offset_ms.unsigned_abs()) > clock.uncertainty.as_millis()
+        };
+        facts.system.clock_offset = session.clock().filter(is_proven).map_or(0, |clock| clock.offset_ms);
         facts.lease.clone_from(&self.lease);
         Ok(facts)
     }
@@ -194,9 +215,9 @@ fn slow_login(session: &Session) -> Option<u64> {
     (session.login_time() >= limits::CHECK).then(|| session.login_time().as_secs())
 }
 
-fn ended_early(status: i32, all: &[Section<'_>], text: &str, limit: Duration) -> HostError {
+fn ended_early(status: i32, all: &[Section<'_>], text: &str) -> Failure {
     if matches!(status, 124 | 137) {
-        return too_slow(limit);
+        return Failure::Late;
     }
     let broken =
         all.iter().find(|section| section.name == "broken").and_then(|section| section.lines.first());
@@ -205,20 +226,7 @@ fn ended_early(status: i32, all: &[Section<'_>], text: &str, limit: Duration) ->
         "the observation ended early (status {status}). Its last line: {last}",
         "读取状态提前结束（退出码 {status}）。最后一行：{last}"
     );
-    HostError::new(HostErrorKind::Protocol, message)
-}
-
-/// The error for a host that has let us in, but has not described itself in time.
-pub(super) fn too_slow(limit: Duration) -> HostError {
-    let seconds = limit.as_secs();
-    let message = tr!(
-        "the login works, but reading the state took over {seconds} s",
-        "可以登录，但读取状态超过了 {seconds} 秒"
-    );
-    HostError::new(HostErrorKind::Broken, message).hint(tr!(
-        "look on the host for a high load, or a disk that hangs:\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
-        "请在主机上检查负载是否过高、磁盘是否挂起：\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
-    ))
+    HostError::new(HostErrorKind::Protocol, message).into()
 }
 
 /// The shell function that gives the probes the user's secrets. They are in no file and no argument of a process.

@@ -311,7 +311,10 @@ fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
     let address = balancer.address;
     let unreachable: Vec<&str> =
         wanted.hosts.iter().filter(|host| !is_reachable(status, host)).map(HostName::as_str).collect();
+    let is_unread = |host| facts.host(host).is_some_and(|host| host.is_partial() && host.balancer.is_none());
     match (balancer.holders.as_slice(), balancer.healthy) {
+        // That host has a reason of its own.
+        ([], Some(true) | None) if wanted.hosts.iter().any(is_unread) => {}
         ([] | [_], _) if balancer.refuses => reasons.add(
             Verdict::Down,
             "users get error 503, because `kuboard.audit` is `strict` and the audit log is down",

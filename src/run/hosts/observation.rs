@@ -8,14 +8,15 @@ use futures::{StreamExt as _, stream};
 
 use super::Hosts;
 use crate::event::Event;
-use crate::facts::{HostFacts, HostState, late};
+use crate::facts::late::{self, Late};
+use crate::facts::{HostFacts, HostState};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
 use crate::limits::{self, Pace};
 use crate::resource::HostName;
-use crate::run::given_up;
-use crate::run::observe::{Observation, first_pace, too_slow};
+use crate::run::observe::{Failure, Observation, first_pace};
+use crate::run::{ObserveLimits, given_up};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
 const TRANSFER: Duration = Duration::from_secs(3);
@@ -110,12 +111,9 @@ impl Hosts<'_> {
                     return Ok(attempted);
                 }
                 // The command has no time for a new login.
-                Err(error) if self.options.observe.is_some() && error.kind == HostErrorKind::Broken => {
-                    let silent = HostError::new(
-                        HostErrorKind::Silent,
-                        tr!("{name} did not answer", "{name} 没有应答"),
-                    );
-                    return Err(self.unreachable(name, silent));
+                Err(Failure::Late) if self.options.observe.is_some() => {
+                    let message = tr!("{name} did not answer", "{name} 没有应答");
+                    return Err(self.failed(name, HostError::new(HostErrorKind::Silent, message).into()));
                 }
                 Err(_) => {}
             }
@@ -130,11 +128,11 @@ impl Hosts<'_> {
         session: Result<Session, HostError>,
     ) -> Result<Attempted, ObservedHost> {
         let session = session.map_err(|error| self.without_facts(name, error))?;
-        self.first_attempt(session).await.map_err(|error| self.unreachable(name, error))
+        self.first_attempt(session).await.map_err(|failure| self.failed(name, failure))
     }
 
-    async fn first_attempt(&self, mut session: Session) -> Result<Attempted, HostError> {
-        let limit = self.options.observe.map_or(limits::READ, |limits| limits.fast.saturating_sub(TRANSFER));
+    async fn first_attempt(&self, mut session: Session) -> Result<Attempted, Failure> {
+        let limit = self.observe_limits().fast.saturating_sub(TRANSFER).min(limits::READ);
         let mut observation = Observation::new(&session, &self.target, self.disk_speed.source, limit);
         let pace = first_pace(&mut session).await?;
         self.attempt(&mut session, &mut observation, pace).await?;
@@ -152,21 +150,24 @@ impl Hosts<'_> {
         session: &mut Session,
         observation: &mut Observation,
         pace: Pace,
-    ) -> Result<(), HostError> {
+    ) -> Result<(), Failure> {
         let host = session.host().clone();
         let mut attempt = std::pin::pin!(observation.attempt(session, &self.target, pace));
-        let Some(limits) = self.options.observe else { return attempt.await };
+        let ObserveLimits { fast, slow } = self.observe_limits();
 
-        let paces = &self.fleet.paces;
-        let mut result = paces.within(&host, pace, |pace| pace.stretch(limits.fast), &mut attempt).await;
-        if result.is_err() && self.fleet.is_slow() {
-            let rest = tokio::time::timeout(limits.slow.saturating_sub(limits.fast), attempt).await;
-            result = rest.map_err(|_| limits.slow);
+        let mut result =
+            self.fleet.paces.within(&host, pace, |pace| pace.stretch(fast), &mut attempt).await.ok();
+        if result.is_none() && self.fleet.is_slow() {
+            result = tokio::time::timeout(slow.saturating_sub(fast), attempt).await.ok();
         }
-        result.map_err(too_slow)?
+        Ok(result.ok_or(Failure::Late)??)
     }
 
-    /// Repeats the late parts once if the host was busy, and while the pace rises.
+    fn observe_limits(&self) -> ObserveLimits {
+        self.options.observe.unwrap_or(ObserveLimits { fast: limits::QUICK, slow: limits::UNIT })
+    }
+
+    /// Repeats the late parts once if they were starved, and while the pace rises.
     async fn complete(
         &self,
         mut session: Session,
@@ -177,18 +178,18 @@ impl Hosts<'_> {
             while let Some(pace) = self.next_pace(&session, &observation, is_complete) {
                 self.attempt(&mut session, &mut observation, pace).await?;
             }
-            observation.find_hanging_mounts(&mut session).await
+            Ok(observation.find_hanging_mounts(&mut session).await?)
         };
         match repeated.await {
             Ok(()) => self.observed(session, &observation),
-            Err(error) => self.unreachable(session.host(), error),
+            Err(failure) => self.failed(session.host(), failure),
         }
     }
 
     /// The pace for another attempt, if one may help.
     fn next_pace(&self, session: &Session, observation: &Observation, is_complete: bool) -> Option<Pace> {
         let measured = if is_complete { self.fleet.paces.slowest() } else { session.pace() };
-        let same = (observation.was_busy() && observation.has_ended()).then_some(observation.pace);
+        let same = observation.was_starved().then_some(observation.pace);
         let pace = observation.pace.raised_towards(measured).or(same).filter(|_| observation.is_late())?;
 
         // Connections to a missing host are late at any pace.
@@ -204,7 +205,7 @@ impl Hosts<'_> {
         session.observed_at = Some(observation.pace);
         let facts = match observation.facts(&session) {
             Ok(facts) => facts,
-            Err(error) => return self.unreachable(session.host(), error),
+            Err(failure) => return self.failed(session.host(), failure),
         };
         let (elapsed, parts) = observation.times();
         self.options.events.emit(Event::HostGathered { host: session.host().clone(), elapsed, parts });
@@ -212,9 +213,18 @@ impl Hosts<'_> {
     }
 
     /// Reports a host that could not be observed.
-    fn unreachable(&self, name: &HostName, error: HostError) -> ObservedHost {
-        self.options.events.emit(Event::unreachable(name, &error.message));
-        self.without_facts(name, error)
+    fn failed(&self, name: &HostName, failure: Failure) -> ObservedHost {
+        match failure {
+            Failure::Late => {
+                let mut facts = Box::<HostFacts>::default();
+                facts.capabilities.host.late.insert(Late::State);
+                ObservedHost { session: None, state: HostState::Reached(facts) }
+            }
+            Failure::Host(error) => {
+                self.options.events.emit(Event::unreachable(name, &error.message));
+                self.without_facts(name, error)
+            }
+        }
     }
 
     fn without_facts(&self, name: &HostName, mut error: HostError) -> ObservedHost {

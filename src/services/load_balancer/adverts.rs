@@ -75,8 +75,8 @@ fn conflict(
 
 fn not_checked(balancer: &LoadBalancer, host: &HostName) -> Finding {
     let message = format!(
-        "Cannot check whether another Keepalived on this network uses virtual router id {}: the host has neither python3 nor \
-         perl, or the floating address is IPv6.",
+        "Cannot check whether another Keepalived on this network uses virtual router id {}. That needs an IPv4 address, and \
+         perl or python3 that answers in time.",
         balancer.virtual_router_id
     );
     let hint = "run this on the host for some seconds:\n  tcpdump -ni any ip proto 112 or ip6 proto 112";

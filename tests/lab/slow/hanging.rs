@@ -48,6 +48,7 @@ pub fn scenarios(course: &mut Course<'_>) {
     for path in ["/var/lib/kuboard-ha/kuboard/backups", "/var/log"] {
         course.step(&format!("the file system {path} hangs"), |lab| mount(lab, path));
     }
+    course.step("the file system with the manifest hangs", state);
     course.step("the name server is silent", resolver);
 }
 
@@ -114,7 +115,7 @@ fn package_lock(lab: &Lab) {
 }
 
 /// A FUSE server that never answers. Closing its device ends the waiting processes.
-fn mount(lab: &Lab, path: &str) {
+fn hang(lab: &Lab, path: &str) -> File {
     let device = File::options().read(true).write(true).open("/dev/fuse").unwrap();
     let mounted = Command::new("nsenter")
         .args(["-t", &lab.init_process(HOST), "-m", "-p", "mount", "-i", "-t", "fuse"])
@@ -122,7 +123,28 @@ fn mount(lab: &Lab, path: &str) {
         .stdin(device.try_clone().unwrap())
         .status();
     assert!(mounted.unwrap().success());
+    device
+}
 
+fn state(lab: &Lab) {
+    let device = hang(lab, "/var/lib/kuboard-ha");
+    let status = lab.run(&["status", "-o", "json"]).exits(0).document();
+    let up = lab.run(&["up"]);
+    drop(device);
+    lab.exec(HOST, "umount -l /var/lib/kuboard-ha");
+
+    assert!(
+        status["verdict"] == "degraded" && status["hosts"][HOST]["reachable"] == true,
+        "{}",
+        brief(&status)
+    );
+    eprintln!("  status: {}", status["reasons"]);
+    up.exits(5).says("The login works, but reading the state of node-1 takes too long");
+    converged(lab);
+}
+
+fn mount(lab: &Lab, path: &str) {
+    let _device = hang(lab, path);
     names(lab, &format!("the file system {path} on node-1 hangs"), "");
     lab.run(&["backup"]).exits(0).says("host.late");
     follow_hint(lab, &lab.run(&["up", "-o", "json"]).exits(5).last_event());

@@ -31,6 +31,7 @@ impl View<'_> {
             );
         }
         let holder = match balancer.holders.as_slice() {
+            [] if balancer.healthy == Some(true) => tr!("holder unknown", "持有者未知"),
             [] => self.canvas.paint(Tone::Bad, tr!("held by no host", "没有主机持有")),
             [holder] => tr!("held by {holder}", "由 {holder} 持有"),
             several => self.canvas.paint(Tone::Bad, tr!("held by {}", "同时由 {} 持有", names(several))),
