@@ -123,6 +123,9 @@ impl Fleet {
         // sshd is as slow as its host.
         let pace = self.paces.of(name);
         let mut accept = pace.stretch(self.limits.accept).min(limits::LOGIN);
+        if accept >= limits::QUICK {
+            host.expect_slowness();
+        }
         for attempt in 1.. {
             let started = Instant::now();
             let error = match Session::open_within(host.as_ref(), options, accept, &self.paces).await {

@@ -59,6 +59,9 @@ pub trait Transport: Send + Sync {
         false
     }
 
+    /// Makes new connections tolerate an sshd that starves, and so misses keepalives.
+    fn expect_slowness(&self) {}
+
     /// Makes the next command log in again. sshd reads the user's groups, shell and settings only at the login.
     fn discard_login(&self) {}
 }

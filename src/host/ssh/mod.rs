@@ -127,6 +127,10 @@ impl Transport for SshTransport {
         self.earlier.was_accepted.load(Ordering::Relaxed)
     }
 
+    fn expect_slowness(&self) {
+        self.earlier.is_slow.store(true, Ordering::Relaxed);
+    }
+
     fn discard_login(&self) {
         if let Some(connection) = self.connection.try_lock().ok().and_then(|mut open| open.take()) {
             connection.hide();
@@ -143,8 +147,6 @@ impl Transport for SshTransport {
     fn spawn(&self, cmd: &Cmd, deadlines: &Deadlines) -> BoxFuture<'_, Result<Process, HostError>> {
         let (cmd, deadlines) = (cmd.clone(), *deadlines);
         async move {
-            // Such a limit is for a host that is known to be slow. Its sshd may also miss keepalives.
-            self.earlier.is_slow.fetch_or(deadlines.accept >= limits::QUICK, Ordering::Relaxed);
             let mut may_log_in_again = true;
             loop {
                 let (connection, is_new) = self.connection(&deadlines).await?;
