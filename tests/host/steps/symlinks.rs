@@ -22,11 +22,12 @@ use crate::interpreters;
 use world::cases;
 
 /// Disables commands that ask other programs and hosts. They do not matter for files.
-const OFFLINE: &str = "systemctl() { :; }
+const OFFLINE: &str = "pace=1
+systemctl() { :; }
 docker() { return 1; }
 curl() { return 1; }
 timeout() { offline \"$@\"; }
-offline() { shift; case $1 in bash | curl | docker | journalctl) return 1 ;; esac; \"$@\"; }
+offline() { shift; case $1 in bash | curl | docker | journalctl | systemctl | rpm) return 1 ;; esac; \"$@\"; }
 ";
 
 /// `nobody`, in place of the services' users.
@@ -223,10 +224,8 @@ fn links_of_services_are_not_followed() {
             let scratch = Scratch::new(&["dash"]);
             let outside = Outside::new(&names);
             let before = outside.state(&names);
-            // An observation defines its own `timeout`, and asks Docker without a shell function.
-            let mut text = original
-                .replace("command timeout $timeout_kill", "offline")
-                .replace("/run/docker.sock", "absent.sock");
+            // An observation asks Docker without a shell function.
+            let mut text = original.replace("/run/docker.sock", "absent.sock");
             for directory in all.directories.iter().filter(|directory| original.contains(directory.as_str()))
             {
                 let here = scratch.path(&directory[1..]);
