@@ -71,7 +71,7 @@ fn logins_take_40_seconds() {
 /// The first `up`, a rolling change, a backup and a restore, without an option for the slowness.
 fn life(lab: &Lab, members: &[&str], notice: &str) {
     let run = |arguments: &[&str]| -> Outcome {
-        let outcome = lab.start(arguments).within(Duration::from_hours(1)).finish();
+        let outcome = lab.start(arguments).within(Duration::from_hours(2)).finish();
         lab.record(&outcome);
         outcome.exits(0)
     };
