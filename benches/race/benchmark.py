@@ -98,6 +98,7 @@ class Benchmark:
             self.timed("again", machines, rtt_ms, tool, tool.up())
             if tool.has_status:
                 self.timed("status", machines, rtt_ms, tool, tool.status())
+                self.timed("same exchange", machines, rtt_ms, tool, tool.up_like_pyinfra())
         if tool.keeps_connections:
             self.timed(None, machines, rtt_ms, tool, tool.next())
             for _ in range(times):

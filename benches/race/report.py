@@ -122,11 +122,11 @@ def scale(figures):
     many = figures.hosts()
     if len(many) < 2:
         return
-    yield from ["## Seconds by number of hosts, nothing changed", "", f"| hosts | {' | '.join(ORDER)} | connections open | `status` | only logins | peak memory of kuboard-ha |"]
-    yield "|---" * (len(ORDER) + 5) + "|"
+    yield from ["## Seconds by number of hosts, nothing changed", "", f"| hosts | {' | '.join(ORDER)} | pyinfra's key exchange | connections open | `status` | only logins | peak memory of kuboard-ha |"]
+    yield "|---" * (len(ORDER) + 6) + "|"
     for hosts in many:
         cells = [figures.of("seconds", "again", hosts, 0, name) for name in ORDER]
-        cells += [figures.of("seconds", case, hosts, 0, OURS) for case in ("next", "status")]
+        cells += [figures.of("seconds", case, hosts, 0, OURS) for case in ("same exchange", "next", "status")]
         cells += [figures.of("seconds", "logins", hosts, 0, "ssh true")]
         peak = figures.of("peak", "again", hosts, 0, OURS) + figures.of("peak", "first", hosts, 0, OURS)
         shown = " | ".join(spread(cell) if cell else "" for cell in cells)
@@ -136,11 +136,20 @@ def scale(figures):
 
 
 def scale_ratios(figures: Figures, many: list[int]) -> Iterator[str]:
-    yield "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | connections open / only logins | floor without our loops | pyinfra without our loops |"
-    yield "|---" * 6 + "|"
+    yield (
+        "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | the same, with one key exchange | connections open / only logins "
+        "| floor without our loops | pyinfra without our loops |"
+    )
+    yield "|---" * 7 + "|"
     for hosts in many:
         ours = ("again", hosts, 0, OURS)
-        pairs = [(ours, ("again", hosts, 0, FLOOR)), (("again", hosts, 0, PYINFRA), ours), (("next", hosts, 0, OURS), ("logins", hosts, 0, "ssh true"))]
+        pyinfra = ("again", hosts, 0, PYINFRA)
+        pairs = [
+            (ours, ("again", hosts, 0, FLOOR)),
+            (pyinfra, ours),
+            (pyinfra, ("same exchange", hosts, 0, OURS)),
+            (("next", hosts, 0, OURS), ("logins", hosts, 0, "ssh true")),
+        ]
         cells = ["" if value is None else f"{value:.2f}" for value in (figures.ratio(*pair) for pair in pairs)]
         cells += [f"{spread(values)} s" if values else "" for values in (figures.of("seconds", "alone", hosts, 0, name) for name in (FLOOR, PYINFRA))]
         yield f"| {hosts} | {' | '.join(cells)} |"

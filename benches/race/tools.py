@@ -10,6 +10,8 @@ from . import lab, site
 
 PEERS = Path(__file__).resolve().parents[1] / "peers"
 BIN = Path(sys.executable).parent
+# The first key exchange of Paramiko, which is pyinfra's SSH client.
+PYINFRA_EXCHANGE = "curve25519-sha256@libssh.org"
 
 
 class Tool:
@@ -55,6 +57,8 @@ class Ours(Tool):
     def configure(self, machines, route):
         self.inventory = site.write(self.folder / "inventory.yaml", machines.inventory(route.config))
         self.open = site.write(self.folder / "open.yaml", machines.inventory(route.config, persist="60s"))
+        config = site.write(self.folder / "ssh_config", f"KexAlgorithms {PYINFRA_EXCHANGE}\n{route.config.read_text()}")
+        self.same_exchange = site.write(self.folder / "same-exchange.yaml", machines.inventory(config))
 
     def up(self):
         return [self.binary, "up", "--yes", self.inventory]
@@ -62,6 +66,10 @@ class Ours(Tool):
     def next(self):
         """Leaves its connections open, and uses those of the command before."""
         return [self.binary, "up", "--yes", self.open]
+
+    def up_like_pyinfra(self) -> list[str | Path]:
+        """Logs in with the key exchange of pyinfra."""
+        return [self.binary, "up", "--yes", self.same_exchange]
 
     def status(self):
         return [self.binary, "status", self.inventory]
