@@ -1,11 +1,11 @@
 //! Events of a run as data, with a versioned format. Only `cli::output` renders and prints them.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::time::Duration;
 
 use serde::Serialize;
 
+pub use crate::language::count;
 use crate::resource::{HostName, ResourceId};
 use crate::shell::{CAUSE, Procedure};
 
@@ -247,17 +247,6 @@ fn each_in_seconds<S: serde::Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     serializer.collect_map(parts.iter().map(|(name, took)| (name, took.as_secs_f64())))
-}
-
-/// `1 host`, `2 hosts`.
-pub fn count(number: impl Display, noun: &str) -> String {
-    let number = number.to_string();
-    let ending = match (number.as_str(), noun) {
-        ("1", _) => "",
-        (_, noun) if noun.ends_with('s') => "es",
-        _ => "s",
-    };
-    format!("{number} {noun}{ending}")
 }
 
 /// `2024-02-29` in UTC, for a time since 1970.

@@ -1,6 +1,7 @@
 //! Text in English and Chinese, formatted from the same values. The command line chooses the language; it is English for programs.
 
 use std::cell::Cell;
+use std::fmt::{self, Display};
 
 thread_local! {
     static IS_CHINESE: Cell<bool> = const { Cell::new(false) };
@@ -23,6 +24,44 @@ pub(crate) fn choose(english: &'static str, chinese: &'static str) -> &'static s
     if is_chinese() { chinese } else { english }
 }
 
+/// Like [`choose`], for a constant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Text(pub &'static str, pub &'static str);
+
+impl Text {
+    pub(crate) fn get(self) -> &'static str {
+        choose(self.0, self.1)
+    }
+}
+
+impl Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.get())
+    }
+}
+
+impl From<Text> for String {
+    fn from(text: Text) -> Self {
+        text.get().to_owned()
+    }
+}
+
+/// `1 host`, `2 hosts`.
+pub fn count(number: impl Display, noun: &str) -> String {
+    let number = number.to_string();
+    let ending = match (number.as_str(), noun) {
+        ("1", _) => "",
+        (_, noun) if noun.ends_with('s') => "es",
+        _ => "s",
+    };
+    format!("{number} {noun}{ending}")
+}
+
+/// `3 hosts` or `3 台主机`.
+pub(crate) fn counted(number: impl Display, english: &str, chinese: &str) -> String {
+    if is_chinese() { format!("{number} {chinese}") } else { count(number, english) }
+}
+
 pub(crate) fn is_chinese() -> bool {
     IS_CHINESE.get()
 }
@@ -34,7 +73,16 @@ pub(crate) fn set_chinese(is_chinese: bool) {
 
 /// For text that is stored or compared.
 pub(crate) fn in_english<T>(write: impl FnOnce() -> T) -> T {
-    let was_chinese = IS_CHINESE.replace(false);
+    in_language(false, write)
+}
+
+/// Runs `write` with Chinese as the language of all messages on this thread.
+pub fn in_chinese<T>(write: impl FnOnce() -> T) -> T {
+    in_language(true, write)
+}
+
+fn in_language<T>(is_chinese: bool, write: impl FnOnce() -> T) -> T {
+    let was_chinese = IS_CHINESE.replace(is_chinese);
     let text = write();
     set_chinese(was_chinese);
     text

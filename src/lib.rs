@@ -25,3 +25,5 @@ pub mod secret;
 pub mod services;
 pub mod shell;
 pub mod status;
+
+pub use language::in_chinese;

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::digest::Sha256Digest;
+use crate::language::choose;
 
 /// A name that contains one of these words has a secret as its value. All masking uses this list. Common misspellings are included.
 pub(crate) const SECRET_WORDS: [&str; 9] =
@@ -163,15 +164,15 @@ impl SecretId {
             Some(length)
                 if value.len() != length || !value.bytes().all(|byte| byte.is_ascii_alphanumeric()) =>
             {
-                Some("is not 32 letters and digits")
+                Some(choose("is not 32 letters and digits", "不是 32 个字母或数字"))
             }
-            None if value.is_empty() => Some("is empty"),
+            None if value.is_empty() => Some(choose("is empty", "是空的")),
             None if self.as_str() == Self::ETCD_CA => {
                 let is_pem = value.chars().all(|c| c.is_ascii_alphanumeric() || "+/=- \n".contains(c));
-                (!is_pem).then_some("is not in PEM")
+                (!is_pem).then_some(choose("is not in PEM", "不是 PEM 格式"))
             }
             None if value.chars().any(char::is_control) => {
-                Some("contains a line break or a control character")
+                Some(choose("contains a line break or a control character", "含有换行或控制字符"))
             }
             _ => None,
         }

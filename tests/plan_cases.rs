@@ -1,6 +1,6 @@
 //! Every folder in `plan_cases/` is a case: `case.json` says what machines are like and what is wanted of them,
 //! `plan.txt` is the expected plan. To add a case, add its folder with `case.json` and run with `UPDATE_EXPECT=1`. Every
-//! plan is linted as well. `messages.txt` has the text of all findings, preconditions and reasons, so that a changed word
+//! plan is linted as well, and must be the same and wholly translated in Chinese. `messages.txt` has the text of all findings, preconditions and reasons, so that a changed word
 //! changes one file.
 //!
 //! - `inventory`: a file of the case or a sample, `with` a merge patch on it: what is wanted.
@@ -13,17 +13,21 @@
 //! - `show`: only jobs with this in their name are listed, the others counted.
 //! - `patch`: a merge patch on the facts that a look gives then, for what no event says.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
 use kuboard_ha::facts::Facts;
+use kuboard_ha::in_chinese;
 use kuboard_ha::inventory::Inventory;
 use kuboard_ha::plan::goal::Goal;
-use kuboard_ha::plan::model::{Finding, Planning, Reason, Risk, Severity, Step};
+use kuboard_ha::plan::model::{Action, Finding, Planning, Reason, Risk, Severity, Step};
+use kuboard_ha::plan::title::step_title;
 use kuboard_ha::planner::{lint::lint, plan};
+use regex::Regex;
 use world::cache::Cache;
 
 /// The inventory, the facts and the plan of a case.
@@ -47,8 +51,60 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     }
     let found = listing(&shown) + &rest;
     expect_file![std::path::absolute(path.with_file_name("plan.txt"))?].assert_eq(&found);
-    let breaches = lint(inventory, facts, planning);
+    let mut breaches = lint(inventory, facts, planning);
+    breaches.extend(in_chinese(|| {
+        untranslated(&plan(inventory, facts, &world::cases::goal(path)), planning, facts)
+    }));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+/// The texts of a plan that are not wholly Chinese. It must do the same as the English plan.
+fn untranslated(chinese: &Planning, english: &Planning, facts: &Facts) -> Vec<String> {
+    assert_eq!(effect(chinese), effect(english));
+
+    let plan = &chinese.plan;
+    let mut sentences: Vec<String> = plan.steps().map(|(_, step)| step_title(step)).collect();
+    sentences.extend(plan.jobs.iter().flat_map(|job| &job.guards).map(|guard| guard.title.clone()));
+    sentences.extend(chinese.findings.iter().map(|finding| finding.message.clone()));
+    let has_chinese = |text: &str| text.contains(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
+    let mut missing: Vec<String> = sentences.iter().filter(|text| !has_chinese(text)).cloned().collect();
+
+    sentences.extend(plan.stages.iter().map(|stage| stage.title.clone()));
+    sentences.extend(plan.steps().map(|(_, step)| step.reason.to_string()));
+    // The hint of a note can be a configuration file.
+    let serious = chinese.findings.iter().filter(|finding| finding.severity != Severity::Note);
+    sentences.extend(serious.filter_map(|finding| finding.hint.clone()));
+    let from_hosts = LazyCell::new(|| serde_json::to_string(facts).unwrap());
+    for line in sentences.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with("  ")) {
+        let prose: String = line.split('`').step_by(2).collect();
+        if ENGLISH.find_iter(&prose).any(|words| !from_hosts.contains(words.as_str())) {
+            missing.push(line.to_owned());
+        }
+    }
+    missing.into_iter().map(|text| format!("not Chinese: {text}")).collect()
+}
+
+static ENGLISH: LazyLock<Regex> = LazyLock::new(|| {
+    let word = "(?:[Tt]he|an?|is|are|was|has|have|it|its|not|no|of|and|or|on|in|with|for|that|then|by)";
+    Regex::new(&format!(r"(?-u:\b)(?:{word} [a-z]{{2,}}|[a-z]{{2,}} {word} )")).unwrap()
+});
+
+/// What a plan does to the hosts, and the codes of its findings.
+fn effect(planning: &Planning) -> Vec<String> {
+    let mut lines: Vec<String> = planning
+        .findings
+        .iter()
+        .map(|found| format!("{:?} {} {:?}", found.severity, found.code, found.host))
+        .collect();
+    lines.sort();
+    for (job, step) in planning.plan.steps() {
+        let action = match &step.action {
+            Action::Call(procedure) | Action::Await(procedure) => procedure.script(),
+            other => serde_json::to_string(other).unwrap(),
+        };
+        lines.push(format!("{} {:?} {} {:?} {action}", job.id, job.after, step.resource, step.risk));
+    }
+    lines
 }
 
 /// A plan and its findings, with one line per job and step and without prose.

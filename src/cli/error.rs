@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 
 use crate::cli::exit::Exit;
 use crate::cli::invocation::with_options;
-use crate::cli::language::{tr, translated};
+use crate::cli::language::tr;
 use crate::cli::output::text::{Canvas, Tone, clean, clean_line, columns, count, wrap};
 use crate::event::causes;
 use crate::host::{HostError, HostErrorKind};
+use crate::language::choose;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
 
@@ -79,12 +80,13 @@ impl CliError {
             HostErrorKind::Local => Exit::Unexpected,
             _ => Exit::Unreachable,
         };
-        let failed = Self::new(kind, format!("cannot use {name}")).because(error);
+        let failed = Self::new(kind, tr!("cannot use {name}", "无法使用 {name}")).because(error);
         match (&error.hint, error.kind) {
             (Some(hint), _) => failed.hint(hint),
-            (None, HostErrorKind::Disconnected) => {
-                failed.hint("run the same command again. It waits for steps that still run on the host")
-            }
+            (None, HostErrorKind::Disconnected) => failed.hint(choose(
+                "run the same command again. It waits for steps that still run on the host",
+                "再次执行同一条命令。它会等待主机上仍在运行的步骤",
+            )),
             (None, _) => failed,
         }
     }
@@ -100,12 +102,12 @@ impl CliError {
             let margin = format!("\n{}", " ".repeat(columns(label) + 1));
             let _ = writeln!(text, "{} {}", canvas.paint(tone, label), lines.join(&margin));
         };
-        say(&tr!("error:", "错误:"), Tone::Bad, &translated(&clean_line(&self.error)));
+        say(&tr!("error:", "错误:"), Tone::Bad, &clean_line(&self.error));
         for cause in &self.causes {
             say(&tr!("  because", "  原因:"), Tone::Dim, &clean(cause));
         }
         for hint in &self.hints {
-            say(&tr!("hint:", "建议:"), Tone::Good, &with_options(&translated(&clean(hint))));
+            say(&tr!("hint:", "建议:"), Tone::Good, &with_options(&clean(hint)));
         }
         if self.changed > 0 {
             let (number, changes) = (self.changed, changes(self.changed));

@@ -96,7 +96,11 @@ impl Invocation {
     fn in_line(&self, line: &str) -> String {
         let pieces = line.split('`').enumerate().map(|(index, piece)| {
             let is_command = |(before, _): &(&str, &str)| {
-                if index % 2 == 1 { before.is_empty() } else { *before == "  " || before.ends_with(": ") }
+                if index % 2 == 1 {
+                    before.is_empty()
+                } else {
+                    *before == "  " || before.ends_with(": ") || before.ends_with('：')
+                }
             };
             match piece.split_once(PROGRAM).filter(is_command) {
                 Some((before, command)) => format!("{before}{PROGRAM}{}", self.complete(command)),

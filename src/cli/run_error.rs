@@ -2,6 +2,7 @@
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::language::{choose, tr};
 use crate::run::apply::LeaseError;
 use crate::run::bundle::{BundleError, BundleErrorKind};
 use crate::run::operations::{ErrorCause, OperationError, RefusalKind};
@@ -12,8 +13,11 @@ impl From<RunError> for CliError {
         let changed = error.changed;
         match error.kind {
             RunErrorKind::Leases(errors) => not_locked(&errors),
-            RunErrorKind::NoCacheFolder => Self::new(Exit::Unexpected, "there is no folder for downloads")
-                .hint("set HOME or XDG_CACHE_HOME"),
+            RunErrorKind::NoCacheFolder => Self::new(
+                Exit::Unexpected,
+                choose("there is no folder for downloads", "没有可用于下载的目录"),
+            )
+            .hint(choose("set HOME or XDG_CACHE_HOME", "请设置 HOME 或 XDG_CACHE_HOME")),
         }
         .after(changed)
     }
@@ -44,9 +48,10 @@ impl From<OperationError> for CliError {
             }
             ErrorCause::Host(host, error) => Self::host(&host, &error),
             ErrorCause::Run(error) => error.into(),
-            ErrorCause::Interrupted => {
-                Self::new(Exit::Interrupted, "interrupted; the same command continues")
-            }
+            ErrorCause::Interrupted => Self::new(
+                Exit::Interrupted,
+                choose("interrupted; the same command continues", "已中断，再次执行同一条命令即可继续"),
+            ),
         }
     }
 }
@@ -72,7 +77,7 @@ fn not_locked(errors: &[LeaseError]) -> CliError {
     };
     let line = |error: &LeaseError| match error {
         LeaseError::Host { host, source } if errors.len() > 1 => {
-            format!("cannot use {host}: {source}")
+            tr!("cannot use {host}: {source}", "无法使用 {host}：{source}")
         }
         other => one(other).error,
     };
@@ -85,8 +90,7 @@ fn not_locked(errors: &[LeaseError]) -> CliError {
     let mut hints: Vec<String> = errors.iter().flat_map(|error| one(error).hints).collect();
     if errors.iter().any(|error| matches!(error, LeaseError::Locked { .. })) {
         hints.push(
-            "wait until the other run ends, then run the same command again. To see whether it still runs:\n  kuboard-ha status"
-                .to_owned(),
+            tr!("wait until the other run ends, then run the same command again. To see whether it still runs:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。查看它是否仍在运行：\n  kuboard-ha status"),
         );
     }
     for hint in hints {

@@ -90,7 +90,10 @@ fn has_storage(inventory: &Inventory, id: &SecretId, value: &Secret<String>) -> 
             if has_section {
                 Ok(())
             } else {
-                Err(format!("the configuration of rclone has no section {section}"))
+                Err(tr!(
+                    "the configuration of rclone has no section {section}",
+                    "rclone 的配置中没有 {section} 一节"
+                ))
             }
         }
         _ => Ok(()),
@@ -157,7 +160,9 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
     };
     let is_line = matches!(shape, SecretShape::Line | SecretShape::AsciiLine);
     let decoded = if is_line { decode_without_guess(&bytes) } else { decode(&bytes) };
-    let mut text = decoded.map_err(|error| format!("{origin} cannot be read: {error}; {}", error.hint()))?;
+    let mut text = decoded.map_err(|error| {
+        tr!("{origin} cannot be read: {error}; {}", "无法读取 {origin}：{error}；{}", error.hint())
+    })?;
     if matches!(source, SecretSource::File(_)) && is_line && text.ends_with('\n') {
         text.pop();
         if text.ends_with('\r') {
@@ -165,7 +170,7 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
         }
     }
     if text.len() > LARGEST {
-        return Err(format!("{origin} has more than {LARGEST} bytes"));
+        return Err(tr!("{origin} has more than {LARGEST} bytes", "{origin} 超过了 {LARGEST} 字节"));
     }
     if let Some(fault) = fault(&text, shape) {
         return Err(format!("{origin} {fault}"));
@@ -173,41 +178,53 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
     if shape == SecretShape::Key
         && let Some(flaw) = pem::flaw(&text, "PRIVATE KEY").filter(|flaw| !flaw.follows_complete)
     {
-        return Err(format!("{origin} is not valid PEM: {}; {}", flaw.cause, flaw.hint));
+        return Err(tr!(
+            "{origin} is not valid PEM: {}; {}",
+            "{origin} 不是有效的 PEM：{}；{}",
+            flaw.cause,
+            flaw.hint
+        ));
     }
     Ok(Secret::new(text))
 }
 
 fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
     if text.trim().is_empty() {
-        return Some("is empty");
+        return Some(choose("is empty", "是空的"));
     }
     if shape == SecretShape::Key {
         return if !text.contains("PRIVATE KEY-----") {
-            Some("contains no private key in PEM")
+            Some(choose("contains no private key in PEM", "中没有 PEM 格式的私钥"))
         } else if text.contains("ENCRYPTED") {
-            Some(
+            Some(choose(
                 "is encrypted, and HAProxy cannot ask for the passphrase: remove it with `openssl pkey -in OLD -out NEW`",
-            )
+                "已加密，而 HAProxy 无法询问口令：请用 `openssl pkey -in OLD -out NEW` 去掉口令",
+            ))
         } else {
             None
         };
     }
     if shape == SecretShape::Rclone {
         return if text.contains("RCLONE_ENCRYPT_V") {
-            Some("is encrypted, and the hosts cannot ask for the password: remove it with `rclone config`")
+            Some(choose(
+                "is encrypted, and the hosts cannot ask for the password: remove it with `rclone config`",
+                "已加密，而主机无法询问密码：请用 `rclone config` 去掉密码",
+            ))
         } else {
             None
         };
     }
     if text.contains(['\n', '\r']) {
-        return Some("has more than one line");
+        return Some(choose("has more than one line", "不止一行"));
     }
     if text.chars().any(char::is_control) {
-        return Some("contains a control character");
+        return Some(choose("contains a control character", "含有控制字符"));
     }
     if shape == SecretShape::AsciiLine && !text.is_ascii() {
-        return Some("contains a character outside ASCII: QuestDB would reject the password");
+        return Some(choose(
+            "contains a character outside ASCII: QuestDB would reject the password",
+            "含有非 ASCII 字符，QuestDB 会拒绝这个密码",
+        ));
     }
     None
 }

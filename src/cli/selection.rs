@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::inventory::{Inventory, Service};
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// The chosen hosts, each with its chosen services.
@@ -48,9 +49,12 @@ fn services(inventory: &Inventory) -> impl Iterator<Item = (&'static str, Servic
 fn unknown(inventory: &Inventory, name: &str) -> CliError {
     let hosts: Vec<&str> = inventory.hosts.keys().map(HostName::as_str).collect();
     let services: Vec<&str> = services(inventory).map(|(name, _)| name).collect();
-    CliError::new(Exit::Usage, format!("--on: the inventory has no host or service {name}"))
-        .hint(format!("its hosts are {}", hosts.join(", ")))
-        .hint(format!("its services are {}", services.join(", ")))
+    CliError::new(
+        Exit::Usage,
+        tr!("--on: the inventory has no host or service {name}", "--on：清单中没有名为 {name} 的主机或服务"),
+    )
+    .hint(tr!("its hosts are {}", "清单中的主机有 {}", hosts.join(", ")))
+    .hint(tr!("its services are {}", "清单中的服务有 {}", services.join(", ")))
 }
 
 #[cfg(test)]

@@ -16,11 +16,12 @@ use crate::cli::invocation::meant_option;
 use crate::cli::invocation::with_options;
 use crate::cli::output::console::Console;
 use crate::cli::output::report::{MOST, problems_report};
-use crate::cli::output::text::{Canvas, count};
+use crate::cli::output::text::Canvas;
 use crate::cli::secrets::{ThisMachine, read_all};
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
-use crate::language::tr;
+use crate::language::counted;
+use crate::language::{choose, tr};
 use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -166,7 +167,7 @@ impl Site {
             None => !matches!(self.goal, Goal::Converge | Goal::Adopt),
         };
         if needs_same_command {
-            return "the same command continues".to_owned();
+            return tr!("the same command continues", "再次执行同一条命令即可继续");
         }
         with_options(&format!("`{}` continues", self.command("up")))
     }
@@ -180,12 +181,13 @@ impl Site {
         let all: Vec<&str> = self.inventory.hosts.keys().map(HostName::as_str).collect();
         let close =
             all.iter().max_by(|a, b| strsim::jaro_winkler(a, name).total_cmp(&strsim::jaro_winkler(b, name)));
-        let unknown = CliError::new(Exit::Usage, format!("the inventory has no host {name}"));
+        let unknown =
+            CliError::new(Exit::Usage, tr!("the inventory has no host {name}", "清单中没有主机 {name}"));
         Err(match close {
             Some(close) if strsim::jaro_winkler(close, name) > 0.8 => {
-                unknown.hint(format!("did you mean {close}?"))
+                unknown.hint(tr!("did you mean {close}?", "是不是想写 {close}？"))
             }
-            _ => unknown.hint(format!("its hosts are {}", all.join(", "))),
+            _ => unknown.hint(tr!("its hosts are {}", "清单中的主机有 {}", all.join(", "))),
         })
     }
 }
@@ -221,10 +223,12 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
             "give its path as the argument, or set {VARIABLE}. To write a new one:\n  kuboard-ha init > {DEFAULT}",
             "请把路径作为参数，或设置 {VARIABLE}。生成新的清单：\n  kuboard-ha init --lang zh > {DEFAULT}"
         ),
-        _ => files::hint(error).unwrap_or("give the path of a file that you may read").to_owned(),
+        _ => files::hint(error)
+            .unwrap_or(choose("give the path of a file that you may read", "请给出一个可读文件的路径"))
+            .to_owned(),
     };
     let finding = Finding::cluster(Severity::Blocked, "inventory.invalid", format!("{name}: {error}"));
-    CliError::new(Exit::Inventory, format!("cannot read the inventory {name}"))
+    CliError::new(Exit::Inventory, tr!("cannot read the inventory {name}", "无法读取清单 {name}"))
         .because(error)
         .hint(&hint)
         .findings([finding.hint(hint)])
@@ -232,17 +236,26 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
 
 /// Shows no line of the file, which may contain passwords under any name. The file itself may be called `inventory.yaml`.
 fn of_installer(name: &str, path: &Path) -> CliError {
-    let message = format!("{name} is the file of a Kubernetes installer, not an inventory of kuboard-ha");
+    let message = tr!(
+        "{name} is the file of a Kubernetes installer, not an inventory of kuboard-ha",
+        "{name} 是 Kubernetes 安装工具的文件，不是 kuboard-ha 的清单"
+    );
     let source = if path.as_os_str() == "-" { "FILE".to_owned() } else { quote(name) };
-    let hint = format!("make an inventory from it, in a new file:\n  kuboard-ha init {source} > NEW.yaml");
+    let hint = tr!(
+        "make an inventory from it, in a new file:\n  kuboard-ha init {source} > NEW.yaml",
+        "用它生成一份清单，写入新文件：\n  kuboard-ha init {source} > NEW.yaml"
+    );
     let finding = Finding::cluster(Severity::Blocked, "inventory.invalid", &message).hint(&hint);
     CliError::new(Exit::Inventory, message).hint(hint).findings([finding])
 }
 
 fn invalid(name: &str, text: &str, problems: &[Problem], canvas: &Canvas) -> CliError {
-    CliError::new(Exit::Inventory, format!("{name} has {}", count(problems.len(), "problem")))
-        .report(problems_report(name, text, problems, canvas))
-        .findings(problems.iter().take(MOST).map(|problem| refused(name, problem)))
+    CliError::new(
+        Exit::Inventory,
+        tr!("{name} has {}", "{name} 有 {}", counted(problems.len(), "problem", "个问题")),
+    )
+    .report(problems_report(name, text, problems, canvas))
+    .findings(problems.iter().take(MOST).map(|problem| refused(name, problem)))
 }
 
 /// A problem for programs, without the line of the file.
@@ -259,7 +272,7 @@ fn refused(name: &str, problem: &Problem) -> Finding {
 fn finding(name: &str, advice: Advice) -> Finding {
     let Advice { line, code, message, hint } = advice;
     Finding::cluster(Severity::Warning, code, message)
-        .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or("see this line")))
+        .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or(choose("see this line", "见这一行"))))
 }
 
 /// A path as one word of a command that users paste.

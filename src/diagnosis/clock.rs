@@ -11,11 +11,17 @@ pub const HARMFUL_MS: i64 = 5000;
 /// The cause for a clock that is off by this many milliseconds, ahead if positive.
 pub fn skewed(milliseconds: i64, effect: &str) -> Cause {
     let (seconds, rest) = (milliseconds.abs() / 1000, milliseconds.abs() % 1000 / 100);
-    let side = if milliseconds > 0 { "ahead of" } else { "behind" };
+    let side = if milliseconds > 0 { choose("ahead of", "快") } else { choose("behind", "慢") };
     Cause::new(
         "host.clock",
-        format!("The clock of this host is {seconds}.{rest} s {side} the other hosts: {effect}."),
-        "turn on time synchronisation (install chrony if there is none):\n  timedatectl set-ntp true",
+        tr!(
+            "The clock of this host is {seconds}.{rest} s {side} the other hosts: {effect}.",
+            "这台主机的时钟比其他主机{side} {seconds}.{rest} 秒：{effect}。"
+        ),
+        choose(
+            "turn on time synchronisation (install chrony if there is none):\n  timedatectl set-ntp true",
+            "开启时间同步（如果没有同步服务，请安装 chrony）：\n  timedatectl set-ntp true",
+        ),
     )
 }
 
@@ -45,12 +51,12 @@ pub(crate) fn invalid_certificates(milliseconds: i64) -> Option<Cause> {
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let offset = evidence.observed.system.clock_offset;
     if evidence.says(&["certificate has expired or is not yet valid"]) && offset.abs() > HARMFUL_MS {
-        return Some(skewed(offset, "valid certificates are rejected"));
+        return Some(skewed(offset, choose("valid certificates are rejected", "有效的证书会被拒绝")));
     }
     let line = evidence.line(&["found high clock drift", "the clock difference against peer"])?;
     if offset.abs() > HARMFUL_MS {
-        return Some(skewed(offset, "the log reports clock drift").temporary());
+        return Some(skewed(offset, choose("the log reports clock drift", "日志报告了时钟偏差")).temporary());
     }
-    let message = format!("The clocks of the hosts differ: {}.", super::plain(line));
+    let message = tr!("The clocks of the hosts differ: {}.", "各主机的时钟不一致：{}。", super::plain(line));
     Some(Cause { message, ..skewed(0, "") }.temporary())
 }

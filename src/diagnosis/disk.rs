@@ -4,7 +4,7 @@ use super::Evidence;
 use crate::codes::{DISK_FULL, DISK_INODES, DISK_READ_ONLY};
 use crate::event::Cause;
 use crate::facts::model::Mount;
-use crate::language::tr;
+use crate::language::{choose, tr};
 
 const MIB: u64 = 1 << 20;
 /// With fewer free inodes than this, packages and images cannot be unpacked.
@@ -35,8 +35,15 @@ pub fn full(point: &str, free: u64, names: &str, needed: &str) -> Cause {
 pub fn inodes(point: &str, free: u64, names: &str) -> Cause {
     Cause::new(
         DISK_INODES,
-        format!("Only {free} free inodes on {}; soon no new files can be created.", place(point, names)),
-        format!("delete files that are no longer needed; check with: df -i {point}"),
+        tr!(
+            "Only {free} free inodes on {}; soon no new files can be created.",
+            "{} 只剩 {free} 个空闲 inode，很快就无法创建新文件。",
+            place(point, names)
+        ),
+        tr!(
+            "delete files that are no longer needed; check with: df -i {point}",
+            "删除不再需要的文件；检查方法：df -i {point}"
+        ),
     )
 }
 
@@ -44,8 +51,14 @@ pub fn inodes(point: &str, free: u64, names: &str) -> Cause {
 pub fn noexec(path: &str, point: &str, title: &str) -> Cause {
     Cause::new(
         "disk.noexec",
-        format!("{path} is on {point}, which is mounted noexec, but {title} runs programs from there."),
-        format!("remount it, and remove noexec from /etc/fstab:\n  mount -o remount,exec {point}"),
+        tr!(
+            "{path} is on {point}, which is mounted noexec, but {title} runs programs from there.",
+            "{path} 位于 {point}，它以 noexec 挂载，而 {title} 要从那里运行程序。"
+        ),
+        tr!(
+            "remount it, and remove noexec from /etc/fstab:\n  mount -o remount,exec {point}",
+            "重新挂载，并从 /etc/fstab 中去掉 noexec：\n  mount -o remount,exec {point}"
+        ),
     )
 }
 
@@ -53,9 +66,13 @@ pub fn noexec(path: &str, point: &str, title: &str) -> Cause {
 pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
     Cause::new(
         DISK_READ_ONLY,
-        format!("{path} is on {point}, which is mounted read-only, but {title} writes there."),
-        format!(
-            "remount it for writing:\n  mount -o remount,rw {point}\nif that fails, the disk may be broken: see dmesg"
+        tr!(
+            "{path} is on {point}, which is mounted read-only, but {title} writes there.",
+            "{path} 位于 {point}，它以只读方式挂载，而 {title} 要写入那里。"
+        ),
+        tr!(
+            "remount it for writing:\n  mount -o remount,rw {point}\nif that fails, the disk may be broken: see dmesg",
+            "以可写方式重新挂载：\n  mount -o remount,rw {point}\n如果失败，磁盘可能已损坏，请查看 dmesg"
         ),
     )
 }
@@ -82,8 +99,12 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
                 // Another file system may be full, or space was freed since.
                 _ => full(&mount.point, mount.free, path, &needed).temporary(),
             },
-            None => Cause::new(DISK_FULL, format!("A file system is full; {needed}."), "find it: df -h")
-                .temporary(),
+            None => Cause::new(
+                DISK_FULL,
+                tr!("A file system is full; {needed}.", "有文件系统已满；{needed}。"),
+                choose("find it: df -h", "找出是哪一个：df -h"),
+            )
+            .temporary(),
         });
     }
     if let Some(line) = evidence.line(&["read-only file system"]) {
@@ -141,10 +162,16 @@ pub(super) fn owner(evidence: &Evidence) -> Option<Cause> {
     let top = profile.data().find(|data| path.starts_with(data.as_str())).unwrap_or(path);
     Some(Cause::new(
         "data.owner",
-        format!(
+        tr!(
             "{path} belongs to {}, but {} runs as {user} and cannot access it.",
-            owned.owner, profile.title
+            "{path} 属于 {}，而 {} 以用户 {user} 运行，无法访问它。",
+            owned.owner,
+            profile.title
         ),
-        format!("if this is data of {}, correct its owner:\n  chown -R {user}:{user} {top}", profile.title),
+        tr!(
+            "if this is data of {}, correct its owner:\n  chown -R {user}:{user} {top}",
+            "如果这是 {} 的数据，请更正属主：\n  chown -R {user}:{user} {top}",
+            profile.title
+        ),
     ))
 }

@@ -2,18 +2,32 @@
 
 use super::Evidence;
 use crate::event::Cause;
+use crate::language::{choose, tr};
 
 /// The cause for a processor without releases.
 pub fn architecture(what: impl Into<String>) -> Cause {
-    Cause::new("host.architecture", what, "use a host with one of these processors; check with: uname -m")
+    Cause::new(
+        "host.architecture",
+        what,
+        choose(
+            "use a host with one of these processors; check with: uname -m",
+            "请使用这类处理器的主机；检查方法：uname -m",
+        ),
+    )
 }
 
 /// The cause for a program that was built for another processor.
 pub(crate) fn other_architecture(program: &str, built: &str, machine: &str) -> Cause {
     Cause::new(
         "host.architecture",
-        format!("{program} is built for {built}, but the processor of this host is {machine}."),
-        "name the archive or image for this processor in the inventory (download.url and download.sha256, or image)",
+        tr!(
+            "{program} is built for {built}, but the processor of this host is {machine}.",
+            "{program} 是为 {built} 构建的，而这台主机的处理器是 {machine}。"
+        ),
+        choose(
+            "name the archive or image for this processor in the inventory (download.url and download.sha256, or image)",
+            "在清单中指定适合这种处理器的安装包或镜像（download.url 和 download.sha256，或 image）",
+        ),
     )
 }
 
@@ -22,7 +36,10 @@ pub(super) fn libc(what: String) -> Cause {
     Cause::new(
         "host.glibc",
         what,
-        "use a system with glibc 2.17 or later, such as Debian 11 or RHEL 8; check with: ldd --version",
+        choose(
+            "use a system with glibc 2.17 or later, such as Debian 11 or RHEL 8; check with: ldd --version",
+            "请使用 glibc 2.17 或更高版本的系统，例如 Debian 11 或 RHEL 8；检查方法：ldd --version",
+        ),
     )
 }
 
@@ -43,14 +60,28 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
     let on = word(" path=").or_else(|| word(" name=")).unwrap_or_else(|| "a file".to_owned());
     let hint = match evidence.programs.iter().find(|program| program.path.ends_with(&on)) {
         Some(program) => {
-            format!("restore the SELinux label of the program:\n  restorecon -Rv {}", program.path)
+            tr!(
+                "restore the SELinux label of the program:\n  restorecon -Rv {}",
+                "恢复程序的 SELinux 标签：\n  restorecon -Rv {}",
+                program.path
+            )
         }
-        None => "restore the SELinux label of that path:\n  restorecon -Rv PATH".to_owned(),
+        None => tr!(
+            "restore the SELinux label of that path:\n  restorecon -Rv PATH",
+            "恢复该路径的 SELinux 标签：\n  restorecon -Rv PATH"
+        ),
     };
     Some(Cause::new(
         "selinux.denied",
-        format!("SELinux denied {} access to {on} ({what}).", evidence.profile.title),
-        format!("{hint}\nsee every denial: ausearch -m avc -ts recent"),
+        tr!(
+            "SELinux denied {} access to {on} ({what}).",
+            "SELinux 拒绝了 {} 对 {on} 的访问（{what}）。",
+            evidence.profile.title
+        ),
+        tr!(
+            "{hint}\nsee every denial: ausearch -m avc -ts recent",
+            "{hint}\n查看全部拒绝记录：ausearch -m avc -ts recent"
+        ),
     ))
 }
 

@@ -4,6 +4,7 @@ use super::Evidence;
 use super::evidence::UnitEvidence;
 use super::port::is_ours;
 use crate::event::Cause;
+use crate::language::{choose, tr};
 
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let profile = &evidence.profile;
@@ -23,18 +24,21 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         "could not reserve enough space",
     ]);
     let how = match (by_result || by_kernel || contained, refused) {
-        (true, _) => "the kernel killed it",
-        (false, Some(_)) => "an allocation failed",
+        (true, _) => choose("the kernel killed it", "内核终止了它"),
+        (false, Some(_)) => choose("an allocation failed", "内存分配失败"),
         (false, None) => return None,
     };
     let memory = match evidence.observed.system.memory {
         0 => String::new(),
-        bytes => format!("; the host has {} in total", super::disk::size(bytes)),
+        bytes => tr!("; the host has {} in total", "；主机共有 {} 内存", super::disk::size(bytes)),
     };
     Some(Cause::new(
         "host.memory",
-        format!("{} ran out of memory: {how}{memory}.", profile.title),
-        "give the host more memory, or move a role to another host; see what uses the memory:\n  ps axo rss,comm --sort \
+        tr!("{} ran out of memory: {how}{memory}.", "{} 内存不足：{how}{memory}。", profile.title),
+        choose(
+            "give the host more memory, or move a role to another host; see what uses the memory:\n  ps axo rss,comm --sort \
          -rss | head",
+            "给主机增加内存，或者把某个角色迁到其他主机；查看内存的占用：\n  ps axo rss,comm --sort -rss | head",
+        ),
     ))
 }

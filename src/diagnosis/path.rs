@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::{Evidence, Profile};
 use crate::event::Cause;
 use crate::facts::model::HostFacts;
+use crate::language::{choose, tr};
 use crate::shell::quote;
 
 /// The user of a service with each directory that it must enter: the parents of its data and its programs.
@@ -26,12 +27,14 @@ pub(crate) fn closed(observed: &HostFacts, title: &str, user: &str, directory: &
     (!closed.is_empty()).then(|| {
         Cause::new(
             "path.closed",
-            format!(
+            tr!(
                 "{title} uses files in {directory} as the user {user}, who cannot enter {}.",
-                described.join(" and ")
+                "{title} 以用户 {user} 使用 {directory} 中的文件，但该用户无法进入 {}。",
+                described.join(choose(" and ", "、"))
             ),
-            format!(
+            tr!(
                 "let other users pass, without letting them list the content. On the host:\n  chmod o+x {}",
+                "允许其他用户穿过目录，但不允许列出内容。在主机上执行：\n  chmod o+x {}",
                 paths.join(" ")
             ),
         )

@@ -10,9 +10,13 @@ use crate::language::{choose, tr};
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
     Cause::new(
         "port.taken",
-        format!("Port {port} on {at} is already used by {by}, but {title} needs it."),
-        format!(
-            "stop that process, or choose another port in the inventory; find it with: ss -ltnp 'sport = :{port}'"
+        tr!(
+            "Port {port} on {at} is already used by {by}, but {title} needs it.",
+            "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
+        ),
+        tr!(
+            "stop that process, or choose another port in the inventory; find it with: ss -ltnp 'sport = :{port}'",
+            "停止该进程，或者在清单中另选端口；查找进程：ss -ltnp 'sport = :{port}'"
         ),
     )
 }
@@ -21,6 +25,10 @@ pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
 const ALLOCATED: &str = "port is already allocated";
 /// Shown for a process without a known name.
 pub const UNKNOWN_PROCESS: &str = "an unknown process";
+
+pub(crate) fn unknown_process() -> &'static str {
+    choose(UNKNOWN_PROCESS, "未知进程")
+}
 
 /// The line in which a wait reports an HTTP status below 500. A service that is still starting answers with 5xx, or not at all.
 fn final_answer<'e>(evidence: &'e Evidence, after: &str) -> Option<&'e str> {
@@ -64,11 +72,15 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     }
     Some(Cause::new(
         "host.address-missing",
-        format!(
+        tr!(
             "No interface of this host has the address {address}, on which {} listens.",
+            "这台主机的网卡上都没有地址 {address}，而 {} 要监听它。",
             evidence.profile.title
         ),
-        "correct the address in the inventory, or configure it on the host; see the present ones: ip -o addr",
+        choose(
+            "correct the address in the inventory, or configure it on the host; see the present ones: ip -o addr",
+            "更正清单中的地址，或者在主机上配置它；查看现有的地址：ip -o addr",
+        ),
     ))
 }
 
@@ -88,7 +100,7 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
         .or_else(|| named.first().map(|(_, port)| *port))
         .or_else(|| profile.ports.iter().map(|port| port.number).find(|port| foreign(*port).is_some()))?;
     let holder = foreign(port);
-    let by = holder.and_then(|listener| listener.process.as_deref()).unwrap_or(UNKNOWN_PROCESS);
+    let by = holder.and_then(|listener| listener.process.as_deref()).unwrap_or(unknown_process());
     let at = match named.iter().find(|(_, other)| *other == port) {
         Some((address, _)) => address.clone(),
         None => holder.map(|listener| listener.ip.to_string()).unwrap_or_default(),
@@ -103,12 +115,14 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
 fn allocated(port: u16, at: &str) -> Cause {
     Cause::new(
         "port.taken",
-        format!(
-            "Docker has reserved port {port} on {at} for another container, or for one that no longer exists."
+        tr!(
+            "Docker has reserved port {port} on {at} for another container, or for one that no longer exists.",
+            "Docker 把 {at} 上的端口 {port} 留给了另一个容器，或者一个已不存在的容器。"
         ),
-        format!(
+        tr!(
             "find the container: docker ps --filter publish={port}\nif there is none, restart Docker, which also restarts its \
-             containers:\n  systemctl restart docker"
+             containers:\n  systemctl restart docker",
+            "查找容器：docker ps --filter publish={port}\n如果没有，请重启 Docker（它的容器也会重启）：\n  systemctl restart docker"
         ),
     )
 }

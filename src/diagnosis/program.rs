@@ -4,6 +4,7 @@ use super::evidence::ProgramEvidence;
 use super::machine::{elf_machine, libc, other_architecture};
 use super::{Evidence, disk};
 use crate::event::Cause;
+use crate::language::{choose, tr};
 
 /// systemd's exit status for a program that it could not execute.
 const NOT_EXECUTED: i32 = 203;
@@ -19,32 +20,44 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         // The programs of a service with a container are those of the engine, which runs.
         if evidence.container.is_some() {
             return Some(other_architecture(
-                "The image",
-                "another processor",
+                choose("The image", "镜像"),
+                choose("another processor", "其他处理器"),
                 &evidence.observed.system.machine,
             ));
         }
-        let built = program.map_or("another processor", |program| elf_machine(&program.machine));
+        let built = program
+            .map_or(choose("another processor", "其他处理器"), |program| elf_machine(&program.machine));
         return Some(other_architecture(path, built, &evidence.observed.system.machine));
     }
     if let Some(line) =
         evidence.line(&["no matching manifest for", "does not match the detected host platform"])
     {
-        let what = format!("The image has no version for this host's processor ({}).", super::plain(line));
+        let what = tr!(
+            "The image has no version for this host's processor ({}).",
+            "镜像没有适合这台主机处理器（{}）的版本。",
+            super::plain(line)
+        );
         return Some(Cause { message: what, ..other_architecture("the image", "", "") });
     }
     if let Some(line) = evidence.line(&["version `GLIBC", "version `GLIBCXX", "version 'GLIBC"]) {
-        let wanted = line.split(['`', '\'']).nth(1).unwrap_or("a newer version");
-        return Some(libc(format!("The C library of this host is too old for {title}: it lacks {wanted}.")));
+        let wanted = line.split(['`', '\'']).nth(1).unwrap_or(choose("a newer version", "较新的版本"));
+        return Some(libc(tr!(
+            "The C library of this host is too old for {title}: it lacks {wanted}.",
+            "这台主机的 C 库对 {title} 来说太旧：缺少 {wanted}。"
+        )));
     }
     if let Some(line) = evidence.line(&["error while loading shared libraries"]) {
         let library =
             line.split("libraries: ").nth(1).and_then(|rest| rest.split(':').next()).unwrap_or("one");
         return Some(Cause::new(
             "host.library",
-            format!("{title} needs the library {library}, which is not installed."),
-            format!(
-                "install the package that contains it; find it with: apt-file search {library}, or dnf provides '*/{library}'"
+            tr!(
+                "{title} needs the library {library}, which is not installed.",
+                "{title} 需要库 {library}，但它没有安装。"
+            ),
+            tr!(
+                "install the package that contains it; find it with: apt-file search {library}, or dnf provides '*/{library}'",
+                "安装包含它的软件包；查找方法：apt-file search {library}，或 dnf provides '*/{library}'"
             ),
         ));
     }
@@ -58,17 +71,27 @@ fn not_executed(program: &ProgramEvidence, title: &str) -> Option<Cause> {
     match program.state.as_str() {
         "missing" => Some(Cause::new(
             "program.missing",
-            format!("{path} is missing, or is a link to a file that does not exist."),
-            "run `kuboard-ha up` again, which installs it",
+            tr!(
+                "{path} is missing, or is a link to a file that does not exist.",
+                "{path} 不存在，或者链接到了不存在的文件。"
+            ),
+            choose(
+                "run `kuboard-ha up` again, which installs it",
+                "再次执行 `kuboard-ha up`，它会安装该文件",
+            ),
         )),
-        "no-loader" => {
-            Some(libc(format!("{path} needs the loader {loader} of the GNU C library, which is missing.")))
-        }
+        "no-loader" => Some(libc(tr!(
+            "{path} needs the loader {loader} of the GNU C library, which is missing.",
+            "{path} 需要 GNU C 库的加载器 {loader}，但它不存在。"
+        ))),
         _ if options.split(',').any(|option| option == "noexec") => Some(disk::noexec(path, point, title)),
         "not-executable" => Some(Cause::new(
             "program.not-executable",
-            format!("{path} is not executable."),
-            format!("check the mode of the file and of its parent directories:\n  namei -l {path}"),
+            tr!("{path} is not executable.", "{path} 不可执行。"),
+            tr!(
+                "check the mode of the file and of its parent directories:\n  namei -l {path}",
+                "检查该文件及其上级目录的权限：\n  namei -l {path}"
+            ),
         )),
         _ => None,
     }

@@ -6,6 +6,7 @@ use super::evidence::{ContainerEvidence, Evidence, Reach, UnitEvidence};
 use super::lines::relevant;
 use super::{clock, disk, port, unit};
 use crate::facts::model::Mount;
+use crate::language::{choose, tr};
 
 /// The maximum number of lines from a log, from the step's own output, and from the kernel.
 const JOURNAL: usize = 4;
@@ -40,17 +41,23 @@ pub fn summarize(evidence: &Evidence) -> Vec<String> {
     lines.extend(file_systems(evidence));
     lines.extend(evidence.reach.iter().filter(|reached| reached.how != Reach::Open).map(|reached| {
         let how = match reached.how {
-            Reach::Refused => "connection refused",
-            Reach::NoRoute => "no route",
-            Reach::Silent | Reach::Open => "no answer within 1 s",
+            Reach::Refused => choose("connection refused", "连接被拒绝"),
+            Reach::NoRoute => choose("no route", "没有路由"),
+            Reach::Silent | Reach::Open => choose("no answer within 1 s", "1 秒内没有响应"),
         };
-        format!("connection to {} port {} ({}): {how}", reached.address, reached.port, reached.host)
+        tr!(
+            "connection to {} port {} ({}): {how}",
+            "连接 {} 的端口 {}（{}）：{how}",
+            reached.address,
+            reached.port,
+            reached.host
+        )
     }));
     let kernel: Vec<&String> = evidence.kernel.iter().rev().take(KERNEL).collect();
-    lines.extend(kernel.into_iter().rev().map(|line| format!("kernel: {}", super::plain(line))));
+    lines.extend(kernel.into_iter().rev().map(|line| tr!("kernel: {}", "内核：{}", super::plain(line))));
     let offset = evidence.observed.system.clock_offset;
     if offset.abs() > clock::HARMFUL_MS {
-        lines.push(format!("the clock is {} s off", offset / 1000));
+        lines.push(tr!("the clock is {} s off", "时钟偏差 {} 秒", offset / 1000));
     }
     lines
 }
@@ -72,12 +79,16 @@ fn state(unit: &UnitEvidence) -> Option<String> {
         return None;
     }
     if unit.active.is_empty() {
-        return Some(format!("{}: state unknown, systemd did not answer", unit.name));
+        return Some(tr!(
+            "{}: state unknown, systemd did not answer",
+            "{}：状态未知，systemd 没有响应",
+            unit.name
+        ));
     }
     let again = match unit.restarts {
         0 => String::new(),
-        1 => ", restarted once".to_owned(),
-        restarts => format!(", restarted {restarts} times"),
+        1 => tr!(", restarted once", "，重启过 1 次"),
+        restarts => tr!(", restarted {restarts} times", "，重启过 {restarts} 次"),
     };
     let sub =
         if unit.sub == unit.active || unit.sub.is_empty() { String::new() } else { format!("/{}", unit.sub) };
@@ -88,9 +99,12 @@ fn container(name: &str, observed: &ContainerEvidence) -> Option<String> {
     if observed.state == "running" && observed.restarts == 0 {
         return None;
     }
-    Some(format!(
+    Some(tr!(
         "container {name}: {} (status {}), restarted {} times",
-        observed.state, observed.status, observed.restarts
+        "容器 {name}：{}（退出码 {}），重启过 {} 次",
+        observed.state,
+        observed.status,
+        observed.restarts
     ))
 }
 
@@ -104,8 +118,8 @@ fn other_listeners(evidence: &Evidence) -> Vec<String> {
             !listener.process.as_deref().is_some_and(|name| port::is_ours(name, profile.process))
         })
         .map(|listener| {
-            let by = listener.process.as_deref().unwrap_or(port::UNKNOWN_PROCESS);
-            format!("port {} on {} is used by {by}", listener.port, listener.ip)
+            let by = listener.process.as_deref().unwrap_or(port::unknown_process());
+            tr!("port {} on {} is used by {by}", "{1} 上的端口 {0} 被 {by} 占用", listener.port, listener.ip)
         })
         .collect();
     lines.dedup();
@@ -123,11 +137,13 @@ fn file_systems(evidence: &Evidence) -> Vec<String> {
     points
         .into_iter()
         .map(|(point, (mount, path))| {
-            let inodes = mount.free_inodes.map(|free| format!(", {free} inodes")).unwrap_or_default();
+            let inodes =
+                mount.free_inodes.map(|free| tr!(", {free} inodes", "、{free} 个 inode")).unwrap_or_default();
             let shown = ["ro", "rw", "noexec", "nosuid", "nodev"];
             let options: Vec<&str> = shown.into_iter().filter(|name| mount.options.contains(*name)).collect();
-            format!(
+            tr!(
                 "{path} on {point} ({} {}): {}{inodes} free",
+                "{path} 位于 {point}（{} {}）：剩余 {}{inodes}",
                 mount.kind,
                 options.join(","),
                 disk::size(mount.free)

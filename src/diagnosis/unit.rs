@@ -3,6 +3,7 @@
 use super::Evidence;
 use super::evidence::{ContainerEvidence, UnitEvidence};
 use crate::event::Cause;
+use crate::language::{choose, tr};
 
 /// This many automatic restarts without success are a loop.
 const LOOP: u32 = 5;
@@ -14,36 +15,54 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
 
 fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
     let name = &unit.name;
-    let read_log = format!("read its log:\n  journalctl -u {name} -n 50 --no-pager");
+    let read_log = tr!(
+        "read its log:\n  journalctl -u {name} -n 50 --no-pager",
+        "查看它的日志：\n  journalctl -u {name} -n 50 --no-pager"
+    );
     if evidence.says(&["failed to determine user credentials"]) && unit.status == 217 {
         return Some(Cause::new(
             "unit.user",
-            format!("{name} runs as a user that does not exist."),
-            "run `kuboard-ha up` again, which creates the user",
+            tr!("{name} runs as a user that does not exist.", "{name} 的运行用户不存在。"),
+            choose(
+                "run `kuboard-ha up` again, which creates the user",
+                "再次执行 `kuboard-ha up`，它会创建该用户",
+            ),
         ));
     }
     if unit.load == "not-found" {
         return Some(Cause::new(
             "unit.missing",
-            format!("The unit {name} does not exist."),
-            "run `kuboard-ha up` again",
+            tr!("The unit {name} does not exist.", "单元 {name} 不存在。"),
+            choose("run `kuboard-ha up` again", "再次执行 `kuboard-ha up`"),
         ));
     }
     if unit.load == "masked" {
         return Some(Cause::new(
             "unit.masked",
-            format!("{name} is masked, so systemd does not start it."),
-            format!("unless that is intended, unmask it:\n  systemctl unmask {name}"),
+            tr!("{name} is masked, so systemd does not start it.", "{name} 已被 mask，systemd 不会启动它。"),
+            tr!(
+                "unless that is intended, unmask it:\n  systemctl unmask {name}",
+                "如果不是有意如此，请取消 mask：\n  systemctl unmask {name}"
+            ),
         ));
     }
     if unit.active == "failed" {
-        return Some(Cause::new("unit.failed", format!("{name} failed: {}.", end(unit)), read_log));
+        return Some(Cause::new(
+            "unit.failed",
+            tr!("{name} failed: {}.", "{name} 失败：{}。", end(unit)),
+            read_log,
+        ));
     }
     let loops = unit.sub == "auto-restart" && unit.restarts >= LOOP;
     loops.then(|| {
         Cause::new(
             "unit.crash-loop",
-            format!("{name} started {} times and failed each time: {}.", unit.restarts + 1, end(unit)),
+            tr!(
+                "{name} started {} times and failed each time: {}.",
+                "{name} 启动了 {} 次，每次都失败：{}。",
+                unit.restarts + 1,
+                end(unit)
+            ),
             read_log,
         )
     })
@@ -51,17 +70,23 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
 
 fn of_container(container: &ContainerEvidence, evidence: &Evidence) -> Option<Cause> {
     let name = evidence.profile.container?;
-    let read_log = format!("read its log: docker logs --tail 50 {name}");
+    let read_log =
+        tr!("read its log: docker logs --tail 50 {name}", "查看它的日志：docker logs --tail 50 {name}");
     match container.state.as_str() {
         "exited" | "dead" => Some(Cause::new(
             "container.exited",
-            format!("The container {name} exited with status {}.", container.status),
+            tr!(
+                "The container {name} exited with status {}.",
+                "容器 {name} 已退出，退出码 {}。",
+                container.status
+            ),
             read_log,
         )),
         "restarting" if container.restarts >= LOOP => Some(Cause::new(
             "container.crash-loop",
-            format!(
+            tr!(
                 "The container {name} started {} times and exited each time, last with status {}.",
+                "容器 {name} 启动了 {} 次，每次都退出，最后的退出码是 {}。",
                 container.restarts + 1,
                 container.status
             ),
@@ -73,9 +98,9 @@ fn of_container(container: &ContainerEvidence, evidence: &Evidence) -> Option<Ca
 
 /// How it ended: `exit-code, status 1`.
 pub(super) fn end(unit: &UnitEvidence) -> String {
-    let what = if unit.killed { "signal" } else { "status" };
+    let what = if unit.killed { choose("signal", "信号") } else { choose("status", "退出码") };
     match (unit.result.as_str(), unit.status) {
-        ("success" | "", 0) => "no result".to_owned(),
+        ("success" | "", 0) => tr!("no result", "没有结果"),
         ("success", status) => format!("{what} {status}"),
         (result, 0) => result.to_owned(),
         (result, status) => format!("{result}, {what} {status}"),

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{count, utc};
+use crate::event::utc;
+use crate::language::counted;
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// The backups of etcd on one host.
@@ -176,18 +178,23 @@ impl Backup {
     /// `3 users, 1 cluster`, or `20 keys` without Kuboard.
     pub fn content(&self) -> String {
         if let Some(keys) = self.keys {
-            return count(keys, "key");
+            return counted(keys, "key", "个键");
         }
-        format!("{}, {}", count(self.users, "user"), count(self.clusters, "cluster"))
+        tr!(
+            "{}, {}",
+            "{}、{}",
+            counted(self.users, "user", "个用户"),
+            counted(self.clusters, "cluster", "个集群")
+        )
     }
 }
 
 /// `3 h` or `5 days`.
 pub fn age(seconds: u64) -> String {
     match seconds {
-        0..7200 => format!("{} min", seconds / 60),
-        7200..172_800 => format!("{} h", seconds / 3600),
-        _ => format!("{} days", seconds / 86_400),
+        0..7200 => tr!("{} min", "{} 分钟", seconds / 60),
+        7200..172_800 => tr!("{} h", "{} 小时", seconds / 3600),
+        _ => tr!("{} days", "{} 天", seconds / 86_400),
     }
 }
 

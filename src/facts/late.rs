@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use super::model::HostFacts;
 use super::probe::Section;
 use super::requests::Probe;
-use crate::language::tr;
+use crate::language::{Text, tr};
 use crate::limits;
 use crate::resource::HostName;
 use crate::shell::Procedure;
 
 /// The reason of a value that is unknown for this cause.
-pub(crate) const NO_ANSWER: &str = "it did not answer in time";
+pub(crate) const NO_ANSWER: Text = Text("it did not answer in time", "没有及时响应");
 /// Finds the file systems that hang. It is worth its time only if a part has not ended.
 pub(crate) const MOUNTS: &str = include_str!("late_mounts.sh");
 /// Prints each peer of the host with the milliseconds since its last data. A connection without any would show its age.

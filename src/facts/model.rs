@@ -20,6 +20,7 @@ use crate::facts::service::{
     ApiserverAnswer, BackupFacts, BalancerFacts, EtcdFacts, EtcdProxyFacts, KuboardFacts, QuestdbFacts,
 };
 use crate::facts::shutdown::LeftoverFacts;
+use crate::language::{choose, tr};
 use crate::resource::{Arch, ContentKey, HostName, Network, Sha256Digest};
 use crate::secret::{Fingerprint, SecretId};
 
@@ -47,7 +48,7 @@ impl<T> Observed<T> {
 
 impl<T> Default for Observed<T> {
     fn default() -> Self {
-        Self::Unknown("not observed".to_owned())
+        Self::Unknown(tr!("not observed", "状态未读取"))
     }
 }
 
@@ -97,7 +98,10 @@ impl Facts {
     /// Leaves hosts out of this run and drops what was observed on them.
     pub fn leave_out(&mut self, hosts: &[HostName]) {
         for host in hosts {
-            self.hosts.insert(host.clone(), HostState::unreachable("left out by --without"));
+            self.hosts.insert(
+                host.clone(),
+                HostState::unreachable(choose("left out by --without", "已被 --without 排除")),
+            );
             self.without.insert(host.clone());
         }
     }

@@ -11,6 +11,7 @@ use crate::facts::probe::{
     Section, docker, files, network, parts, printable, sections, storage, system, units,
 };
 use crate::facts::requests::FactRequests;
+use crate::language::tr;
 use crate::resource::Sha256Digest;
 
 const EDITED: &str = "changed-by-hand";
@@ -73,7 +74,7 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
             .collect(),
         units: units::units(&lines("units"), &lines("stamps"), &configured),
         sysctls: sysctls(requests, &lines("sysctls")),
-        docker: Observed::Unknown("not observed".to_owned()),
+        docker: Observed::Unknown(tr!("not observed", "状态未读取")),
         secrets,
         malformed_secrets,
         clusters: lines("clusters").into_iter().map(str::to_owned).collect(),

@@ -25,6 +25,7 @@ pub use super::options::{SessionOptions, Sudo};
 use super::pace::Paces;
 use super::shell_errors;
 use super::{Deadlines, HostError, HostErrorKind, Transport};
+use crate::language::{choose, tr};
 use crate::limits::{self, Pace};
 use crate::resource::{HostName, Sha256Digest};
 use crate::secret::{Secret, SecretId};
@@ -269,7 +270,11 @@ impl Session {
             Frame::Present => Ok(()),
             Frame::Damaged(found) => Err(HostError::new(
                 HostErrorKind::Damaged,
-                format!("{path} arrived damaged on {}: its SHA-256 is {found}, expected {sha256}", self.host),
+                tr!(
+                    "{path} arrived damaged on {}: its SHA-256 is {found}, expected {sha256}",
+                    "{path} 传到 {} 后已损坏：SHA-256 为 {found}，应为 {sha256}",
+                    self.host
+                ),
             )),
             other => Err(self.unexpected(&other)),
         }
@@ -320,7 +325,12 @@ impl Session {
                 Frame::Pong => {}
                 Frame::Ready(stamp) => self.clock = ClockSample::read(&stamp, self.sent),
                 Frame::Fatal(why) => return Err(self.fatal(&why)),
-                Frame::Bye => return Err(self.disconnected("the shell ended without an answer")),
+                Frame::Bye => {
+                    return Err(self.disconnected(choose(
+                        "the shell ended without an answer",
+                        "shell 没有响应就结束了",
+                    )));
+                }
                 frame => return Ok(frame),
             }
         }
@@ -331,7 +341,7 @@ impl Session {
             match self.frames.next().await {
                 Ok(Some(Frame::Stored | Frame::Gathered(_, 0, _))) if self.unread > 0 => self.unread -= 1,
                 Ok(Some(frame)) => return Ok(frame),
-                Ok(None) => return Err(self.disconnected("the connection ended")),
+                Ok(None) => return Err(self.disconnected(choose("the connection ended", "连接已断开"))),
                 Err(error) => return Err(self.disconnected(&error.message)),
             }
         }

@@ -126,12 +126,14 @@ pub(super) fn fatal_hint(why: &str) -> Option<String> {
         Some(sudo_rule("Defaults:USER !noexec"))
     } else if why.contains("Read-only file system") {
         let check = format!("findmnt -T {path}; dmesg | grep -i -e remount -e 'I/O error'");
-        Some(format!(
-            "the kernel makes a file system read-only if its disk fails. Check on the host:\n  {check}"
+        Some(tr!(
+            "the kernel makes a file system read-only if its disk fails. Check on the host:\n  {check}",
+            "磁盘出现故障时，内核会把文件系统改为只读。请在主机上检查：\n  {check}"
         ))
     } else if why.starts_with("cannot write") {
-        Some(format!(
-            "check on the host whether the disk was full or is failing:\n  df -h {path}; df -i {path}; dmesg | tail"
+        Some(tr!(
+            "check on the host whether the disk was full or is failing:\n  df -h {path}; df -i {path}; dmesg | tail",
+            "在主机上检查磁盘是否曾写满或出现故障：\n  df -h {path}; df -i {path}; dmesg | tail"
         ))
     } else {
         None

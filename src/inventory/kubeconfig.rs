@@ -11,8 +11,7 @@ use super::context::Context;
 use super::encoding::decode;
 use super::lookalike::first_in_layout;
 use super::problem::{Problem, ValueError};
-use super::tree::{Node, Shape, parse_up_to};
-use crate::language::choose;
+use super::tree::{Node, ParseError, Shape, parse_up_to};
 use crate::secret::Secret;
 
 /// A Kubernetes cluster that is imported into Kuboard.
@@ -118,12 +117,13 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
 }
 
 /// Why the text cannot be parsed. Only limits and refused features are named: other messages may quote a token.
-fn unreadable(problem: &Problem) -> String {
-    let Problem { line, message, .. } = problem;
-    if [choose("the file ", "文件"), "YAML "].iter().any(|start| message.starts_with(start)) {
-        return format!("cannot be read: {message} (line {line})");
+fn unreadable(error: &ParseError) -> String {
+    match error {
+        ParseError::Refused(Problem { line, message, .. }) => {
+            format!("cannot be read: {message} (line {line})")
+        }
+        ParseError::Invalid(Problem { line, .. }) => format!("is not valid YAML (line {line})"),
     }
-    format!("is not valid YAML (line {line})")
 }
 
 /// kubectl reads YAML 1.1, which has more words for it.

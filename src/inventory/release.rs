@@ -5,6 +5,7 @@ use crate::catalog::{
     DOCKER_VERSION, docker_digest, docker_versions, etcd_digest, image_tag, is_etcd_3_6,
     questdb_no_jre_digest,
 };
+use crate::language::tr;
 use crate::resource::{Arch, Artifact, Sha256Digest, shown_address};
 
 /// The product name of an image archive, which `docker load` unpacks.
@@ -15,7 +16,7 @@ pub(crate) const DOCKER: &str = "docker";
 
 /// A release without a known digest, which is therefore not installed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no SHA-256 digest is known for {product} {version} ({arch})")]
+#[error("{}", tr!("no SHA-256 digest is known for {product} {version} ({arch})", "不知道 {product} {version}（{arch}）的 SHA-256 摘要"))]
 pub struct NoDigest {
     /// As in [`Artifact::product`].
     pub product: String,
@@ -164,9 +165,10 @@ impl Release<'_> {
             product: self.product.to_owned(),
             version: self.version.to_owned(),
             arch,
-            hint: format!(
+            hint: tr!(
                 "compute the digest, compare it with the publisher's, and write it to `{}.sha256.{arch}`:{fetch}\n  \
                  sha256sum {file}",
+                "请计算摘要，与发布者给出的核对，再写入 `{}.sha256.{arch}`：{fetch}\n  sha256sum {file}",
                 self.key,
             ),
         }

@@ -77,10 +77,18 @@ impl Node {
 /// Parses one YAML document.
 pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
     parse_up_to(text, MAX_NODES)
+        .map_err(|(ParseError::Refused(problem) | ParseError::Invalid(problem))| problem)
+}
+
+pub(crate) enum ParseError {
+    /// A limit, or a feature of YAML that is not supported. The message quotes nothing.
+    Refused(Problem),
+    /// The message may quote the text.
+    Invalid(Problem),
 }
 
 /// Parses one YAML document with at most `max_nodes` keys and values.
-pub(crate) fn parse_up_to(text: &str, max_nodes: usize) -> Result<Node, Problem> {
+pub(crate) fn parse_up_to(text: &str, max_nodes: usize) -> Result<Node, ParseError> {
     // A byte order mark is not part of the document, but positions count from the text as given.
     let body = text.strip_prefix('\u{feff}').unwrap_or(text);
     let shift = text.len() - body.len();
@@ -89,7 +97,9 @@ pub(crate) fn parse_up_to(text: &str, max_nodes: usize) -> Result<Node, Problem>
             choose("the file is larger than 1 MiB", "文件超过 1 MiB"),
             choose("check that this is the right file", "请确认没有选错文件"),
         );
-        return Err(Position { line: 1, column: 1, ..Position::default() }.problem(error, false));
+        return Err(ParseError::Refused(
+            Position { line: 1, column: 1, ..Position::default() }.problem(error, false),
+        ));
     }
     let raw = read(body, DuplicateKeyPolicy::LastWins, max_nodes)
         .map_err(|error| syntax_problem(&error, body, shift, max_nodes))?;
@@ -103,9 +113,9 @@ pub(crate) fn parse_up_to(text: &str, max_nodes: usize) -> Result<Node, Problem>
             tr!("duplicate key `{key}`", "键 `{key}` 重复"),
             choose("remove one of them", "请删除其中一个"),
         );
-        return Err(place(location, body, shift).problem(error, false));
+        return Err(ParseError::Invalid(place(location, body, shift).problem(error, false)));
     }
-    resolve(raw, body, shift)
+    resolve(raw, body, shift).map_err(ParseError::Invalid)
 }
 
 fn read(
@@ -272,7 +282,7 @@ fn offset(body: &str, line: usize, column: usize) -> usize {
     start + rest.char_indices().nth(column - 1).map_or(rest.len(), |(at, _)| at)
 }
 
-fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nodes: usize) -> Problem {
+fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nodes: usize) -> ParseError {
     use serde_saphyr::Error;
     let place = error.location().map_or(Position { line: 1, column: 1, ..Position::default() }, |location| {
         place(location, body, shift)
@@ -303,11 +313,14 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
             ),
         ),
         Error::Budget { breach: BudgetBreach::Depth { .. }, .. } => ValueError::new(
-            format!("the file has more than {MAX_DEPTH} levels of lists and mappings"),
+            tr!(
+                "the file has more than {MAX_DEPTH} levels of lists and mappings",
+                "文件中列表和映射的嵌套超过 {MAX_DEPTH} 层"
+            ),
             choose("check that this is the right file", "请确认没有选错文件"),
         ),
         Error::Budget { .. } => ValueError::new(
-            format!("the file has more than {max_nodes} keys and values"),
+            tr!("the file has more than {max_nodes} keys and values", "文件中的键和值超过 {max_nodes} 个"),
             choose("check that this is the right file", "请确认没有选错文件"),
         ),
         // The message does not repeat the tag: it may be the start of a password.
@@ -321,18 +334,19 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
         other => {
             if let Some((place, error)) = layout::mistake(body, place.line) {
                 let place = Position { start: place.start + shift, end: place.end + shift, ..place };
-                return place.problem(error, false);
+                return ParseError::Invalid(place.problem(error, false));
             }
-            ValueError::new(
+            let error = ValueError::new(
                 tr!("invalid YAML: {}", "不是有效的 YAML：{}", first_line(&other.to_string())),
                 choose(
                     "check this line and the lines above it for a missing bracket, quote or colon",
                     "请检查这一行及上面几行：缩进要用空格并对齐，括号、引号和冒号不能遗漏",
                 ),
-            )
+            );
+            return ParseError::Invalid(place.problem(error, false));
         }
     };
-    place.problem(error, false)
+    ParseError::Refused(place.problem(error, false))
 }
 
 /// The crate appends its own position, which the problem already has.

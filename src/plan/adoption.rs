@@ -1,6 +1,7 @@
 //! Files that a user installed by hand and kuboard-ha takes over.
 
 use crate::facts::model::{FileFact, FileState, Observed};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk};
@@ -17,7 +18,7 @@ impl JobBuilder<'_, '_> {
             return;
         }
         let action = Action::Adopt { path: path.to_owned() };
-        let reason = Reason::Needed("a user installed it by hand".to_owned());
+        let reason = Reason::Needed(tr!("a user installed it by hand", "它是手工安装的"));
         self.step(ResourceId::new("file", path), action, reason, Risk::Replace, limits::QUICK);
     }
 }

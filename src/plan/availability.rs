@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::inventory::Service;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// The state of each service on each of its hosts.
@@ -154,7 +155,7 @@ impl State {
             Self::Works => None,
             Self::Broken(breakage) => Some(breakage.to_string()),
             Self::Unknown(why) => why.clone(),
-            Self::Unreachable => Some("its host is unreachable".to_owned()),
+            Self::Unreachable => Some(tr!("its host is unreachable", "主机无法连接")),
         }
     }
 }
@@ -162,16 +163,20 @@ impl State {
 impl fmt::Display for Breakage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NoPages => "it does not serve pages",
-            Self::NoAgentPort => "its agent port does not answer",
-            Self::NoEtcd => "it reaches no etcd member",
-            Self::NoLogins => "users cannot log in, because it cannot write to etcd",
-            Self::NotInstalled => "it is not installed",
-            Self::NotRunning => "it does not run",
-            Self::NoPort => "its port does not answer",
-            Self::NoAuditLogin => "a login with the stored password fails",
-            Self::NotInQuorum => "it does not answer reads that need quorum",
-            Self::CannotHoldAddress => "it cannot take the floating address",
+            Self::NoPages => choose("it does not serve pages", "无法提供页面"),
+            Self::NoAgentPort => choose("its agent port does not answer", "agent 端口没有响应"),
+            Self::NoEtcd => choose("it reaches no etcd member", "连接不到任何 etcd 成员"),
+            Self::NoLogins => {
+                choose("users cannot log in, because it cannot write to etcd", "无法写入 etcd，用户不能登录")
+            }
+            Self::NotInstalled => choose("it is not installed", "没有安装"),
+            Self::NotRunning => choose("it does not run", "没有运行"),
+            Self::NoPort => choose("its port does not answer", "端口没有响应"),
+            Self::NoAuditLogin => choose("a login with the stored password fails", "无法用保存的密码登录"),
+            Self::NotInQuorum => {
+                choose("it does not answer reads that need quorum", "不响应需要 quorum 的读请求")
+            }
+            Self::CannotHoldAddress => choose("it cannot take the floating address", "无法接管浮动 IP"),
         })
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::facts::model::{FileFact, FileState, Observed};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::effects::sysctl_content;
@@ -48,10 +49,14 @@ impl JobBuilder<'_, '_> {
     /// change. A directory with files of others stays as it is.
     pub fn directory(&mut self, path: &str, mode: u32, owner: &str) -> bool {
         if let Some(target) = self.link_at(path) {
-            let message = format!("{path} is a link to {target}, but kuboard-ha needs a directory there.");
-            let hint = format!(
+            let message = tr!(
+                "{path} is a link to {target}, but kuboard-ha needs a directory there.",
+                "{path} 是指向 {target} 的链接，而 kuboard-ha 需要它是目录。"
+            );
+            let hint = tr!(
                 "use {target} in the inventory, or replace the link with a mount:\n  rm {path} && mkdir {path} && mount --bind \
-                 {target} {path}"
+                 {target} {path}",
+                "在清单中改用 {target}，或者用挂载代替链接：\n  rm {path} && mkdir {path} && mount --bind {target} {path}"
             );
             self.find(Severity::Blocked, "file.foreign", message, hint);
             return false;
@@ -61,10 +66,10 @@ impl JobBuilder<'_, '_> {
             None => Reason::Missing,
             Some(_) if self.host().is_some_and(|host| host.foreign_in(path).is_some()) => return false,
             Some(observed) if observed.mode != mode => {
-                Reason::Differs(format!("mode {:04o} -> {mode:04o}", observed.mode))
+                Reason::Differs(tr!("mode {:04o} -> {mode:04o}", "权限 {:04o} -> {mode:04o}", observed.mode))
             }
             Some(observed) if observed.owner != owner => {
-                Reason::Differs(format!("owner {} -> {owner}", observed.owner))
+                Reason::Differs(tr!("owner {} -> {owner}", "属主 {} -> {owner}", observed.owner))
             }
             Some(_) => return false,
         };
@@ -87,7 +92,7 @@ impl JobBuilder<'_, '_> {
     /// Deletes a staged archive that is no longer needed.
     pub fn unstage(&mut self, sha256: Sha256Digest) {
         let resource = ResourceId::new("archive", sha256.as_str());
-        let reason = Reason::Needed("no longer needed".to_owned());
+        let reason = Reason::Needed(tr!("no longer needed", "不再需要"));
         self.step(resource, Action::Unstage { sha256 }, reason, Risk::None, limits::QUICK);
     }
 
@@ -110,7 +115,10 @@ impl JobBuilder<'_, '_> {
         let observed = self.host().and_then(|host| host.installs.get(directory)).cloned().flatten();
         let reason = match observed {
             Some(observed) if observed.intact => return false,
-            Some(_) => Reason::Differs("its files were changed after the installation".to_owned()),
+            Some(_) => Reason::Differs(tr!(
+                "its files were changed after the installation",
+                "它的文件在安装后被修改过"
+            )),
             None => Reason::Missing,
         };
         let action = Action::Install {
@@ -154,9 +162,10 @@ impl JobBuilder<'_, '_> {
                     self.foreign(&path);
                     return false;
                 }
-                FileState::PackageDefault => {
-                    Reason::Differs("it is still the default configuration of the package".to_owned())
-                }
+                FileState::PackageDefault => Reason::Differs(tr!(
+                    "it is still the default configuration of the package",
+                    "仍是软件包的默认配置"
+                )),
                 FileState::Ours { intact: true, .. }
                     if host.capabilities.postponed.contains(&wanted.path) =>
                 {
@@ -170,8 +179,9 @@ impl JobBuilder<'_, '_> {
                 }
             },
             Some(Observed::Unknown(why)) => {
-                let message = format!("Cannot read {}: {why}.", wanted.path);
-                let hint = format!("check it on the host:\n  ls -l {}", wanted.path);
+                let message = tr!("Cannot read {}: {why}.", "无法读取 {}：{why}。", wanted.path);
+                let hint =
+                    tr!("check it on the host:\n  ls -l {}", "在主机上检查：\n  ls -l {}", wanted.path);
                 self.find(Severity::Unknown, "file.unreadable", message, hint);
                 return false;
             }
@@ -228,7 +238,7 @@ impl JobBuilder<'_, '_> {
         let there = matches!(host.files.get(path), Some(Observed::Known(Some(_))));
         let reason = match (differing.is_empty(), there) {
             (true, false) => Reason::Missing,
-            (true, true) => Reason::Differs("the file has other settings".to_owned()),
+            (true, true) => Reason::Differs(tr!("the file has other settings", "文件中的设置不同")),
             (false, _) => Reason::Differs(differing.join(", ")),
         };
         let action = Action::Sysctl { path: path.to_owned(), settings };
@@ -242,7 +252,7 @@ impl JobBuilder<'_, '_> {
         if observed.is_some_and(|state| state.enabled) {
             return false;
         }
-        let reason = Reason::Needed("so that it starts at boot".to_owned());
+        let reason = Reason::Needed(tr!("so that it starts at boot", "以便开机启动"));
         self.unit(unit, UnitChange::Enable, &[], reason, Risk::None, limits::QUICK);
         true
     }
@@ -253,7 +263,7 @@ impl JobBuilder<'_, '_> {
         if !observed.is_some_and(|state| state.needs_reload) {
             return false;
         }
-        let reason = Reason::Needed("the unit files have changed".to_owned());
+        let reason = Reason::Needed(tr!("the unit files have changed", "单元文件有变化"));
         self.unit(unit, UnitChange::DaemonReload, &[], reason, Risk::None, limits::QUICK);
         true
     }
@@ -290,12 +300,19 @@ impl JobBuilder<'_, '_> {
     fn foreign(&mut self, path: &str) {
         let message = match self.link_at(path) {
             Some(target) => {
-                format!("{path} is a link to {target} that kuboard-ha did not create, so it is not replaced.")
+                tr!(
+                    "{path} is a link to {target} that kuboard-ha did not create, so it is not replaced.",
+                    "{path} 是指向 {target} 的链接，不是 kuboard-ha 创建的，所以不会被替换。"
+                )
             }
-            None => format!("{path} exists, but kuboard-ha did not write it, so it is not overwritten."),
+            None => tr!(
+                "{path} exists, but kuboard-ha did not write it, so it is not overwritten.",
+                "{path} 已存在，但不是 kuboard-ha 写入的，所以不会被覆盖。"
+            ),
         };
-        let hint = format!(
-            "if it is not needed, set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside"
+        let hint = tr!(
+            "if it is not needed, set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
+            "如果不再需要，在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
         );
         self.find(Severity::Blocked, "file.foreign", message, hint);
     }
@@ -309,16 +326,22 @@ fn difference(observed: &FileFact, same: bool, intact: bool, wanted: &FileWanted
     }
     if !intact {
         let old = observed.text.as_deref().unwrap_or_default();
-        return Some(Reason::Differs(format!(
+        return Some(Reason::Differs(tr!(
             "changed by hand since kuboard-ha wrote it: {}",
+            "kuboard-ha 写入后被手工修改过：{}",
             changed_lines(old, &wanted.content.masked())
         )));
     }
     if observed.mode != wanted.mode {
-        return Some(Reason::Differs(format!("mode {:04o} -> {:04o}", observed.mode, wanted.mode)));
+        return Some(Reason::Differs(tr!(
+            "mode {:04o} -> {:04o}",
+            "权限 {:04o} -> {:04o}",
+            observed.mode,
+            wanted.mode
+        )));
     }
     (observed.owner != wanted.owner)
-        .then(|| Reason::Differs(format!("owner {} -> {}", observed.owner, wanted.owner)))
+        .then(|| Reason::Differs(tr!("owner {} -> {}", "属主 {} -> {}", observed.owner, wanted.owner)))
 }
 
 /// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
@@ -333,19 +356,24 @@ fn changed_lines(old: &str, new: &str) -> String {
             Some(observed) if observed == value => None,
             // The host masks the whole value, the wanted text only the secret in it.
             Some(&"***") if value.contains("***") => None,
-            Some(observed) if observed.len() + value.len() > 120 => Some(format!("{name} changed")),
+            Some(observed) if observed.len() + value.len() > 120 => {
+                Some(tr!("{name} changed", "修改 {name}"))
+            }
             Some(observed) => Some(format!("{name} {observed} -> {value}")),
-            None => Some(format!("{name} added")),
+            None => Some(tr!("{name} added", "新增 {name}")),
         })
         .collect();
     changes.extend(
-        before.keys().filter(|name| !after.contains_key(*name)).map(|name| format!("{name} removed")),
+        before
+            .keys()
+            .filter(|name| !after.contains_key(*name))
+            .map(|name| tr!("{name} removed", "删除 {name}")),
     );
     match changes.len() {
-        0 if old == new => "a secret in it changed".to_owned(),
-        0 => "its text changed".to_owned(),
+        0 if old == new => tr!("a secret in it changed", "其中的密钥有变化"),
+        0 => tr!("its text changed", "内容有变化"),
         1..=3 => changes.join(", "),
-        more => format!("{}, and {} more", changes[..3].join(", "), more - 3),
+        more => tr!("{}, and {} more", "{}，另有 {} 处", changes[..3].join(", "), more - 3),
     }
 }
 

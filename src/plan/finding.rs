@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::event::Cause;
+use crate::language::choose;
 use crate::render::RenderError;
 use crate::resource::HostName;
 
@@ -48,7 +49,10 @@ impl Finding {
     pub fn defect(host: Option<&HostName>, code: &str, error: &RenderError) -> Self {
         let message = format!("{error}: {}.", error.source);
         Self { severity: Severity::Blocked, code: code.to_owned(), host: host.cloned(), message, hint: None }
-            .hint("this is a bug in kuboard-ha: report it with your inventory")
+            .hint(choose(
+                "this is a bug in kuboard-ha: report it with your inventory",
+                "这是 kuboard-ha 的缺陷：请附上清单报告它",
+            ))
     }
 
     /// Whether it forbids the plan.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::language::choose;
 pub use crate::plan::action::{
     Action, Check, ContainerChange, ContainerSpec, ImageSource, SecretChange, UnitChange,
 };
@@ -172,7 +173,7 @@ pub enum Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Missing => f.write_str("missing"),
+            Self::Missing => f.write_str(choose("missing", "不存在")),
             Self::Differs(what) | Self::Needed(what) => f.write_str(what),
         }
     }

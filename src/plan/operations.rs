@@ -1,6 +1,7 @@
 //! Steps that record operations on the hosts.
 
 use crate::facts::operations::{Journal, OperationRecord};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk};
@@ -9,7 +10,7 @@ use crate::resource::ResourceId;
 impl JobBuilder<'_, '_> {
     /// Records an operation in place of its entry of format 2.
     pub(crate) fn operation(&mut self, record: &OperationRecord) {
-        self.confirmed_operation(record, "later runs must know it", Risk::None);
+        self.confirmed_operation(record, choose("later runs must know it", "以后的运行需要知道"), Risk::None);
     }
 
     /// The same for a decision that the user may have to confirm.
@@ -22,7 +23,7 @@ impl JobBuilder<'_, '_> {
             self.step(resource, action, Reason::Needed(why.to_owned()), risk, limits::QUICK);
         }
         if let Some(entry) = record.format_2_entry() {
-            self.forget(&entry, Reason::Needed("the new record replaces it".to_owned()));
+            self.forget(&entry, Reason::Needed(tr!("the new record replaces it", "由新的记录代替")));
         }
     }
 }

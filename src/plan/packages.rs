@@ -3,7 +3,7 @@
 use crate::event::Cause;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{HostFacts, System};
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, Severity};
@@ -38,18 +38,26 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
         Offer::Version(_) | Offer::Unknown => None,
         Offer::Conflicts(others) => Some(Cause::new(
             "package.conflict",
-            format!(
+            tr!(
                 "Installing {name} would remove or replace {}. kuboard-ha never does that.",
+                "安装 {name} 会删除或替换 {}。kuboard-ha 不会这样做。",
                 others.join(", ")
             ),
-            format!("use another host, or review the change and install the package yourself:\n  {install}"),
+            tr!(
+                "use another host, or review the change and install the package yourself:\n  {install}",
+                "请换一台主机，或者确认这项变更后自行安装：\n  {install}"
+            ),
         )),
         Offer::BreaksSshd => Some(Cause::new(
             "package.breaks-sshd",
-            format!(
-                "Installing {name} would upgrade OpenSSL, but not sshd, which may then refuse every login."
+            tr!(
+                "Installing {name} would upgrade OpenSSL, but not sshd, which may then refuse every login.",
+                "安装 {name} 会升级 OpenSSL 而不升级 sshd，之后 sshd 可能拒绝所有登录。"
             ),
-            "upgrade both together on the host, then run `kuboard-ha up`:\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
+            choose(
+                "upgrade both together on the host, then run `kuboard-ha up`:\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
+                "在主机上同时升级两者，再执行 `kuboard-ha up`：\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
+            ),
         )),
         Offer::Missing if !broken.is_empty() => Some(Cause::new(
             "package.unavailable",
@@ -61,7 +69,10 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
         )),
         Offer::Missing => Some(Cause::new(
             "package.unavailable",
-            format!("This host cannot install {name}: its package sources do not answer, or do not have it."),
+            tr!(
+                "This host cannot install {name}: its package sources do not answer, or do not have it.",
+                "这台主机无法安装 {name}：软件源没有响应，或者没有这个包。"
+            ),
             other_source(&host.system, name),
         )),
     }
@@ -78,17 +89,26 @@ pub(crate) fn local_name<'n>(system: &System, package: &'n str) -> &'n str {
 
 fn other_source(system: &System, name: &str) -> String {
     let install = system.install_command(name);
-    let by_hand = format!(
-        "download the binary of {name} from its makers and install it:\n  install -m 755 {name} /usr/local/bin/"
+    let by_hand = tr!(
+        "download the binary of {name} from its makers and install it:\n  install -m 755 {name} /usr/local/bin/",
+        "从官方下载 {name} 的二进制文件并安装：\n  install -m 755 {name} /usr/local/bin/"
     );
     match (matches!(name, "age" | "rclone"), system.uses_rpm()) {
         (true, true) => {
-            format!("{by_hand}\nor use EPEL:\n  {}\n  {install}", system.install_command("epel-release"))
+            tr!(
+                "{by_hand}\nor use EPEL:\n  {}\n  {install}",
+                "{by_hand}\n或者使用 EPEL：\n  {}\n  {install}",
+                system.install_command("epel-release")
+            )
         }
         (true, false) => by_hand,
-        (false, true) => format!("correct the package sources on the host until this works:\n  {install}"),
-        (false, false) => format!(
-            "correct the package sources on the host until this works:\n  apt-get update && {install}"
+        (false, true) => tr!(
+            "correct the package sources on the host until this works:\n  {install}",
+            "修正主机的软件源，直到这条命令成功：\n  {install}"
+        ),
+        (false, false) => tr!(
+            "correct the package sources on the host until this works:\n  apt-get update && {install}",
+            "修正主机的软件源，直到这条命令成功：\n  apt-get update && {install}"
         ),
     }
 }

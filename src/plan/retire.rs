@@ -2,6 +2,7 @@
 
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Docker, HostFacts, Observed};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -63,14 +64,18 @@ impl PlanBuilder<'_> {
                 continue;
             };
             if !missing.is_empty() {
-                let message = format!(
+                let message = tr!(
                     "The inventory no longer lists {host} for {0}. kuboard-ha stops {0} there and removes its secrets only while all \
                      hosts of {0} are reachable. Unreachable: {1}.",
+                    "清单不再把 {host} 用于 {0}。只有 {0} 的全部主机都能连接时，kuboard-ha 才会在那里停止 {0} 并删除它的密钥。无法连接：{1}。",
                     role.name,
                     missing.join(", ")
                 );
                 let finding = Finding::on(host, Severity::Warning, "service.left-over", message);
-                self.find(finding.hint("run `kuboard-ha up` again when all of them are reachable"));
+                self.find(finding.hint(choose(
+                    "run `kuboard-ha up` again when all of them are reachable",
+                    "等它们都能连接后，再次执行 `kuboard-ha up`",
+                )));
                 continue;
             }
             self.stage(role.stage, role.name);
@@ -86,11 +91,19 @@ impl PlanBuilder<'_> {
         secrets: &[SecretId],
         after: &[JobId],
     ) -> JobId {
-        let title = format!("stop {} and remove its secrets (its data is kept)", role.name);
+        let title = tr!(
+            "stop {} and remove its secrets (its data is kept)",
+            "停止 {} 并删除它的密钥（数据保留）",
+            role.name
+        );
         let procedure = role.procedure(title, secrets);
         let mut job = self.job(&format!("{}.retire", role.stage), role.stage, host);
         job.after(after);
-        let reason = Reason::Needed(format!("the inventory no longer lists this host for {}", role.name));
+        let reason = Reason::Needed(tr!(
+            "the inventory no longer lists this host for {}",
+            "清单不再把这台主机用于 {}",
+            role.name
+        ));
         job.call(ResourceId::new("service", role.stage), procedure, reason, Risk::Replace, limits::START);
         let retired = job.done();
         self.provide(Milestone::Retired, retired.clone());

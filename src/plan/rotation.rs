@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
@@ -68,7 +69,7 @@ impl PlanBuilder<'_> {
         job.after(&started);
         let action =
             Action::Secret { id: id.clone(), change: SecretChange::Generate { length: wanted.length } };
-        let reason = Reason::Needed("a new value was requested".to_owned());
+        let reason = Reason::Needed(tr!("a new value was requested", "已要求更换"));
         let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
         job.step(ResourceId::new("secret", id), action, reason, risk, limits::QUICK);
         job.operation(&record.with_state(OperationState::Done));

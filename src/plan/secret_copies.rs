@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, SecretChange};
@@ -31,7 +32,7 @@ impl JobBuilder<'_, '_> {
         for (id, (print, from)) in wanted {
             let reason = match self.host().and_then(|observed| observed.secrets.get(&id.copy())) {
                 Some(present) if *present == print => continue,
-                Some(_) => Reason::Differs("it has another value".to_owned()),
+                Some(_) => Reason::Differs(tr!("it has another value", "值不同")),
                 None => Reason::Missing,
             };
             self.after([&JobId::new(&format!("{JOB_PREFIX}{id}"), &from)]);
@@ -52,7 +53,7 @@ impl JobBuilder<'_, '_> {
             for id in copy.into_iter().chain([original.clone()]) {
                 let present = self.host().and_then(|observed| observed.secrets.get(&id));
                 if present.is_some_and(|present| present != print) {
-                    let reason = Reason::Differs("the backup has another value".to_owned());
+                    let reason = Reason::Differs(tr!("the backup has another value", "备份中的值不同"));
                     self.secret(id, SecretChange::Restore { from: from.clone() }, reason, Risk::Replace);
                 }
             }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::manual;
@@ -34,7 +35,7 @@ impl<'a> PlanBuilder<'a> {
     /// Adds the jobs that bring a secret to its hosts. Returns them by host; whatever uses the secret must
     /// wait for them.
     pub fn secret(&mut self, wanted: &SecretWanted<'_>) -> BTreeMap<HostName, JobId> {
-        self.stage("secrets", "Secrets");
+        self.stage("secrets", choose("Secrets", "密钥"));
         let hosts: Vec<HostName> =
             wanted.hosts.iter().filter(|host| self.facts.host(host).is_some()).cloned().collect();
         if let Some(supplied) = self.facts.supplied.get(&wanted.id).cloned() {
@@ -82,7 +83,11 @@ impl<'a> PlanBuilder<'a> {
                 Some(first) => {
                     let reason = if conflict {
                         Reason::Differs(
-                            "the hosts have different values, and none of them is in use yet".into(),
+                            choose(
+                                "the hosts have different values, and none of them is in use yet",
+                                "各主机的值不同，而且都还没有使用",
+                            )
+                            .into(),
                         )
                     } else {
                         Reason::Missing
@@ -134,13 +139,15 @@ impl<'a> PlanBuilder<'a> {
         let hosts: Vec<&HostName> = wanted.hosts.iter().filter(is_malformed).collect();
         let path = format!("{}/secrets/{id}", manual::state(self.inventory));
         for host in &hosts {
-            let message = format!(
+            let message = tr!(
                 "{path} is not a valid secret: it must contain exactly 32 letters and digits, without a line break. Nothing is \
-                 copied or replaced."
+                 copied or replaced.",
+                "{path} 不是有效的密钥：它必须恰好是 32 个字母或数字，且不带换行。不会复制或替换任何内容。"
             );
-            let hint = format!(
+            let hint = tr!(
                 "if only the line break at its end is wrong, remove it:\n  printf %s \"$(cat {path})\" >{path}.new && mv {path}.new \
-                 {path}"
+                 {path}",
+                "如果只是末尾多了换行，请去掉它：\n  printf %s \"$(cat {path})\" >{path}.new && mv {path}.new {path}"
             );
             self.find(Finding::on(host, Severity::Unknown, "secret.malformed", message).hint(hint));
         }
@@ -149,13 +156,15 @@ impl<'a> PlanBuilder<'a> {
 
     /// Adds a warning that secrets are copied from a host without the role.
     fn warn_about_source(&mut self, from: &HostName) {
-        let message = format!(
+        let message = tr!(
             "No reachable host with this role has all secrets of the cluster, so they are copied from {from}, which lost the \
-             role. Anyone who had access to {from} knows them."
+             role. Anyone who had access to {from} knows them.",
+            "担任这个角色且能连接的主机都没有集群的全部密钥，所以从已不再担任该角色的 {from} 复制。能访问 {from} 的人都知道这些密钥。"
         );
-        let hint = format!(
+        let hint = tr!(
             "if {from} never had the role, these are not your secrets. Set them aside there, then run `kuboard-ha up`, which \
              generates new ones:\n  mv {0}/secrets {0}/secrets.aside",
+            "如果 {from} 从未担任这个角色，这些就不是你的密钥。请在那里把它们移开，再执行 `kuboard-ha up` 生成新的：\n  mv {0}/secrets {0}/secrets.aside",
             manual::state(self.inventory)
         );
         self.find(Finding::on(from, Severity::Warning, "secret.from-another-role", message).hint(hint));
@@ -171,12 +180,16 @@ impl<'a> PlanBuilder<'a> {
         let left_out = unreachable.iter().all(|host| self.observed.without.contains(*host));
         let severity = if left_out { Severity::Blocked } else { Severity::Unknown };
         let names = unreachable.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(", ");
-        let message = format!(
+        let message = tr!(
             "No reachable host has all secrets of this cluster. They may be on {names}, which kuboard-ha cannot read now. New \
-             secrets would lock out replicas, users and the agents of imported clusters."
+             secrets would lock out replicas, users and the agents of imported clusters.",
+            "能连接的主机都没有这个集群的全部密钥。它们可能在 {names} 上，但 kuboard-ha 现在无法读取。生成新密钥会使副本、用户和已导入集群的 agent 都无法接入。"
         );
-        let hint = "make these hosts reachable and run `kuboard-ha up` again. If they are lost, remove them from the inventory: \
-                    then new secrets are generated";
+        let hint = choose(
+            "make these hosts reachable and run `kuboard-ha up` again. If they are lost, remove them from the inventory: \
+                    then new secrets are generated",
+            "恢复这些主机的连接，再次执行 `kuboard-ha up`。如果主机已丢失，把它们从清单中删除，就会生成新的密钥",
+        );
         self.find(Finding::cluster(severity, "secret.holder-unseen", message).hint(hint));
         true
     }
@@ -214,10 +227,10 @@ impl<'a> PlanBuilder<'a> {
         job.after(after);
         let reason = match observed {
             Some(observed) if observed == *fingerprint => return job,
-            Some(_) => Reason::Differs("it has another value".to_owned()),
+            Some(_) => Reason::Differs(tr!("it has another value", "值不同")),
             None => match &change {
                 SecretChange::Copy { from } if !wanted.hosts.contains(from) => {
-                    Reason::Needed(format!("{from} still has it"))
+                    Reason::Needed(tr!("{from} still has it", "{from} 上还有"))
                 }
                 _ => Reason::Missing,
             },
@@ -232,10 +245,11 @@ impl<'a> PlanBuilder<'a> {
         let values: BTreeSet<&Fingerprint> = present.iter().map(|(_, fingerprint)| fingerprint).collect();
         let groups: Vec<String> =
             values.iter().map(|value| names(present, |fingerprint| fingerprint == *value)).collect();
-        let message = format!(
+        let message = tr!(
             "The hosts have different values of the secret {id}: one on {}. Processes use them, so a wrong choice could lock out \
              users or replicas.",
-            groups.join("; another on ")
+            "各主机上密钥 {id} 的值不同：一种在 {}。有进程正在使用它们，选错会使用户或副本无法接入。",
+            groups.join(choose("; another on ", "；另一种在 "))
         );
         let used: Vec<&Fingerprint> =
             values.iter().copied().filter(|fingerprint| self.is_used(fingerprint)).collect();
@@ -244,24 +258,35 @@ impl<'a> PlanBuilder<'a> {
             let others = names(present, |fingerprint| fingerprint != chosen);
             (
                 names(present, |fingerprint| fingerprint == chosen),
-                format!("on {others}:\n  mv {path} /root/{id}.aside"),
+                tr!(
+                    "on {others}:\n  mv {path} /root/{id}.aside",
+                    "在 {others} 上：\n  mv {path} /root/{id}.aside"
+                ),
             )
         };
         let hint = if let [chosen] = used[..] {
             let (with, command) = keep(chosen);
-            format!(
+            tr!(
                 "the files of kuboard-ha contain the value of {with}. Set aside the other one {command}\nthen run `kuboard-ha up`, \
-                 which copies it"
+                 which copies it",
+                "kuboard-ha 的文件中用的是 {with} 的值。把另一个值移开，{command}\n再执行 `kuboard-ha up`，它会复制正确的值"
             )
         } else {
             let ways: Vec<String> = values
                 .iter()
                 .map(|chosen| keep(chosen))
                 .map(|(with, command)| {
-                    format!("to keep the value of {with}, set aside the other one {command}")
+                    tr!(
+                        "to keep the value of {with}, set aside the other one {command}",
+                        "要保留 {with} 的值，把另一个值移开，{command}"
+                    )
                 })
                 .collect();
-            format!("{}\nthen run `kuboard-ha up`, which copies the remaining one", ways.join("\n"))
+            tr!(
+                "{}\nthen run `kuboard-ha up`, which copies the remaining one",
+                "{}\n再执行 `kuboard-ha up`，它会复制留下的值",
+                ways.join("\n")
+            )
         };
         self.find(Finding::cluster(Severity::Blocked, "secret.two-generations", message).hint(hint));
     }
@@ -282,7 +307,7 @@ impl<'a> PlanBuilder<'a> {
 fn names(present: &[(HostName, Fingerprint)], fits: impl Fn(&Fingerprint) -> bool) -> String {
     let hosts: Vec<&str> =
         present.iter().filter(|(_, fingerprint)| fits(fingerprint)).map(|(host, _)| host.as_str()).collect();
-    hosts.join(" and ")
+    hosts.join(choose(" and ", "、"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Step titles, as plans, events and scripts show them.
 
 use crate::facts::operations::OperationRecord;
-use crate::language::{choose, is_chinese, tr};
+use crate::language::{choose, tr};
 use crate::plan::model::{Action, ContainerChange, ImageSource, Reason, SecretChange, Step, UnitChange};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -94,40 +94,13 @@ pub fn step_title(step: &Step) -> String {
             Some((entry, value)) if entries.len() == 1 => record_title(entry, value),
             _ => tr!("record {} entries in the manifest", "在 manifest 中记录 {} 项", entries.len()),
         },
-        Action::Forget { entry } => tr!("remove {entry} from the manifest", "从 manifest 中删除 {entry}"),
-        Action::Call(_) | Action::Await(_) if let Some(title) = chinese_procedure(step) => title,
+        Action::Forget { entry } => tr!("remove {entry} from the manifest", "从 manifest 中删除 `{entry}`"),
         Action::Call(procedure) => procedure_title(procedure).to_owned(),
         Action::Await(procedure) => match procedure.args.get(TITLE) {
-            Some(title) => format!("wait until {title}"),
-            None => format!("wait for {}", procedure.name),
+            Some(title) => tr!("wait until {title}", "等待：{title}"),
+            None => tr!("wait for {}", "等待 {}", procedure.name),
         },
     }
-}
-
-/// The own title of a procedure is English, because saved plans store it. Those of a first run are known by their resource.
-fn chinese_procedure(step: &Step) -> Option<String> {
-    let (kind, name) = step.resource.as_str().split_once(':').filter(|_| is_chinese())?;
-    let is_new = step.reason == Reason::Missing;
-    Some(match (&step.action, kind, name) {
-        (Action::Await(_), "etcd", "member") => "等待 etcd 成员就绪".to_owned(),
-        (Action::Await(_), "questdb", "login") => "等待 QuestDB 就绪".to_owned(),
-        (Action::Await(_), "kuboard", "replica") => "等待副本就绪".to_owned(),
-        (Action::Await(_), "kuboard", "keys") | (Action::Await(_), "manifest", "data/baseline") => {
-            "等待 Kuboard 写入初始数据".to_owned()
-        }
-        (Action::Await(_), "unit" | "vip", _) => format!("等待 {name} 就绪"),
-        (Action::Await(_), "health", _) => format!("等待 `{name}` 消除"),
-        (Action::Call(_), "manifest", _) if is_new => format!("记录 `{name}`"),
-        (Action::Call(_), "network", _) if is_new => format!("创建网络 {name}"),
-        (Action::Call(_), "questdb", "table") => "检查审计表".to_owned(),
-        (Action::Call(_), "selinux", _) => format!("设置 SELinux 布尔值 {name}"),
-        (Action::Call(call), "unit", _)
-            if matches!(call.name.split('.').next(), Some("recovery" | "access")) =>
-        {
-            format!("应用 {name} 的设置")
-        }
-        _ => return None,
-    })
 }
 
 /// The title of a procedure: its argument `title`, else its name.
@@ -137,26 +110,36 @@ pub fn procedure_title(procedure: &Procedure) -> &str {
 
 /// The meaning of a manifest entry, if it is known.
 fn record_title(entry: &str, value: &str) -> String {
-    if is_chinese() {
-        return format!("记录 `{entry}`");
-    }
     if let Some(OperationRecord { kind, subject, state, .. }) = OperationRecord::parse(entry, value) {
-        return format!("record the {} of {subject} as {}", kind.as_str(), state.as_str());
+        return tr!(
+            "record the {} of {subject} as {}",
+            "记录 {subject} 的操作：{} {}",
+            kind.as_str(),
+            state.as_str()
+        );
     }
     let known = match (entry, value) {
-        ("etcd bootstrap", _) => "record the members of the first etcd start",
-        ("etcd cluster-id", _) => "record the id of the etcd cluster",
-        ("etcd disk", _) => "record the disk of the etcd data",
-        ("questdb claimed", _) => "record the data directory of QuestDB",
-        ("questdb served", _) => "record that QuestDB works",
-        ("stopped by", _) => "record who stops the cluster",
-        ("adoption begun", _) => "record that the adoption has begun",
-        ("adopted etcd", _) => "record that its data still belongs to root",
-        ("adopted questdb", _) => "record the data directory of the old QuestDB",
-        ("adopted kuboard", _) => "record that the container will be replaced",
-        ("kuboard served", "yes") => "record that the replica works",
-        ("kuboard served", _) => "record that the new replica has not worked yet",
-        _ => return format!("record in the manifest: {entry}"),
+        ("etcd bootstrap", _) => {
+            choose("record the members of the first etcd start", "记录 etcd 首次启动时的成员")
+        }
+        ("etcd cluster-id", _) => choose("record the id of the etcd cluster", "记录 etcd 集群的 ID"),
+        ("etcd disk", _) => choose("record the disk of the etcd data", "记录 etcd 数据所在的磁盘"),
+        ("questdb claimed", _) => choose("record the data directory of QuestDB", "记录 QuestDB 的数据目录"),
+        ("questdb served", _) => choose("record that QuestDB works", "记录 QuestDB 已可用"),
+        ("stopped by", _) => choose("record who stops the cluster", "记录是谁停止了集群"),
+        ("adoption begun", _) => choose("record that the adoption has begun", "记录接管已开始"),
+        ("adopted etcd", _) => {
+            choose("record that its data still belongs to root", "记录它的数据仍属于 root")
+        }
+        ("adopted questdb", _) => {
+            choose("record the data directory of the old QuestDB", "记录旧 QuestDB 的数据目录")
+        }
+        ("adopted kuboard", _) => choose("record that the container will be replaced", "记录容器将被替换"),
+        ("kuboard served", "yes") => choose("record that the replica works", "记录副本已可用"),
+        ("kuboard served", _) => {
+            choose("record that the new replica has not worked yet", "记录新副本尚未可用")
+        }
+        _ => return tr!("record in the manifest: {entry}", "在 manifest 中记录 `{entry}`"),
     };
     known.to_owned()
 }

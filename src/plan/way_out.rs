@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 pub(crate) enum WayOut {
@@ -25,7 +26,7 @@ impl fmt::Display for WayOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Set(values) => {
-                f.write_str("set this in the inventory:")?;
+                f.write_str(choose("set this in the inventory:", "在清单中设置："))?;
                 let mut open = "";
                 for (path, value) in values {
                     let (section, key) = path.split_once('.').unwrap_or(("", path));
@@ -37,11 +38,18 @@ impl fmt::Display for WayOut {
                 }
                 Ok(())
             }
-            Self::PutBack(key) => write!(f, "put the earlier `{key}` back into the inventory"),
-            Self::Rename(host, old) => write!(f, "rename {host} back to {old} in the inventory"),
-            Self::Restore(host) => {
-                write!(f, "form a new cluster from the data of {host}:\n  kuboard-ha up --restore {host}")
-            }
+            Self::PutBack(key) => f.write_str(&tr!(
+                "put the earlier `{key}` back into the inventory",
+                "把原来的 `{key}` 写回清单"
+            )),
+            Self::Rename(host, old) => f.write_str(&tr!(
+                "rename {host} back to {old} in the inventory",
+                "在清单中把 {host} 改回 {old}"
+            )),
+            Self::Restore(host) => f.write_str(&tr!(
+                "form a new cluster from the data of {host}:\n  kuboard-ha up --restore {host}",
+                "用 {host} 的数据组建新集群：\n  kuboard-ha up --restore {host}"
+            )),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::codes::{DISK_FULL, DISK_INODES, DISK_READ_ONLY, HOST_UNREACHABLE};
 use crate::facts::{Facts, HostState};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::availability::State;
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
@@ -71,7 +72,7 @@ fn rolling(inventory: &Inventory, facts: &Facts, request: &ExecRequest) -> Plann
     let mut predicted = facts.clone();
     let hosts = exec::order(inventory, facts, &request.hosts);
     for (turn, host) in hosts.iter().enumerate() {
-        let title = format!("{host} ({} of {})", turn + 1, hosts.len());
+        let title = tr!("{host} ({} of {})", "{host}（第 {} 台，共 {} 台）", turn + 1, hosts.len());
         let stage = Stage { id: StageId(format!("exec.{host}")), title };
         let drain = ExecPart::Drain { host, waiting: &hosts[turn + 1..] };
         let parts = [
@@ -103,15 +104,19 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
     let earlier = health::availability(inventory, before);
     for ((service, host), state) in health::availability(inventory, now).services {
         if state.own != State::Works && earlier.of(service, &host).own == State::Works {
-            let why = state.own.why().unwrap_or_else(|| "its state is unknown".to_owned());
-            findings.push(new_fault(&host, &format!("{} does not work: {why}", service.title())));
+            let why = state.own.why().unwrap_or_else(|| tr!("its state is unknown", "状态未知"));
+            findings
+                .push(new_fault(&host, &tr!("{} does not work: {why}", "{} 不可用：{why}", service.title())));
         }
     }
 
     if let ([_], [one, other, ..]) = (&*holders(before), &*holders(now)) {
         findings.push(new_fault(
             one,
-            &format!("this host and {other} hold the floating address at the same time"),
+            &tr!(
+                "this host and {other} hold the floating address at the same time",
+                "这台主机和 {other} 同时持有浮动 IP"
+            ),
         ));
     }
 
@@ -123,8 +128,16 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
 }
 
 fn new_fault(host: &HostName, what: &str) -> Finding {
-    Finding::on(host, Severity::Blocked, "exec.new-fault", format!("Since the command has run, {what}."))
-        .hint("`kuboard-ha status` shows more. Undo what the command did, or let `kuboard-ha up` repair it")
+    Finding::on(
+        host,
+        Severity::Blocked,
+        "exec.new-fault",
+        tr!("Since the command has run, {what}.", "执行命令之后，{what}。"),
+    )
+    .hint(choose(
+        "`kuboard-ha status` shows more. Undo what the command did, or let `kuboard-ha up` repair it",
+        "`kuboard-ha status` 有更多信息。请撤销命令所做的更改，或者让 `kuboard-ha up` 修复",
+    ))
 }
 
 fn holders(facts: &Facts) -> Vec<&HostName> {
@@ -158,6 +171,11 @@ fn append(plan: &mut Plan, stage: &Stage, number: usize, jobs: Vec<Job>) {
 
 fn unreachable(facts: &Facts, host: &HostName, severity: Severity) -> Option<Finding> {
     let HostState::Unreachable { why, hint, .. } = facts.hosts.get(host)? else { return None };
-    let finding = Finding::on(host, severity, HOST_UNREACHABLE, format!("This host is unreachable: {why}."));
-    Some(finding.hint(hint.as_deref().unwrap_or(super::hosts::CHECK)))
+    let finding = Finding::on(
+        host,
+        severity,
+        HOST_UNREACHABLE,
+        tr!("This host is unreachable: {why}.", "这台主机无法连接：{why}。"),
+    );
+    Some(finding.hint(hint.as_deref().unwrap_or(super::hosts::CHECK.get())))
 }

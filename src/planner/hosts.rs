@@ -3,12 +3,14 @@
 use crate::codes::HOST_UNREACHABLE;
 use crate::facts::{Facts, HostState};
 use crate::inventory::Inventory;
-use crate::language::{choose, tr};
+use crate::language::{Text, choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
-pub(super) const CHECK: &str = "check that it runs, and that its address and `ssh.port` are correct";
-const CHECK_IN_CHINESE: &str = "请确认它正在运行，且地址和 `ssh.port` 正确";
+pub(super) const CHECK: Text = Text(
+    "check that it runs, and that its address and `ssh.port` are correct",
+    "检查它是否在运行，以及它的地址和 `ssh.port` 是否正确",
+);
 
 /// The finding about a host, if there is one.
 pub(super) fn find(
@@ -36,8 +38,12 @@ pub(super) fn find(
             Some(finding.hint(next_step(inventory, facts, *answered, hint.as_deref())))
         }
         HostState::Reached(observed) => observed.lease.as_ref().map(|holder| {
-            let message = format!("Another `kuboard-ha up` is running here: {holder}.");
-            Finding::on(host, Severity::Warning, "host.busy", message).hint("wait until it ends")
+            let message = tr!(
+                "Another `kuboard-ha up` is running here: {holder}.",
+                "另一个 `kuboard-ha up` 正在这里运行：{holder}。"
+            );
+            Finding::on(host, Severity::Warning, "host.busy", message)
+                .hint(choose("wait until it ends", "请等它结束"))
         }),
     }
 }
@@ -46,12 +52,12 @@ pub(super) fn find(
 fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Option<&str>) -> String {
     match (advice, leave_out(inventory, facts).filter(|_| !answered)) {
         (Some(advice), None) => advice.to_owned(),
-        (None, None) => tr!("{CHECK}. Then run up again", "{CHECK_IN_CHINESE}，然后再次执行 up"),
+        (None, None) => tr!("{CHECK}. Then run up again", "{CHECK}，然后再次执行 `up`"),
         (advice, Some(command)) => {
             tr!(
                 "{}\nif it stays down, continue without it:\n  {command}",
                 "{}\n如果它一直宕机，可以跳过它：\n  {command}",
-                advice.unwrap_or(choose(CHECK, CHECK_IN_CHINESE))
+                advice.unwrap_or(CHECK.get())
             )
         }
     }

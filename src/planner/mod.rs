@@ -14,6 +14,7 @@ pub mod undone;
 use crate::codes::QUESTDB_BEGINS_EMPTY;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Job, Plan, Planning, Severity, Stage};
@@ -201,7 +202,7 @@ fn clear_stages(builder: &mut PlanBuilder<'_>) {
     let unused = |host: &HostName| Some((host.clone(), builder.facts.host(host)?.staged.clone()));
     let unused: Vec<_> = builder.inventory.hosts.keys().filter_map(unused).collect();
     for (host, archives) in unused.into_iter().filter(|(_, archives)| !archives.is_empty()) {
-        builder.stage("archives", "Archives");
+        builder.stage("archives", choose("Archives", "安装包"));
         let mut job = builder.job("archives.clear", "archives", &host);
         for sha256 in archives {
             job.unstage(sha256);

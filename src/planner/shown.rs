@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE};
 use crate::facts::Facts;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
@@ -41,7 +42,10 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
     let step = Step {
         resource: ResourceId::new("manifest", STAGE),
         action: Action::Record { entries },
-        reason: Reason::Needed("later runs show these findings on one line".to_owned()),
+        reason: Reason::Needed(tr!(
+            "later runs show these findings on one line",
+            "以后的运行只用一行显示这些提示"
+        )),
         risk: Risk::None,
         limit: limits::QUICK,
     };
@@ -56,7 +60,7 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         steps: vec![step],
         undo: Vec::new(),
     };
-    planning.plan.stages.push(Stage { id: job.stage.clone(), title: "Findings".to_owned() });
+    planning.plan.stages.push(Stage { id: job.stage.clone(), title: tr!("Findings", "提示") });
     planning.plan.jobs.push(job);
 }
 

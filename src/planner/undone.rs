@@ -1,11 +1,11 @@
 //! Warns if an old inventory undoes the changes of another person.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use crate::facts::Facts;
 use crate::facts::history::{RunRecord, is_current, runs};
 use crate::inventory::{Inventory, InventoryChange, values};
+use crate::language::{choose, tr};
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 
@@ -41,9 +41,11 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
     }
     let has_newest =
         |name: &&_| facts.host(name).is_some_and(|host| host.history.runs.last() == runs.first().copied());
-    let host = facts.hosts.keys().find(has_newest).map_or("a host", |host| host.as_str());
-    let hint = format!(
+    let host =
+        facts.hosts.keys().find(has_newest).map_or(choose("a host", "任一主机"), |host| host.as_str());
+    let hint = tr!(
         "if this is not intended, update your file first. To see the inventory that was applied last, on {host}:\n  cat {}/inventory.yaml",
+        "如果不是有意如此，请先更新你的文件。查看最近一次应用的清单，在 {host} 上执行：\n  cat {}/inventory.yaml",
         manual::state(inventory)
     );
     undone.into_values().rev().map(|(run, changes)| finding(run, &changes).hint(&hint)).collect()
@@ -51,14 +53,15 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
 
 fn finding(run: &RunRecord, changes: &[&InventoryChange]) -> Finding {
     let listed: Vec<String> = changes.iter().take(LISTED).map(ToString::to_string).collect();
-    let mut message = format!(
+    let mut message = tr!(
         "This inventory undoes changes of {} ({}): {}",
+        "这份清单会撤销 {}（{}）所做的变更：{}",
         run.started_by,
         run.time(),
         listed.join("; ")
     );
     if changes.len() > LISTED {
-        let _ = write!(message, "; and {} more", changes.len() - LISTED);
+        message.push_str(&tr!("; and {} more", "；另有 {} 处", changes.len() - LISTED));
     }
     Finding::cluster(Severity::Warning, "inventory.undoes-changes", message + ".")
 }

@@ -9,6 +9,7 @@ use rcgen::{
 };
 
 use crate::facts::certificate::{AUTHORITY, DAY, LIFETIME};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::secret::{Fingerprint, Secret, SecretId};
 
@@ -20,7 +21,7 @@ pub(super) fn authority() -> Result<Secret<String>, String> {
         let certificate = authority_parameters().self_signed(&key)?;
         Ok(Secret::new(key.serialize_pem() + &certificate.pem()))
     });
-    created.map_err(|error| format!("cannot create the CA of etcd: {error}"))
+    created.map_err(|error| tr!("cannot create the CA of etcd: {error}", "无法创建 etcd 的 CA：{error}"))
 }
 
 /// A new key and certificate for `host`, in the layout that `facts::certificate` describes. Only with an `address` can a server use it.
@@ -31,9 +32,15 @@ pub(super) fn issue(
     address: Option<IpAddr>,
 ) -> Result<Secret<String>, String> {
     let damaged = || {
-        let hint =
-            "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which names the next step";
-        format!("the secret {} is not a key followed by a certificate. {hint}", SecretId::ETCD_CA)
+        let hint = choose(
+            "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which names the next step",
+            "请在所有 etcd 主机上移开该文件，再执行 `kuboard-ha up`，它会给出下一步",
+        );
+        tr!(
+            "the secret {} is not a key followed by a certificate. {hint}",
+            "密钥 {} 不是私钥加证书的格式。{hint}",
+            SecretId::ETCD_CA
+        )
     };
     let text = authority.reveal();
     let (authority_key, trusted) = text.split_at(text.find(CERTIFICATE).ok_or_else(damaged)?);
@@ -54,7 +61,9 @@ pub(super) fn issue(
         let own = parameters.signed_by(&key, &issuer)?.pem();
         Ok(Secret::new(format!("{AUTHORITY}{}\n{}{own}{trusted}", print.as_str(), key.serialize_pem())))
     });
-    signed.map_err(|error| format!("cannot sign the certificate of {host}: {error}"))
+    signed.map_err(|error| {
+        tr!("cannot sign the certificate of {host}: {error}", "无法为 {host} 签发证书：{error}")
+    })
 }
 
 /// Certificates name their CA by these, so a release must never change them.

@@ -10,6 +10,7 @@ use super::operations::exec::CommandHosts;
 use crate::event::Silent;
 use crate::host::fleet::Fleet;
 use crate::host::session::Session;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::exec::ExecRequest;
 use crate::resource::HostName;
@@ -59,5 +60,10 @@ async fn ask(
 async fn read(mut session: Session, script: &str) -> Result<(Session, CommandState), String> {
     let answer = session.gather(script, limits::READ).await.map_err(|error| error.message)?;
     let state = CommandState::read(&answer.text).filter(|_| answer.rc == 0);
-    Ok((session, state.ok_or_else(|| format!("its answer ended early (status {})", answer.rc))?))
+    Ok((
+        session,
+        state.ok_or_else(|| {
+            tr!("its answer ended early (status {})", "它的响应提前结束（退出码 {}）", answer.rc)
+        })?,
+    ))
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 
 use crate::inventory::encoding::{NotText, decode};
+use crate::language::choose;
 
 /// The text of a user's file, in any of the supported encodings.
 pub(crate) fn read_text(path: &Path, limit: usize) -> Result<String> {
@@ -21,7 +22,7 @@ pub(crate) fn decoded(bytes: &[u8]) -> Result<String> {
 /// What to do if the file exists, but its content cannot be used; `None` for other errors.
 pub(crate) fn hint(error: &Error) -> Option<&'static str> {
     if error.kind() == ErrorKind::FileTooLarge {
-        return Some("check that this is the right file");
+        return Some(choose("check that this is the right file", "请确认文件没有选错"));
     }
     error.get_ref()?.downcast_ref().map(NotText::hint)
 }

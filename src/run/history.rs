@@ -11,6 +11,7 @@ use crate::facts::history::{RecordedResult, RunRecord, inventory_digest};
 use crate::host::cancel::Cancel;
 use crate::host::session::{JobEnd, Lease, Session};
 use crate::inventory::changes;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{JobScript, Procedure, StepScript};
@@ -116,15 +117,20 @@ async fn write(
             match session.lease().await {
                 Ok(Lease::Leased { .. }) => {}
                 Ok(Lease::Busy(_)) => {
-                    return Some((host.clone(), "another run has locked the host".to_owned()));
+                    return Some((
+                        host.clone(),
+                        tr!("another run has locked the host", "另一次运行锁定了这台主机"),
+                    ));
                 }
                 Err(error) => return Some((host.clone(), error.message)),
             }
         }
         let error = match session.job(job, &Cancel::new(), &mut |_| {}).await {
             Ok(JobEnd::Done) => return None,
-            Ok(JobEnd::Failed { output, .. }) => output.lines().next().unwrap_or("it timed out").to_owned(),
-            Ok(_) => "the shell there stops".to_owned(),
+            Ok(JobEnd::Failed { output, .. }) => {
+                output.lines().next().unwrap_or(choose("it timed out", "已超时")).to_owned()
+            }
+            Ok(_) => tr!("the shell there stops", "那里的 shell 停止了"),
             Err(error) => error.message,
         };
         Some((host.clone(), error))

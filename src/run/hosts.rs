@@ -38,7 +38,6 @@ use crate::inventory::model::{SecretSource, Ssh};
 use crate::inventory::{Inventory, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
-use crate::planner::late::continue_frozen;
 use crate::resource::HostName;
 use crate::services::exec::command_hosts;
 use crate::shell::RUNTIME;
@@ -262,14 +261,12 @@ impl Cluster for Hosts<'_> {
     }
 
     fn plan(&self, facts: &Facts) -> Planning {
-        // `status` has limits, and shows all drift.
-        let repairs = self.target.goal.applies_inventory() && self.options.observe.is_none();
-        let first =
-            repairs.then(|| continue_frozen(self.target.inventory, facts, self.target.goal)).flatten();
-        let mut planning = first.unwrap_or_else(|| self.target.plan(facts));
-        if let Some(reviewed) = &self.reviewed {
-            reviewed.restrict(&self.target, facts, &mut planning, self.record.is_some());
-        }
+        let mut planning = match &self.reviewed {
+            Some(reviewed) => reviewed.plan(&self.target, facts, self.record.is_some()),
+            // `status` has limits, and shows all drift.
+            None if self.options.observe.is_some() => self.target.plan(facts),
+            None => self.target.plan_next(facts),
+        };
         if self.record.is_some() {
             planning.findings.extend(self.undone.iter().cloned());
             planning.findings.sort();

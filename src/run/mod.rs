@@ -29,8 +29,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Planning};
+use crate::planner::late::continue_frozen;
 use crate::planner::shown::record_findings;
 use crate::planner::undone::undone_changes;
 use crate::resource::HostName;
@@ -117,13 +119,22 @@ impl Target<'_> {
         planning.findings.sort();
         for finding in planning.findings.iter_mut().filter(|finding| finding.blocks()) {
             if self.inventory.accept.contains(&finding.code) {
-                finding.message.push_str(" This finding blocks, so `accept` cannot hide it.");
+                finding.message.push_str(choose(
+                    " This finding blocks, so `accept` cannot hide it.",
+                    "这个问题会阻止变更，所以 `accept` 不能隐藏它。",
+                ));
             }
         }
         if self.shows_findings {
             record_findings(&mut planning, facts, &self.inventory.accept);
         }
         planning
+    }
+
+    /// The plan to apply next. Frozen processes continue first, because they hide the state of their service.
+    pub(crate) fn plan_next(&self, facts: &Facts) -> Planning {
+        let first = self.goal.applies_inventory().then(|| continue_frozen(self.inventory, facts, self.goal));
+        first.flatten().unwrap_or_else(|| self.plan(facts))
     }
 
     /// Warnings about changes of other people that this inventory undoes.

@@ -185,7 +185,7 @@ impl Observation {
 
         let mut facts = read_sections(&self.requests, &all);
         if delays.unfinished.contains(FILES) {
-            facts.files.values_mut().for_each(|file| *file = Observed::Unknown(late::NO_ANSWER.to_owned()));
+            facts.files.values_mut().for_each(|file| *file = Observed::Unknown(late::NO_ANSWER.to_string()));
         }
         let host = &mut facts.capabilities.host;
         host.late.extend(delays.causes(&self.hanging_mounts));

@@ -5,6 +5,7 @@ use std::fmt;
 use super::apply::{FailedStep, LeaseError};
 use crate::facts::Facts;
 use crate::host::HostError;
+use crate::language::{choose, tr};
 use crate::plan::model::{Plan, Planning, Risk};
 use crate::plan::title::step_title;
 use crate::resource::HostName;
@@ -92,11 +93,17 @@ pub enum ReplanReason {
 impl fmt::Display for ReplanReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Disconnected { host, error } => write!(f, "{host}: connection lost: {}", error.message),
-            Self::PreconditionFailed { host, precondition } => {
-                write!(f, "{host}: precondition no longer holds: {precondition}")
+            Self::Disconnected { host, error } => {
+                f.write_str(&tr!("{host}: connection lost: {}", "{host}：连接已断开：{}", error.message))
             }
-            Self::OtherRun => f.write_str("another run has changed the hosts since they were observed"),
+            Self::PreconditionFailed { host, precondition } => f.write_str(&tr!(
+                "{host}: precondition no longer holds: {precondition}",
+                "{host}：前提条件不再成立：{precondition}"
+            )),
+            Self::OtherRun => f.write_str(choose(
+                "another run has changed the hosts since they were observed",
+                "读取状态之后，另一次运行修改了主机",
+            )),
         }
     }
 }

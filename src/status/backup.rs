@@ -8,6 +8,7 @@ use crate::facts::Facts;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::BackupFailure;
 use crate::inventory::Inventory;
+use crate::language::{Text, choose, tr};
 use crate::resource::HostName;
 use crate::services::backup::findings::future;
 use crate::services::backup::{age, members, newest_copy};
@@ -20,7 +21,7 @@ const FIRST_RETRY: u64 = 20 * 60;
 const FIRST_BACKUP: u64 = 3 * 60;
 const FIRST_AUDIT_LOG_BACKUP: u64 = 6 * 60;
 
-pub(crate) const NONE_REACHED: &str = "none that the reachable hosts know";
+pub(crate) const NONE_REACHED: Text = Text("none that the reachable hosts know", "能连接的主机上没有");
 
 /// The backups of etcd.
 #[derive(Clone, Debug, Serialize)]
@@ -91,10 +92,11 @@ pub struct FurtherBackups {
 impl FurtherBackups {
     /// `copies in s3:bucket/kuboard: the newest is 3 h old`, and since when and why new ones fail.
     pub fn summary(&self) -> String {
-        let newest = self.age.map(|seconds| format!("the newest is {} old", age(seconds)));
-        let mut text = format!("{}: {}", self.title, newest.as_deref().unwrap_or("none yet"));
+        let newest = self.age.map(|seconds| tr!("the newest is {} old", "最新的是 {}前的", age(seconds)));
+        let mut text =
+            format!("{}: {}", self.title, newest.as_deref().unwrap_or(choose("none yet", "还没有")));
         if let (Some(why), Some(seconds)) = (&self.failure, self.failing_for) {
-            let _ = write!(text, ", failing for {}: {why}", age(seconds));
+            text.push_str(&tr!(", failing for {}: {why}", "，已连续失败 {}：{why}", age(seconds)));
         } else if let Some(seconds) = self.first_due {
             let _ = write!(text, "; {}", first_due_text(seconds));
         }
@@ -110,15 +112,15 @@ impl FurtherBackups {
 
     /// Why they need attention: they fail, or two intervals have passed without a new one.
     pub fn problem(&self) -> Option<String> {
-        self.needs_attention.then(|| format!("backups need attention: {}", self.summary()))
+        self.needs_attention.then(|| tr!("backups need attention: {}", "备份需要处理：{}", self.summary()))
     }
 }
 
 /// When the first backup is taken, for [`BackupStatus::first_due`].
 pub(crate) fn first_due_text(seconds: u64) -> String {
     match seconds {
-        0 => "the first is being taken".to_owned(),
-        _ => format!("the first is due within {}", age(seconds.next_multiple_of(60))),
+        0 => tr!("the first is being taken", "正在进行首次备份"),
+        _ => tr!("the first is due within {}", "首次备份将在 {}内开始", age(seconds.next_multiple_of(60))),
     }
 }
 
@@ -190,15 +192,15 @@ fn problem(
     let has_failed = failure.is_some_and(|failure| failure.needs_attention);
     match newest {
         Some(seconds) if seconds > 2 * interval(inventory) => {
-            Some(format!("the newest backup is {} old{why}", age(seconds)))
+            Some(tr!("the newest backup is {} old{why}", "最新的备份是 {}前的{why}", age(seconds)))
         }
         _ if has_failed && (newest.is_some() || facts.has_unreachable_host()) => {
-            Some(format!("the last backup failed{why}"))
+            Some(tr!("the last backup failed{why}", "最近一次备份失败{why}"))
         }
-        None if has_failed => Some(format!("there is no backup{why}")),
+        None if has_failed => Some(tr!("there is no backup{why}", "没有备份{why}")),
         _ => future(inventory, facts)
             .first()
-            .map(|(_, name)| format!("the backup {name} has a date in the future")),
+            .map(|(_, name)| tr!("the backup {name} has a date in the future", "备份 {name} 的日期在未来")),
     }
 }
 
@@ -230,7 +232,10 @@ fn service_failure(
             Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
         }
         _ => Some(Failure {
-            text: format!("{name}: the service ended with the result {result}; see journalctl -u {unit}"),
+            text: tr!(
+                "{name}: the service ended with the result {result}; see journalctl -u {unit}",
+                "{name}：服务以 {result} 结束，见 journalctl -u {unit}"
+            ),
             seconds: recorded.map_or(0, |failure| failure.seconds),
             needs_attention: true,
         }),
@@ -242,7 +247,7 @@ fn worst(failures: impl Iterator<Item = Failure>) -> Option<Failure> {
 }
 
 fn off_site(inventory: &Inventory, facts: &Facts) -> Option<FurtherBackups> {
-    let title = format!("copies in {}", inventory.backup.copy_to.as_ref()?.rclone);
+    let title = tr!("copies in {}", "{} 中的异地备份", inventory.backup.copy_to.as_ref()?.rclone);
     let newest = newest_copy(inventory, facts);
     let failure = worst(observed(facts).filter_map(|(name, host)| {
         let BackupFailure { seconds, reason } = host.backups.copy_failure.as_ref()?;
@@ -268,7 +273,7 @@ fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
     let host =
         inventory.questdb.as_ref().and_then(|questdb| facts.host(&questdb.host)).filter(|_| newest.is_none());
     let first_due = host.and_then(|host| due(host, "kuboard-ha-audit-log", FIRST_AUDIT_LOG_BACKUP, DAY));
-    FurtherBackups { first_due, ..further("audit log".to_owned(), newest, failure, DAY) }
+    FurtherBackups { first_due, ..further(tr!("audit log", "审计日志"), newest, failure, DAY) }
 }
 
 fn further(

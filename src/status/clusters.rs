@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::facts::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::services::clusters::answers_to_replica;
 use crate::services::kuboard::has_agent;
 
@@ -61,12 +62,12 @@ pub fn clusters_status(inventory: &Inventory, facts: &Facts) -> Vec<KubernetesSt
                         status.version = Some(version.clone());
                         None
                     }
-                    ApiserverAnswer::Unauthorized => Some("it rejects the credentials".to_owned()),
+                    ApiserverAnswer::Unauthorized => Some(tr!("it rejects the credentials", "凭据被拒绝")),
                     ApiserverAnswer::Certificate(why) | ApiserverAnswer::Failure(why) => Some(why.clone()),
                 };
                 let known = status.apiservers.entry(url.clone()).or_default();
                 if known.is_none() {
-                    *known = why.map(|why| format!("{why} (from {host})"));
+                    *known = why.map(|why| tr!("{why} (from {host})", "{why}（从 {host} 访问）"));
                 }
             }
         }

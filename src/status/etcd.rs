@@ -9,6 +9,7 @@ use crate::facts::certificate::CertificateFacts;
 use crate::facts::model::Observed;
 use crate::facts::service::{EtcdFacts, Member};
 use crate::inventory::{EtcdTls, Inventory};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 pub use crate::services::etcd::ClusterState;
 use crate::services::etcd::{Assessment, MemberState, assess, tls};
@@ -156,18 +157,32 @@ fn why(state: &MemberState) -> Option<String> {
     let why = match state {
         MemberState::Healthy => return None,
         MemberState::Unhealthy { why } => why,
-        MemberState::Stopped => "it does not run",
-        MemberState::Pending => "it has never run",
-        MemberState::Wiped => "it is a member of the cluster, but its data is gone",
-        MemberState::LostRaftLog => "it restarted with an empty data directory and lost its Raft log",
-        MemberState::New => "it is not a member of the cluster yet",
-        MemberState::JoinInterrupted => "it was added to the cluster, but does not vote yet",
-        MemberState::Removed => "its data belongs to a member that was removed from the cluster",
-        MemberState::Foreign => "it has data that kuboard-ha did not create",
-        MemberState::DiskMissing => "its data disk is not mounted",
-        MemberState::DiskChanged => "its data is on another disk than before",
-        MemberState::Unreachable { .. } => "its host is unreachable",
-        MemberState::NotObserved => "its state is unknown",
+        MemberState::Stopped => choose("it does not run", "没有运行"),
+        MemberState::Pending => choose("it has never run", "从未运行过"),
+        MemberState::Wiped => {
+            choose("it is a member of the cluster, but its data is gone", "是集群的成员，但数据已丢失")
+        }
+        MemberState::LostRaftLog => choose(
+            "it restarted with an empty data directory and lost its Raft log",
+            "以空的数据目录重启，丢失了 Raft 日志",
+        ),
+        MemberState::New => choose("it is not a member of the cluster yet", "还不是集群的成员"),
+        MemberState::JoinInterrupted => {
+            choose("it was added to the cluster, but does not vote yet", "已加入集群，但还不参与投票")
+        }
+        MemberState::Removed => choose(
+            "its data belongs to a member that was removed from the cluster",
+            "数据属于已从集群中移除的成员",
+        ),
+        MemberState::Foreign => {
+            choose("it has data that kuboard-ha did not create", "有不是 kuboard-ha 创建的数据")
+        }
+        MemberState::DiskMissing => choose("its data disk is not mounted", "数据盘没有挂载"),
+        MemberState::DiskChanged => {
+            choose("its data is on another disk than before", "数据所在的磁盘与之前不同")
+        }
+        MemberState::Unreachable { .. } => choose("its host is unreachable", "主机无法连接"),
+        MemberState::NotObserved => choose("its state is unknown", "状态未知"),
     };
     Some(why.to_owned())
 }
@@ -182,7 +197,11 @@ fn health(etcd: &EtcdFacts) -> Option<bool> {
 
 fn extra(member: &Member) -> MemberStatus {
     MemberStatus {
-        name: if member.name.is_empty() { "(never started)".to_owned() } else { member.name.clone() },
+        name: if member.name.is_empty() {
+            tr!("(never started)", "（从未启动）")
+        } else {
+            member.name.clone()
+        },
         host: None,
         id: Some(member.id.clone()),
         healthy: None,
@@ -191,6 +210,6 @@ fn extra(member: &Member) -> MemberStatus {
         db_bytes: None,
         raft_index: None,
         alarms: Vec::new(),
-        why: Some("the cluster lists it, but the inventory does not".to_owned()),
+        why: Some(tr!("the cluster lists it, but the inventory does not", "集群中有这个成员，但清单中没有")),
     }
 }

@@ -23,6 +23,7 @@ use crate::codes::HOST_UNREACHABLE;
 use crate::facts::Facts;
 use crate::facts::model::HostState;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::model::{Action, Finding, Planning};
 use crate::resource::{Arch, HostName, ResourceId};
 use crate::services::{health, tls_change};
@@ -184,7 +185,7 @@ fn host_status(facts: &Facts, name: &HostName) -> HostStatus {
             reachable: false,
             os: None,
             arch: None,
-            why: Some("not observed".to_owned()),
+            why: Some(tr!("not observed", "状态未读取")),
             answered: true,
         },
     }

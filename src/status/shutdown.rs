@@ -6,6 +6,7 @@ use super::{Status, Verdict};
 use crate::facts::Facts;
 use crate::facts::operations::OperationKind;
 use crate::facts::shutdown::Shutdown;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// Who has stopped the cluster.
@@ -39,15 +40,19 @@ pub(super) fn mark(status: &mut Status, facts: &Facts) {
     let behind: Vec<&str> = facts.hosts.keys().filter(is_behind).map(HostName::as_str).collect();
     let who = shutdown.who_and_when();
     let (done, command) = match kind {
-        OperationKind::Stop => ("stopped by", "down"),
-        OperationKind::Uninstall => ("uninstalled by", "down --uninstall"),
-        _ => ("deleted by", "down --delete-data"),
+        OperationKind::Stop => (choose("stopped by", "停止"), "down"),
+        OperationKind::Uninstall => (choose("uninstalled by", "卸载"), "down --uninstall"),
+        _ => (choose("deleted by", "删除"), "down --delete-data"),
     };
     let reason = if behind.is_empty() {
-        format!("{done} {who}: `kuboard-ha up` starts it again")
+        tr!(
+            "{done} {who}: `kuboard-ha up` starts it again",
+            "已由 {who} {done}：`kuboard-ha up` 可以重新启动"
+        )
     } else {
-        format!(
+        tr!(
             "`{command}` by {who} is not finished on {}: run it again, or `kuboard-ha up`",
+            "{who} 执行的 `{command}` 在 {} 上尚未完成：请再次执行，或者执行 `kuboard-ha up`",
             behind.join(", ")
         )
     };

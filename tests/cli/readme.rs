@@ -576,7 +576,6 @@ fn troubleshooting_links_to_all_pages_of_codes() {
 fn quoted_messages_are_in_the_source() {
     let mut source = texts("src", ".rs");
     source.extend(texts("src", ".sh"));
-    source.extend(texts("src", "messages.txt"));
     let words: Vec<&str> = source.iter().flat_map(|(_, text)| text.split_whitespace()).collect();
     // A backslash at the end of a line continues a text.
     let source = words.join(" ").replace("\\ ", "");

@@ -20,6 +20,7 @@ use crate::cli::output::text::elapsed;
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
 use crate::codes::HOST_LATE;
+use crate::language::{choose, tr};
 use crate::run::operations::{BackupFile, Ending, backup};
 use crate::services::backup::NEWEST;
 use crate::services::backup::SKIPPED;
@@ -107,8 +108,11 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
 
 fn print_inventory(path: &Path, identity: Option<&Path>, console: &Console) -> Result<Exit, CliError> {
     let Some(inventory) = BackupFile::open(path, identity)?.content.inventory else {
-        let error = format!("the backup {} contains no inventory", path.display());
-        return Err(CliError::new(Exit::Inventory, error).hint("to print a new one:\n  kuboard-ha init"));
+        let error = tr!("the backup {} contains no inventory", "备份 {} 中没有清单", path.display());
+        return Err(CliError::new(Exit::Inventory, error).hint(choose(
+            "to print a new one:\n  kuboard-ha init",
+            "输出一份新的清单：\n  kuboard-ha init",
+        )));
     };
     console.result(&inventory)?;
     Ok(Exit::Ok)

@@ -15,6 +15,7 @@ use crate::cli::output::login_view::has_login;
 use crate::cli::output::text::{Tone, hosts_match};
 use crate::cli::site::{InventoryArg, Site};
 use crate::facts::Facts;
+use crate::language::choose;
 use crate::plan::model::{Finding, Planning, Severity};
 
 /// Check the inventory, then the hosts. Changes nothing
@@ -109,7 +110,7 @@ fn offline(site: Site, console: &Console) -> Result<Exit, CliError> {
     let mut planning = Planning { findings: site.advice, ..Planning::default() };
     let cluster = &site.inventory.cluster;
     if console.is_json() {
-        let message = "The hosts were not observed.";
+        let message = choose("The hosts were not observed.", "没有读取主机的状态。");
         planning.findings.push(Finding::cluster(Severity::Unknown, "hosts.not-observed", message));
         console.document_with_findings(&CheckDocument::new(cluster, &planning.findings), &site.inventory)?;
         return Ok(Exit::Ok);

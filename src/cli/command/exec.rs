@@ -130,7 +130,11 @@ async fn exec(args: &ExecArgs, global: &Global, console: &Console, start: Instan
     let unrecorded = hosts.record_result(ending.exit.code(), report.outcome.changed).await;
     feed.finish();
     for (host, why) in unrecorded {
-        let text = format!("{host}: cannot write the record of this run: {}", clean_line(&why));
+        let text = tr!(
+            "{host}: cannot write the record of this run: {}",
+            "{host}：无法写入本次运行的记录：{}",
+            clean_line(&why)
+        );
         console.say(&console.stderr_canvas().wrapped(&text));
     }
     // The command has run, so a closed output must not change the exit code.

@@ -10,6 +10,7 @@ use crate::cli::exit::Exit;
 use crate::cli::language::is_chinese;
 use crate::cli::output::console::Console;
 use crate::codes;
+use crate::language::{choose, tr};
 
 /// Explain the code of a finding or of the cause of a failure
 #[derive(Debug, Args)]
@@ -33,10 +34,13 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
         return Ok(Exit::Ok);
     };
     let Some(explanation) = all.get(code) else {
-        let unknown = CliError::new(Exit::Usage, format!("there is no code {code}"));
+        let unknown = CliError::new(Exit::Usage, tr!("there is no code {code}", "没有诊断码 {code}"));
         return Err(match codes::closest(code) {
-            Some(close) => unknown.hint(format!("did you mean {close}?")),
-            None => unknown.hint("`kuboard-ha explain` lists all codes"),
+            Some(close) => unknown.hint(tr!("did you mean {close}?", "是不是想写 {close}？")),
+            None => unknown.hint(choose(
+                "`kuboard-ha explain` lists all codes",
+                "`kuboard-ha explain` 会列出全部诊断码",
+            )),
         });
     };
     let canvas = console.canvas();

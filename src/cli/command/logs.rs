@@ -18,6 +18,7 @@ use crate::cli::site::{InventoryArg, Site};
 use crate::cli::{Global, signals};
 use crate::event::Silent;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::resource::HostName;
 use crate::run::HostOptions;
 use crate::run::logs::{self, LogRequest, LogSource, since_epoch};
@@ -73,14 +74,19 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
     let reading = async {
         let read = logs::read(site.target(), options, &request, output).await;
         // The error would show the secret.
-        read.map_err(|_| CliError::new(Exit::Unexpected, "cannot mask the secrets of the inventory"))?;
+        read.map_err(|_| {
+            CliError::new(
+                Exit::Unexpected,
+                choose("cannot mask the secrets of the inventory", "无法遮盖清单中的密钥"),
+            )
+        })?;
         std::future::pending().await
     };
     tokio::select! {
         biased;
         () = cancel.cancelled() => Ok(Exit::Interrupted),
         failed = reading => failed,
-        printed = printing => printed.map_err(|error| CliError::new(Exit::Unexpected, "cannot print the logs").because(&error))?,
+        printed = printing => printed.map_err(|error| CliError::new(Exit::Unexpected, choose("cannot print the logs", "无法输出日志")).because(&error))?,
         () = stdout_closed() => Ok(Exit::Ok),
     }
 }
@@ -97,8 +103,12 @@ fn sources(
     let selected = if services.is_empty() {
         BTreeMap::new()
     } else {
-        select(inventory, &services)
-            .map_err(|error| error.hint("for the log of the backups, use `--on backup`"))?
+        select(inventory, &services).map_err(|error| {
+            error.hint(choose(
+                "for the log of the backups, use `--on backup`",
+                "查看备份的日志请用 `--on backup`",
+            ))
+        })?
     };
     let mut sources = BTreeMap::new();
     for host in inventory.hosts.keys() {

@@ -41,6 +41,7 @@ use crate::cli::site::Site;
 use crate::event::EventSink;
 use crate::facts::Facts;
 use crate::host::fleet::ConnectLimits;
+use crate::language::choose;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits, sources};
@@ -83,9 +84,14 @@ impl Command {
     /// Runs the command.
     pub async fn run(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
         if console.is_prometheus() && !matches!(self, Self::Status(args) if args.has_metrics()) {
-            let message = "`-o prometheus` works only with `status`, without --watch and --history";
-            return Err(CliError::new(Exit::Usage, message)
-                .hint("use `-o json`, or run:\n  kuboard-ha status -o prometheus"));
+            let message = choose(
+                "`-o prometheus` works only with `status`, without --watch and --history",
+                "`-o prometheus` 只能用于 `status`，且不能带 --watch 和 --history",
+            );
+            return Err(CliError::new(Exit::Usage, message).hint(choose(
+                "use `-o json`, or run:\n  kuboard-ha status -o prometheus",
+                "改用 `-o json`，或者执行：\n  kuboard-ha status -o prometheus",
+            )));
         }
         match self {
             Self::Check(args) => check::run(args, global, console).await,
@@ -221,7 +227,7 @@ fn options(global: &Global, cancel: &Cancel, events: Arc<dyn EventSink>) -> Host
 
 /// The error for a signal before any change.
 fn interrupted() -> CliError {
-    CliError::new(Exit::Interrupted, "interrupted; nothing was changed")
+    CliError::new(Exit::Interrupted, choose("interrupted; nothing was changed", "已中断，没有任何变更"))
 }
 
 /// The exit code for unreachable hosts and findings that block, which all commands share.

@@ -16,6 +16,7 @@ use crate::cli::site::Site;
 use crate::cli::{Global, signals};
 use crate::facts::Facts;
 use crate::host::fleet::ConnectLimits;
+use crate::language::tr;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Planning};
 use crate::resource::HostName;
@@ -77,7 +78,11 @@ impl<'a> SshPlatform<'a> {
     pub fn end<T>(self, result: Result<T, OperationError>) -> Result<T, CliError> {
         self.feed.finish();
         for (host, why) in self.unrecorded {
-            let text = format!("{host}: cannot write the record of this run: {}", clean_line(&why));
+            let text = tr!(
+                "{host}: cannot write the record of this run: {}",
+                "{host}：无法写入本次运行的记录：{}",
+                clean_line(&why)
+            );
             self.console.say(&self.console.stderr_canvas().wrapped(&text));
         }
         if let (Some(path), Some(facts)) = (&self.saved.save_facts, &self.facts) {

@@ -12,6 +12,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
+use crate::language::{choose, tr};
 use crate::services::monitoring::{PROMETHEUS_HEADER, alert_rules, scrape_configuration};
 
 const WITHOUT_TARGETS: &str = "\
@@ -31,8 +32,15 @@ pub(super) fn prepare(directory: &Path, cluster: &str) -> Result<(), CliError> {
         .map_err(|error| unwritable(directory, &error))?;
     match paths(directory, cluster).iter().find(|path| path.exists() && !has_header(path)) {
         Some(path) => {
-            let message = format!("{} exists, but kuboard-ha did not write it", path.display());
-            let hint = "move it away, or choose another directory for --monitoring";
+            let message = tr!(
+                "{} exists, but kuboard-ha did not write it",
+                "{} 已存在，但不是 kuboard-ha 写入的",
+                path.display()
+            );
+            let hint = choose(
+                "move it away, or choose another directory for --monitoring",
+                "把它移走，或者为 --monitoring 另选一个目录",
+            );
             Err(CliError::new(Exit::Usage, message).hint(hint))
         }
         None => Ok(()),
@@ -48,10 +56,11 @@ fn has_header(path: &Path) -> bool {
 pub(super) fn save(directory: &Path, planned: &PlannedSite, console: &Console) -> Result<(), CliError> {
     let inventory = &planned.site.inventory;
     let texts = [scrape_configuration(inventory, &planned.facts), alert_rules(inventory, &planned.facts)];
-    let mut message = "\nFiles for Prometheus:\n".to_owned();
+    let mut message = tr!("\nFiles for Prometheus:\n", "\nPrometheus 的文件：\n");
     for (path, text) in paths(directory, &inventory.cluster).iter().zip(texts) {
         let text = text.map_err(|error| {
-            CliError::new(Exit::Unexpected, format!("cannot create {}", path.display())).because(&error)
+            CliError::new(Exit::Unexpected, tr!("cannot create {}", "无法创建 {}", path.display()))
+                .because(&error)
         })?;
         replace(directory, path, &text).map_err(|error| unwritable(directory, &error))?;
         message = format!("{message}  {}\n", clean_line(&path.to_string_lossy()));
@@ -75,7 +84,10 @@ fn replace(directory: &Path, path: &Path, text: &str) -> io::Result<()> {
 }
 
 fn unwritable(directory: &Path, error: &io::Error) -> CliError {
-    CliError::new(Exit::Usage, format!("cannot write files into the directory {}", directory.display()))
-        .because(error)
-        .hint("give --monitoring a directory that you can write to")
+    CliError::new(
+        Exit::Usage,
+        tr!("cannot write files into the directory {}", "无法在目录 {} 中写入文件", directory.display()),
+    )
+    .because(error)
+    .hint(choose("give --monitoring a directory that you can write to", "为 --monitoring 指定一个可写的目录"))
 }

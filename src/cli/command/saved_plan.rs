@@ -10,6 +10,7 @@ use crate::cli::exit::Exit;
 use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::site::{Site, word};
+use crate::language::choose;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
 
@@ -18,9 +19,12 @@ const LARGEST: usize = 16 << 20;
 pub(super) fn load(path: &Path) -> Result<SavedPlan, CliError> {
     let saved = read_text(path, LARGEST).and_then(|text| SavedPlan::parse(&text).map_err(io::Error::other));
     saved.map_err(|error| {
-        CliError::new(Exit::Usage, format!("cannot read the plan {}", path.display()))
+        CliError::new(Exit::Usage, tr!("cannot read the plan {}", "无法读取计划 {}", path.display()))
             .because(&error)
-            .hint("to save a plan:\n  kuboard-ha plan --out FILE")
+            .hint(choose(
+                "to save a plan:\n  kuboard-ha plan --out FILE",
+                "保存计划：\n  kuboard-ha plan --out FILE",
+            ))
     })
 }
 
@@ -39,20 +43,25 @@ pub(super) async fn prepare(saved: &mut SavedPlan, site: &mut Site) -> Result<()
 pub(super) fn check_target(path: &Path) -> Result<(), CliError> {
     let has_content = path.metadata().is_ok_and(|file| file.len() > 0);
     if has_content && load(path).is_err() {
-        let message = format!("{} exists and is not a saved plan", path.display());
-        return Err(CliError::new(Exit::Usage, message).hint("delete it, or choose another name for --out"));
+        let message =
+            tr!("{} exists and is not a saved plan", "{} 已存在，而且不是保存的计划", path.display());
+        return Err(CliError::new(Exit::Usage, message).hint(choose(
+            "delete it, or choose another name for --out",
+            "删除它，或者为 --out 另选一个文件名",
+        )));
     }
     Ok(())
 }
 
 pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) -> Result<(), CliError> {
     let PlannedSite { site, planning, facts } = planned;
-    let mut saved = SavedPlan::new(&site.inventory.cluster, &site.text, facts, planning);
+    let mut saved = SavedPlan::new(&site.target(), facts);
     if pulls_tag(planning) {
         saved.tag = resolve_tag(&site.target()).await;
     }
     write(path, &saved).map_err(|error| {
-        CliError::new(Exit::Usage, format!("cannot write the plan to {}", path.display())).because(&error)
+        CliError::new(Exit::Usage, tr!("cannot write the plan to {}", "无法把计划写入 {}", path.display()))
+            .because(&error)
     })?;
     if pulls_tag(planning) && saved.tag.is_none() {
         console.say(&console.stderr_canvas().wrapped(&tr!(

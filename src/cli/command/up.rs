@@ -23,6 +23,7 @@ use crate::cli::output::timings::Timings;
 use crate::cli::output::timings_view::{timings_view, trace};
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
+use crate::language::tr;
 use crate::plan::goal::{Goal, Rotation};
 use crate::resource::HostName;
 use crate::run::operations::Phase;
@@ -164,7 +165,7 @@ async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -
     if args.dry_run || args.saved.facts.is_some() {
         let mut planned = dry_run(args, site, without, global, console).await?;
         if let Some(reviewed) = &reviewed {
-            reviewed.restrict(&planned.site.target(), &planned.facts, &mut planned.planning, false);
+            planned.planning = reviewed.plan(&planned.site.target(), &planned.facts, false);
         }
         plan::print(&planned, false, console)?;
         return Ok(base_exit(&planned));
@@ -186,7 +187,7 @@ async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -
         (Some(_), None) => console.say(&timings_view(&timings.report(), console.stderr_canvas())),
         (Some(_), Some(mut file)) => {
             if let Err(error) = file.write_all(trace(&timings.report()).to_string().as_bytes()) {
-                console.say(&format!("cannot write the timings: {error}\n"));
+                console.say(&tr!("cannot write the timings: {error}\n", "无法写入耗时数据：{error}\n"));
             }
         }
     }

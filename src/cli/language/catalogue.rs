@@ -6,8 +6,6 @@
 
 /// The texts of `--help`.
 pub(super) const HELP: Catalogue = Catalogue(include_str!("help.txt"));
-/// Reasons of `status`, hints and errors.
-pub(super) const MESSAGES: Catalogue = Catalogue(include_str!("messages.txt"));
 /// The comments of `init`.
 pub(super) const COMMENTS: Catalogue = Catalogue(include_str!("comments.txt"));
 

@@ -1,4 +1,4 @@
-//! Chooses the language. New text is written in both with [`tr!`]; the help and older messages go through a [`Catalogue`].
+//! Chooses the language. Messages are written in both with [`tr!`]. The help and the comments of `init` go through a [`Catalogue`].
 
 mod catalogue;
 pub(super) mod help;
@@ -6,17 +6,14 @@ pub(super) mod help;
 mod tests;
 
 use std::ffi::OsString;
-use std::fmt::Display;
 
 use clap::{Arg, ValueEnum};
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::codes;
-use crate::event::count;
-use catalogue::{COMMENTS, Catalogue, HELP, MESSAGES};
+use catalogue::{COMMENTS, Catalogue, HELP};
 
-pub(crate) use crate::language::{is_chinese, tr};
+pub(crate) use crate::language::{counted, is_chinese, tr};
 
 const VARIABLE: &str = "KUBOARD_HA_LANG";
 
@@ -85,28 +82,12 @@ fn given(arguments: &[OsString]) -> Option<&str> {
     values.last()
 }
 
-/// `3 hosts` or `3 台主机`.
-pub(crate) fn counted(number: impl Display, english: &str, chinese: &str) -> String {
-    if is_chinese() { format!("{number} {chinese}") } else { count(number, english) }
-}
-
-/// A finished message in the language of the output. One that `messages.txt` lacks stays English.
-pub(crate) fn translated(message: &str) -> String {
-    is_chinese().then(|| MESSAGES.translate(message)).flatten().unwrap_or_else(|| message.to_owned())
-}
-
 /// The meaning of an exit code in the language of the output.
 pub(crate) fn exit_meaning(exit: Exit) -> String {
     is_chinese()
         .then(|| HELP.translate(exit.meaning()))
         .flatten()
         .unwrap_or_else(|| exit.meaning().to_owned())
-}
-
-/// The summary to print above a message with this code; `None` unless the output is Chinese and the message is not.
-pub(crate) fn summary(code: &str, message: &str) -> Option<&'static str> {
-    let is_foreign = is_chinese() && !message.contains(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
-    is_foreign.then(|| codes::chinese().get(code)).flatten().map(|page| page.summary)
 }
 
 /// An inventory of `init` with its comments in the language of the output.

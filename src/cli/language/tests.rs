@@ -117,7 +117,7 @@ fn every_pattern_has_a_translation_and_none_hides_another() {
         names
     };
     let hole = Regex::new(r"\{(\w+)…?\}").unwrap();
-    for catalogue in [HELP, MESSAGES, COMMENTS] {
+    for catalogue in [HELP, COMMENTS] {
         for (pattern, chinese) in catalogue.entries() {
             assert!(
                 !has_chinese(pattern) && (has_chinese(chinese) || chinese.contains(['、', '；', '：'])),
@@ -141,27 +141,6 @@ fn every_text_of_a_view_has_chinese() {
         }
     }
     assert!(number > 100, "{number}");
-}
-
-#[test]
-fn all_reasons_of_the_status_are_translated() {
-    let mut missing = untranslated("src/status", |path, _| !path.ends_with("metrics.rs"), &MESSAGES);
-    missing.extend(untranslated("src/plan", |path, _| path.ends_with("availability.rs"), &MESSAGES));
-    assert!(missing.is_empty(), "src/cli/language/messages.txt lacks {missing:#?}");
-}
-
-#[test]
-fn values_stay_and_inner_messages_are_translated() {
-    let reason = "etcd member etcd2 is not healthy: it does not run";
-    assert_eq!(translated(reason), reason);
-    Language::Chinese.select();
-    assert_eq!(translated(reason), "etcd 成员 etcd2 异常：没有运行");
-    assert_eq!(translated("a and b are unreachable (x (y) {why…})"), "a、b 无法连接（x (y) {why…}）");
-    assert_eq!(
-        translated("to confirm it:\n  kuboard-ha up --yes"),
-        "如需确认，执行：\n  kuboard-ha up --yes"
-    );
-    assert_eq!(translated("something new."), "something new.");
 }
 
 #[test]

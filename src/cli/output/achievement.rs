@@ -1,6 +1,6 @@
 //! What a job has achieved when it ends: `etcd 3.5.6 installed`.
 
-use crate::language::{choose, is_chinese, tr};
+use crate::language::{choose, tr};
 use crate::plan::model::{Action, ContainerChange, Job, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
 use crate::shell::TITLE;
@@ -70,12 +70,7 @@ fn by_step(step: &Step) -> String {
                 UnitChange::Enable | UnitChange::DaemonReload => tr!("{unit} configured", "已配置 {unit}"),
             }
         }
-        Action::Await(wait)
-            if !is_chinese()
-                && let Some(state) = wait.args.get(TITLE) =>
-        {
-            state.clone()
-        }
+        Action::Await(wait) if let Some(state) = wait.args.get(TITLE) => state.clone(),
         _ => tr!("done: {}", "已完成：{}", step_title(step)),
     }
 }

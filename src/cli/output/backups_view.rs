@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{counted, is_chinese, tr, translated};
+use crate::cli::language::{counted, is_chinese, tr};
 use crate::cli::output::console::Console;
 use crate::cli::output::login_view::login_view;
 use crate::cli::output::text::{Canvas, columns};
@@ -130,11 +130,11 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
         text += &tr!("`up --restore newest` takes {name}\n", "`up --restore newest` 会使用 {name}\n");
     }
     for further in status.further() {
-        let _ = writeln!(text, "{}", translated(&further.observed_summary(!facts.has_unreachable_host())));
+        let _ = writeln!(text, "{}", further.observed_summary(!facts.has_unreachable_host()));
     }
     for AuditLogBackup { name, age: seconds, bytes, rows } in audit_log {
         let (bytes, rows) = (HumanBytes(*bytes), counted(rows, "record", "条记录"));
-        let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", translated(&age(*seconds)));
+        let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", age(*seconds));
     }
     console.result(&text)?;
     for host in unreachable {
@@ -173,11 +173,7 @@ fn table(backups: &[(HostName, Backup)], future: &[&String], canvas: &Canvas) ->
         canvas.cell(None, &tr!("name", "名称"), wide)
     );
     for (_, backup) in backups {
-        let age = if future.contains(&&backup.name) {
-            tr!("future", "未来")
-        } else {
-            translated(&age(backup.age))
-        };
+        let age = if future.contains(&&backup.name) { tr!("future", "未来") } else { age(backup.age) };
         let row = [
             canvas.cell(None, &backup.name, wide),
             canvas.cell(None, &age, if is_chinese() { 8 } else { 7 }),

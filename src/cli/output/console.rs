@@ -18,6 +18,7 @@ use crate::cli::output::text::Canvas;
 use crate::cli::output::tty::Live;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::model::Planning;
 
 /// The format of results and progress.
@@ -208,7 +209,7 @@ impl Console {
 }
 
 fn unwritable(error: &dyn std::error::Error) -> CliError {
-    CliError::new(Exit::Unexpected, "cannot write the result").because(error)
+    CliError::new(Exit::Unexpected, choose("cannot write the result", "无法输出结果")).because(error)
 }
 
 /// Adds `"accepted": true` to the warnings and notes that the inventory accepts, and the options of this run to their hints.

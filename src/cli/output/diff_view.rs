@@ -7,6 +7,7 @@ use similar::{ChangeTag, TextDiff};
 use crate::cli::output::text::{Canvas, Tone, clean, names};
 use crate::facts::Facts;
 use crate::facts::model::{FileFact, FileState, Observed};
+use crate::language::choose;
 use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::{Content, HostName};
 use crate::secret::mask_variables;
@@ -47,7 +48,7 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
         _ => None,
     };
     let (before, note) = match written_before(plan, host, path, step) {
-        Some(content) => (clean(&content.masked()), " (written again)"),
+        Some(content) => (clean(&content.masked()), choose(" (written again)", "（重新写入）")),
         None => before(fact),
     };
     let before = mask_variables(&before);
@@ -55,7 +56,10 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
     let mut text = String::new();
     let diff = TextDiff::from_lines(before.as_str(), after.as_str());
     if diff.ratio() >= 1.0 {
-        text.push_str("      (same text, but another mode, owner or secret)\n");
+        text.push_str(choose(
+            "      (same text, but another mode, owner or secret)\n",
+            "      （内容相同，但权限、属主或密钥不同）\n",
+        ));
     }
     for group in diff.grouped_ops(2) {
         if let (Some(first), Some(last)) = (group.first(), group.last()) {
@@ -116,17 +120,23 @@ fn alike_masked(before: &str, after: &str) -> String {
 /// The current text and a remark.
 fn before(fact: Option<&FileFact>) -> (String, &'static str) {
     match fact {
-        None => (String::new(), " (new)"),
+        None => (String::new(), choose(" (new)", "（新文件）")),
         Some(FileFact { text: Some(text), state, .. }) => {
             let note = match state {
-                FileState::Ours { intact: false, .. } => " (changed by hand)",
+                FileState::Ours { intact: false, .. } => choose(" (changed by hand)", "（被手工修改过）"),
                 FileState::Ours { .. } => "",
-                FileState::PackageDefault => " (now the default of the package)",
-                FileState::Foreign(_) => " (now not from kuboard-ha)",
+                FileState::PackageDefault => {
+                    choose(" (now the default of the package)", "（现在是软件包的默认内容）")
+                }
+                FileState::Foreign(_) => {
+                    choose(" (now not from kuboard-ha)", "（现在的文件不是 kuboard-ha 写入的）")
+                }
             };
             (clean(text), note)
         }
-        Some(FileFact { text: None, .. }) => (String::new(), " (the current file was not read)"),
+        Some(FileFact { text: None, .. }) => {
+            (String::new(), choose(" (the current file was not read)", "（没有读取现在的文件）"))
+        }
     }
 }
 

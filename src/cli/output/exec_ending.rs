@@ -6,15 +6,16 @@ use serde::Serialize;
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{counted, tr, translated};
+use crate::cli::language::{counted, tr};
 use crate::cli::output::exec_view::{command_line, names};
 use crate::cli::output::findings_view::{findings_view, hint_label};
 use crate::cli::output::login_view::{has_login, observed_only};
 use crate::cli::output::outcome_event::{NOT_CONFIRMED, OutcomeEvent, exit};
 use crate::cli::output::outcome_view::{failed_steps, hang};
-use crate::cli::output::text::{Canvas, Tone, clean, clean_line, count, elapsed};
+use crate::cli::output::text::{Canvas, Tone, clean, clean_line, elapsed};
 use crate::cli::run_error::other_run;
 use crate::cli::site::Site;
+use crate::language::choose;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
@@ -99,7 +100,7 @@ impl<'a> ExecEnding<'a> {
             return canvas.wrapped(&tr!(
                 "{cluster}: {done} on {hosts}{rebooted} ({})",
                 "{cluster}：已在 {hosts}上{done}{rebooted}（{}）",
-                translated(&elapsed(duration))
+                elapsed(duration)
             ));
         }
         let is_shown =
@@ -109,16 +110,14 @@ impl<'a> ExecEnding<'a> {
             .filter(is_shown)
             .cloned()
             .collect();
-        let mut text = canvas.wrapped(&format!(
-            "{cluster}: {}",
-            canvas.paint(Tone::Bad, translated(&clean_line(&self.headline())))
-        ));
+        let mut text =
+            canvas.wrapped(&format!("{cluster}: {}", canvas.paint(Tone::Bad, clean_line(&self.headline()))));
         if self.has_begun() {
             for (state, hosts) in self.states() {
                 hang(
                     &mut text,
                     "  ",
-                    &clean_line(&format!("{}: {}", names(hosts).join(", "), translated(&state))),
+                    &clean_line(&format!("{}: {}", names(hosts).join(", "), state)),
                     None,
                     canvas,
                 );
@@ -126,7 +125,7 @@ impl<'a> ExecEnding<'a> {
         }
         text += &failed_steps(outcome, canvas).0;
         for hint in self.hints() {
-            hang(&mut text, &hint_label(), &translated(&clean(hint.trim())), Some(Tone::Good), canvas);
+            hang(&mut text, &hint_label(), &clean(hint.trim()), Some(Tone::Good), canvas);
         }
         let shown = findings_view(&findings, canvas);
         if has_login(&findings) { text + &shown } else { shown + &text }
@@ -146,30 +145,37 @@ impl<'a> ExecEnding<'a> {
         let is_stopped = self.request.is_rolling || !self.has_begun();
         let what = match (&self.error, outcome.result) {
             (Some(error), _) => error.error.clone(),
-            (None, RunResult::Blocked) => "blocked".to_owned(),
-            (None, RunResult::Declined) => NOT_CONFIRMED.to_owned(),
-            (None, RunResult::Interrupted) => "interrupted".to_owned(),
+            (None, RunResult::Blocked) => tr!("blocked", "被阻止"),
+            (None, RunResult::Declined) => choose(NOT_CONFIRMED, "未确认").to_owned(),
+            (None, RunResult::Interrupted) => tr!("interrupted", "已中断"),
             (None, RunResult::NotConverged) if outcome.replan_reasons.is_empty() => {
-                "stopped, because a host did not hand over its work".to_owned()
+                tr!(
+                    "stopped, because a host did not hand over its work",
+                    "已停止，因为有主机没能移交它的工作"
+                )
             }
             _ if is_stopped && !outcome.replan_reasons.is_empty() => {
-                format!("stopped ({})", outcome.replan_reasons[0])
+                tr!("stopped ({})", "已停止（{}）", outcome.replan_reasons[0])
             }
-            _ if is_stopped => "stopped".to_owned(),
-            _ => "failed".to_owned(),
+            _ if is_stopped => tr!("stopped", "已停止"),
+            _ => tr!("failed", "失败"),
         };
         if !self.has_begun() {
-            return format!("{what}; no host has run the command");
+            return tr!("{what}; no host has run the command", "{what}；没有主机执行过命令");
         }
         let done = self.hosts(CommandResult::is_done).len();
-        format!("{what}; done on {done} of {}", count(self.report.hosts.len(), "host"))
+        tr!(
+            "{what}; done on {done} of {}",
+            "{what}；{}中 {done} 台已完成",
+            counted(self.report.hosts.len(), "host", "台主机")
+        )
     }
 
     /// Each state in words with its hosts.
     fn states(&self) -> Vec<(String, Vec<&'a HostName>)> {
         let mut states: Vec<(String, Vec<&HostName>)> = Vec::new();
         for (host, result) in &self.report.hosts {
-            let state = self.why(result).unwrap_or_else(|| "done".to_owned());
+            let state = self.why(result).unwrap_or_else(|| tr!("done", "已完成"));
             match states.iter_mut().find(|(known, _)| *known == state) {
                 Some((_, hosts)) => hosts.push(host),
                 None => states.push((state, vec![host])),
@@ -182,28 +188,40 @@ impl<'a> ExecEnding<'a> {
     fn why(&self, result: &CommandResult) -> Option<String> {
         Some(match &result.end {
             _ if result.is_done() => return None,
-            CommandEnd::NotRun => "not run".to_owned(),
-            CommandEnd::Unreachable(why) => format!("not run, because it is unreachable: {why}"),
+            CommandEnd::NotRun => tr!("not run", "未执行"),
+            CommandEnd::Unreachable(why) => {
+                tr!("not run, because it is unreachable: {why}", "未执行，因为无法连接：{why}")
+            }
             CommandEnd::Exited(0) | CommandEnd::Rebooted if result.state.is_shutting_down => {
-                "the command has run, and a shutdown is pending".to_owned()
+                tr!("the command has run, and a shutdown is pending", "命令已执行，正在等待关机")
             }
             CommandEnd::Exited(0) | CommandEnd::Rebooted => {
-                "the command has run, but the services were not seen to work afterwards".to_owned()
+                tr!(
+                    "the command has run, but the services were not seen to work afterwards",
+                    "命令已执行，但之后未能确认服务正常"
+                )
             }
             CommandEnd::Exited(TIMED_OUT) => {
-                format!(
+                tr!(
                     "exit code {TIMED_OUT}, as after the time limit of {} s",
+                    "退出码 {TIMED_OUT}，与超过 {} 秒时限时相同",
                     self.request.limit.as_secs()
                 )
             }
-            CommandEnd::Exited(status) => format!("exit code {status}"),
+            CommandEnd::Exited(status) => tr!("exit code {status}", "退出码 {status}"),
             CommandEnd::Lost(why) if result.state.has_started => {
-                format!("the command has started, and the host is not back: {why}")
+                tr!(
+                    "the command has started, and the host is not back: {why}",
+                    "命令已开始执行，主机尚未恢复：{why}"
+                )
             }
             CommandEnd::Lost(why) => {
-                format!("the command may have run, and the host is unreachable now: {why}")
+                tr!(
+                    "the command may have run, and the host is unreachable now: {why}",
+                    "命令可能已执行，主机现在无法连接：{why}"
+                )
             }
-            CommandEnd::Unknown(why) => format!("the command has no exit code: {why}"),
+            CommandEnd::Unknown(why) => tr!("the command has no exit code: {why}", "命令没有退出码：{why}"),
         })
     }
 
@@ -211,22 +229,30 @@ impl<'a> ExecEnding<'a> {
         let outcome = &self.report.outcome;
         let mut hints: Vec<String> = self.error.iter().flat_map(|error| error.hints.clone()).collect();
         if outcome.result == RunResult::Declined {
-            hints.push("to confirm it, run the same command again with `--yes` before `--`".to_owned());
+            hints.push(tr!(
+                "to confirm it, run the same command again with `--yes` before `--`",
+                "如需确认，在 `--` 之前加上 `--yes`，再次执行同一条命令"
+            ));
         }
         let has_stopped = !outcome.is_success()
             || self.error.is_some()
             || !self.hosts(|result| result.is_unverified).is_empty();
         if self.request.is_rolling && has_stopped && outcome.changed > 0 {
             let up = self.site.command("up");
-            hints.push(format!(
-                "to start the services and end a drain, without repeating the command:\n  {up}"
+            hints.push(tr!(
+                "to start the services and end a drain, without repeating the command:\n  {up}",
+                "启动服务并恢复流量，但不重复执行命令：\n  {up}"
             ));
         }
         let rest = self.hosts(CommandResult::has_not_run);
         // The same command would break the other hosts too.
         let has_broken_a_host = outcome.result == RunResult::Failed && outcome.planning.is_blocked();
         if self.has_begun() && !rest.is_empty() && !has_broken_a_host {
-            hints.push(format!("for the hosts that have not run the command:\n  {}", self.command(&rest)));
+            hints.push(tr!(
+                "for the hosts that have not run the command:\n  {}",
+                "对还没有执行命令的主机：\n  {}",
+                self.command(&rest)
+            ));
         }
         hints
     }

@@ -116,8 +116,11 @@ pub(crate) fn outputs(report: &ExecReport, canvas: &Canvas) -> String {
     let mut text = String::new();
     for ((output, is_truncated), hosts) in groups {
         let lines: Vec<String> = output.lines().map(clean).collect();
-        let cut =
-            if is_truncated { format!(" (the last {} KiB)", OUTPUT_BYTES / 1024) } else { String::new() };
+        let cut = if is_truncated {
+            tr!(" (the last {} KiB)", "（最后 {} KiB）", OUTPUT_BYTES / 1024)
+        } else {
+            String::new()
+        };
         let head = canvas.paint(Tone::Strong, format!("{}{cut}:", names(&hosts).join(", ")));
         match &lines[..] {
             [line] if !canvas.terminal || columns(&head) + 1 + columns(line) <= canvas.width => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::cli::invocation::with_options;
-use crate::cli::language::{summary, tr};
+use crate::cli::language::tr;
 use crate::cli::output::login_view::{has_login, is_login, observed_only};
 use crate::cli::output::text::{Canvas, Tone, clean, columns, names, wrap};
 use crate::facts::Facts;
@@ -104,9 +104,6 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
                 *last = format!("{last} {}", canvas.paint(Tone::Dim, &code));
             }
             _ => lines.push(canvas.paint(Tone::Dim, &code)),
-        }
-        if let Some(summary) = summary(&shared.finding.code, &message) {
-            lines.splice(..0, wrap(summary, canvas.width - INDENT));
         }
         for (number, line) in lines.iter().enumerate() {
             let margin = if number == 0 { label.clone() } else { " ".repeat(INDENT) };
@@ -251,23 +248,6 @@ mod tests {
                      temporary files. [host.noexec]
         "#]]
         .assert_eq(&findings_view(&findings, &Canvas { width: 70, ..Canvas::PLAIN }));
-    }
-
-    #[test]
-    fn a_chinese_summary_stands_above_the_message() {
-        crate::cli::language::Language::Chinese.select();
-        let finding = Finding::on(
-            &HostName::new("etcd3"),
-            Severity::Blocked,
-            "port.taken",
-            "nginx listens on port 80.",
-        );
-        expect_test::expect![[r#"
-            阻止     服务所需的端口被其他进程或 NAT 规则占用。
-                     etcd3: nginx listens on port 80. [port.taken]
-                     建议：stop it
-        "#]]
-        .assert_eq(&findings_view(&[finding.hint("stop it")], &TERMINAL));
     }
 
     #[test]

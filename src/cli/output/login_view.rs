@@ -24,6 +24,15 @@ pub(crate) struct FailedLogin {
     pub hint: Option<String>,
 }
 
+impl FailedLogin {
+    /// The words of the error, without its labels `HOST:` and `ssh DESTINATION:`.
+    fn words(&self) -> impl Iterator<Item = &str> {
+        let why = self.why.strip_prefix(&format!("{}: ", self.host)).unwrap_or(&self.why);
+        let after_label = why.strip_prefix("ssh ").and_then(|rest| rest.split_once(": "));
+        after_label.map_or(why, |(_, rest)| rest).split(' ')
+    }
+}
+
 /// The findings to print. While a login must be repaired, the others would be guesses or noise.
 pub(super) fn observed_only(findings: &[Finding], facts: &Facts) -> Vec<Finding> {
     let is_blind = facts.has_no_host();
@@ -81,16 +90,17 @@ fn failed_logins(facts: &Facts) -> Vec<FailedLogin> {
 
 /// The most common cause comes last. If the screen is too small, the others lose their hints until it is repaired.
 pub(crate) fn by_cause(failed: &[FailedLogin], total: usize) -> Vec<Finding> {
-    let mut groups: BTreeMap<String, Vec<&FailedLogin>> = BTreeMap::new();
+    let mut groups: BTreeMap<Vec<&str>, Vec<&FailedLogin>> = BTreeMap::new();
     for login in failed {
-        let why = login.why.strip_prefix(&format!("{}: ", login.host)).unwrap_or(&login.why);
-        groups.entry(cause(why).to_owned()).or_default().push(login);
+        let is_own =
+            |word: &str| word.contains(login.host.as_str()) || word.contains(|c: char| c.is_ascii_digit());
+        let shared = login.words().map(|word| if is_own(word) { "" } else { word });
+        groups.entry(shared.collect()).or_default().push(login);
     }
     let mut groups = Vec::from_iter(groups);
     groups.sort_by_key(|(_, logins)| logins.len());
 
-    let mut findings: Vec<Finding> =
-        groups.iter().map(|(cause, logins)| finding(cause, logins, total)).collect();
+    let mut findings: Vec<Finding> = groups.iter().map(|(_, logins)| finding(logins, total)).collect();
     for index in 0..findings.len().saturating_sub(1) {
         let text = findings_view(&findings, &SCREEN);
         if text.lines().map(|line| columns(line).div_ceil(SCREEN.width)).sum::<usize>() > ROWS {
@@ -100,23 +110,19 @@ pub(crate) fn by_cause(failed: &[FailedLogin], total: usize) -> Vec<Finding> {
     findings
 }
 
-/// The error without the address before it, and without the fingerprint or the quoted output after it.
-fn cause(why: &str) -> &str {
-    let is_login = why.starts_with("ssh ");
-    match why.split_once(": ") {
-        Some((_, rest)) if is_login => {
-            rest.split(" SHA256:").next().unwrap_or(rest).split(" (Connection ").next().unwrap_or(rest)
-        }
-        Some((meaning, _)) if meaning.contains("sudo") && meaning.split(' ').count() > 2 => meaning,
-        _ => why,
-    }
+/// The words that the errors share. Addresses, names and fingerprints that differ become `…`.
+fn shared_cause(logins: &[&FailedLogin]) -> String {
+    let is_shared = |at: usize, word: &str| logins.iter().all(|login| login.words().nth(at) == Some(word));
+    let words = logins.iter().take(1).flat_map(|first| first.words().enumerate());
+    words.map(|(at, word)| if is_shared(at, word) { word } else { "…" }).collect::<Vec<_>>().join(" ")
 }
 
-fn finding(cause: &str, logins: &[&FailedLogin], total: usize) -> Finding {
+fn finding(logins: &[&FailedLogin], total: usize) -> Finding {
     let listed = &logins[..logins.len().min(LISTED)];
     let more = if logins.len() > LISTED { " …" } else { "" };
     let names = listed.iter().map(|login| login.host.as_str()).collect::<Vec<_>>().join(" ") + more;
-    let cause = if let [only] = logins { &only.why } else { cause }.trim_end_matches('.');
+    let cause = if let [only] = logins { only.why.clone() } else { shared_cause(logins) };
+    let cause = cause.trim_end_matches('.');
     let (number, total) = (logins.len(), counted(total, "host", "台主机"));
     let message = tr!(
         "Cannot log in to {number} of {total} ({names}): {cause}.",

@@ -19,6 +19,7 @@ use crate::cli::output::json::rfc3339;
 use crate::cli::output::login_view::{FailedLogin, by_cause};
 use crate::cli::output::text::{Tone, clean};
 use crate::host::HostErrorKind;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::run::logs::{LogEvent, LogLine, LogRequest, PATIENCE};
 
@@ -67,7 +68,10 @@ impl LogPrinter {
     pub(crate) fn print(mut self, events: Receiver<LogEvent>) -> Result<Exit, CliError> {
         match self.write_all(events) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Exit::Ok),
-            Err(error) => Err(CliError::new(Exit::Unexpected, "cannot write the logs").because(&error)),
+            Err(error) => {
+                Err(CliError::new(Exit::Unexpected, choose("cannot write the logs", "无法输出日志"))
+                    .because(&error))
+            }
             Ok(()) => Ok(self.exit),
         }
     }
@@ -86,7 +90,10 @@ impl LogPrinter {
             }
         }
         if !self.has_printed && self.exit == Exit::Ok {
-            self.note("the logs have no lines in this time. `--since` starts earlier.");
+            self.note(choose(
+                "the logs have no lines in this time. `--since` starts earlier.",
+                "这段时间内没有日志。可以用 `--since` 从更早的时间开始。",
+            ));
         }
         out.flush()?;
         let mut failed = self.failed_logins.take().unwrap_or_default();
@@ -115,7 +122,7 @@ impl LogPrinter {
         match event {
             LogEvent::Line(_) => {}
             LogEvent::Unreachable { host, error, is_awaited: true } => {
-                self.note(&format!("{host} is unreachable. Its lines follow when it is back. Cause: {error}"));
+                self.note(&tr!("{host} is unreachable. Its lines follow when it is back. Cause: {error}", "{host} 无法连接，恢复后会继续输出它的日志。原因：{error}"));
             }
             LogEvent::Unreachable { host, error, .. } if error.kind != HostErrorKind::Disconnected && let Some(failed) = &mut self.failed_logins => {
                 failed.push(FailedLogin { host: host.clone(), why: error.message.clone(), hint: error.hint.clone() });
@@ -124,19 +131,17 @@ impl LogPrinter {
             LogEvent::Unreachable { host, error, .. } => {
                 let failed = CliError::host(host, error);
                 let hints = Vec::from_iter(error.hint.clone());
-                self.fail(&CliError { error: format!("cannot read the logs of {host}"), hints, ..failed });
+                self.fail(&CliError { error: tr!("cannot read the logs of {host}", "无法读取 {host} 的日志"), hints, ..failed });
             }
-            LogEvent::Reconnected(host) => self.note(&format!("{host} is back.")),
-            LogEvent::Slow(host) => self.note(&format!(
-                "{host} sent nothing for {} s. The other hosts continue, so its lines may come out of order.",
+            LogEvent::Reconnected(host) => self.note(&tr!("{host} is back.", "{host} 已恢复。")),
+            LogEvent::Slow(host) => self.note(&tr!("{host} sent nothing for {} s. The other hosts continue, so its lines may come out of order.", "{host} 已有 {} 秒没有发送内容。其他主机继续输出，所以它的日志可能不按时间顺序出现。",
                 PATIENCE.as_secs()
             )),
-            LogEvent::DockerStopped(host) => self.note(&format!(
-                "Docker does not run on {host}, so the log of Kuboard's container is missing. `{}` starts it.",
+            LogEvent::DockerStopped(host) => self.note(&tr!("Docker does not run on {host}, so the log of Kuboard's container is missing. `{}` starts it.", "{host} 上的 Docker 没有运行，所以缺少 Kuboard 容器的日志。`{}` 可以启动它。",
                 self.up
             )),
             LogEvent::Unreadable { host, log, error } => {
-                let failed = CliError::new(Exit::ApplyFailed, format!("cannot read {log} on {host}"));
+                let failed = CliError::new(Exit::ApplyFailed, tr!("cannot read {log} on {host}", "无法读取 {host} 上的{log}"));
                 self.fail(&CliError { causes: vec![error.clone()], ..failed });
             }
         }
@@ -149,7 +154,11 @@ impl LogPrinter {
 
     fn note(&self, text: &str) {
         if !self.console.is_quiet() {
-            self.console.say(&self.console.stderr_canvas().wrapped(&format!("note: {}", clean(text))));
+            self.console.say(&self.console.stderr_canvas().wrapped(&tr!(
+                "note: {}",
+                "提示：{}",
+                clean(text)
+            )));
         }
     }
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// The port of kube-apiserver, and of Rainbond's gateway for its own nodes.
@@ -23,7 +24,11 @@ pub fn next_installer(inventory: &Inventory, facts: &Facts) -> Vec<(&'static str
         lines.extend(kubernetes(balancer, port));
     }
     if waits(RAINBOND) && !balancer.is_local() {
-        let line = format!("add to `helm install`:\n  --set Cluster.gatewayIngressIPs={}", balancer.address);
+        let line = tr!(
+            "add to `helm install`:\n  --set Cluster.gatewayIngressIPs={}",
+            "在 `helm install` 中加入：\n  --set Cluster.gatewayIngressIPs={}",
+            balancer.address
+        );
         lines.push(("Rainbond", line));
     }
     lines
@@ -38,9 +43,10 @@ fn kubernetes(balancer: &LoadBalancer, port: u16) -> Vec<(&'static str, String)>
     let address = balancer.address;
     if balancer.is_local() {
         // kubeadm writes the endpoint into the configuration of every node, so it must be a name that each node resolves itself.
-        let line = format!(
+        let line = tr!(
             "add to `kubeadm init`:\n  --control-plane-endpoint=apiserver:{port}\nand to /etc/hosts of each worker:\n  {address} \
-             apiserver\nOn control-plane hosts, write their own address instead of {address}."
+             apiserver\nOn control-plane hosts, write their own address instead of {address}.",
+            "在 `kubeadm init` 中加入：\n  --control-plane-endpoint=apiserver:{port}\n并在每个 worker 的 /etc/hosts 中加入：\n  {address} apiserver\n控制平面主机上请写自己的地址，不要写 {address}。"
         );
         return vec![("kubeadm", line)];
     }
@@ -49,14 +55,33 @@ fn kubernetes(balancer: &LoadBalancer, port: u16) -> Vec<(&'static str, String)>
     let key_of_kubespray = format!("loadbalancer_apiserver: {{ address: {address}, port: {port} }}");
     let option_of_kubeadm = format!("--control-plane-endpoint={}", SocketAddr::new(address, port));
     vec![
-        ("KubeKey", format!("write into `spec`, without `internalLoadbalancer`:\n  {key_of_kubekey}")),
         (
-            "kubespray",
-            format!(
-                "write into group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):\n  {key_of_kubespray}"
+            "KubeKey",
+            tr!(
+                "write into `spec`, without `internalLoadbalancer`:\n  {key_of_kubekey}",
+                "写入 `spec`，并去掉 `internalLoadbalancer`：\n  {key_of_kubekey}"
             ),
         ),
-        ("RKE", format!("write into cluster.yml:\n  authentication: {{ sans: [\"{address}\"] }}")),
-        ("kubeadm", format!("add to `kubeadm init`:\n  {option_of_kubeadm}")),
+        (
+            "kubespray",
+            tr!(
+                "write into group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):\n  {key_of_kubespray}",
+                "写入 group_vars/all/all.yml（KubeSphere 2.1 为 conf/common.yaml）：\n  {key_of_kubespray}"
+            ),
+        ),
+        (
+            "RKE",
+            tr!(
+                "write into cluster.yml:\n  authentication: {{ sans: [\"{address}\"] }}",
+                "写入 cluster.yml：\n  authentication: {{ sans: [\"{address}\"] }}"
+            ),
+        ),
+        (
+            "kubeadm",
+            tr!(
+                "add to `kubeadm init`:\n  {option_of_kubeadm}",
+                "在 `kubeadm init` 中加入：\n  {option_of_kubeadm}"
+            ),
+        ),
     ]
 }

@@ -9,6 +9,7 @@ use crate::cli::exit::Exit;
 use crate::cli::invocation::with_options;
 use crate::cli::site::Site;
 use crate::event::Cause;
+use crate::language::tr;
 use crate::plan::goal::Goal;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
@@ -147,21 +148,33 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
     hints.extend(after_bad_image(site, outcome).into_iter().flatten());
     if outcome.result == RunResult::NotConverged {
         hints.push(if lost_connection(outcome) {
-            format!("when the connections are stable, run `{}` again", site.command("up"))
+            tr!(
+                "when the connections are stable, run `{}` again",
+                "连接稳定后，再次执行 `{}`",
+                site.command("up")
+            )
         } else if outcome.replan_reasons.is_empty() && outcome.planning.plan.only_waits() {
-            format!(
+            tr!(
                 "the hosts answer late at times; check their load, then run `{}` again",
+                "主机有时响应迟缓；请检查它们的负载，再次执行 `{}`",
                 site.command("up")
             )
         } else {
-            format!("check whether something else changes these hosts:\n  {}", site.command("plan"))
+            tr!(
+                "check whether something else changes these hosts:\n  {}",
+                "检查是否有其他程序在修改这些主机：\n  {}",
+                site.command("plan")
+            )
         });
     }
     if outcome.result == RunResult::Declined && !losses(&outcome.planning.plan).is_empty() {
         hints.push(if site.goal == Goal::Converge {
-            format!("to confirm it:\n  {} --yes", site.command("up"))
+            tr!("to confirm it:\n  {} --yes", "如需确认，执行：\n  {} --yes", site.command("up"))
         } else {
-            "to confirm it, run the same command again with `--yes`".to_owned()
+            tr!(
+                "to confirm it, run the same command again with `--yes`",
+                "如需确认，加上 `--yes` 再次执行同一条命令"
+            )
         });
     }
     hints.iter().map(|hint| with_options(hint)).collect()
@@ -173,13 +186,14 @@ fn after_bad_image(site: &Site, outcome: &Outcome) -> Option<[String; 2]> {
     let rollback = Rollback::after(&site.inventory, &outcome.facts, &failed)?;
 
     let serving = if rollback.serving.is_empty() {
-        "no other replica works, so users cannot log in".to_owned()
+        tr!("no other replica works, so users cannot log in", "没有其他可用的副本，用户无法登录")
     } else {
-        format!("Kuboard still serves users on {}", rollback.serving.join(", "))
+        tr!("Kuboard still serves users on {}", "{} 上的 Kuboard 仍在提供服务", rollback.serving.join(", "))
     };
     let up = site.command("up");
-    let way_back = format!(
+    let way_back = tr!(
         "to roll back, put this into the section `kuboard`, with its archive if it had one, and run `{up}`:\n  image: {}",
+        "如需回滚，把下面这一行（以及它原来的镜像文件）写回清单的 `kuboard` 一节，再执行 `{up}`：\n  image: {}",
         rollback.image
     );
     Some([serving, way_back])

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::cli::invocation::with_options;
-use crate::cli::language::{counted, summary, tr, translated};
+use crate::cli::language::{counted, tr};
 use crate::cli::output::down_view::{consequence, down_view};
 use crate::cli::output::findings_view::{findings_view, hint_label};
 use crate::cli::output::login_view::{has_login, observed_only};
@@ -33,7 +33,6 @@ const REMAINING_STEPS: usize = 10;
 /// The summary, ending with a line end. `duration` is the time of the whole run, such as `41 s`.
 pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> String {
     let cluster = canvas.paint(Tone::Strong, &site.inventory.cluster);
-    let duration = &translated(duration);
     let changes = match outcome.changed {
         0 => tr!("nothing was changed", "没有任何变更"),
         1 => tr!("1 change was made", "已执行 1 项变更"),
@@ -96,7 +95,7 @@ pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Can
         }
         RunResult::Interrupted => {
             let interrupted = canvas.paint(Tone::Warn, tr!("interrupted", "已中断"));
-            let next = translated(&site.continues(outcome));
+            let next = site.continues(outcome);
             canvas.wrapped(&tr!(
                 "{cluster}: {interrupted}; {changes}, no step is half done\n{next}",
                 "{cluster}：{interrupted}；{changes}，没有执行到一半的步骤\n{next}"
@@ -136,7 +135,7 @@ pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Can
 fn failures(site: &Site, outcome: &Outcome, canvas: &Canvas) -> String {
     let (mut text, printed) = failed_steps(outcome, canvas);
     text += &hint_lines(site, outcome, &printed, canvas);
-    let next = translated(&site.continues(outcome));
+    let next = site.continues(outcome);
     let ending = match outcome.failed.first().filter(|_| !outcome.failed.iter().any(has_cause)) {
         Some(failure) => tr!(
             "no cause was found. To read the logs:\n  {} --on {}\nafter a repair, {next}",
@@ -173,8 +172,6 @@ pub(super) fn failed_steps<'o>(outcome: &'o Outcome, canvas: &Canvas) -> (String
         }
         let Some(cause) = &failure.cause else { continue };
         let message = format!("{} [{}]", clean_line(&cause.message), cause.code);
-        let message = summary(&cause.code, &message)
-            .map_or_else(|| message.clone(), |summary| format!("{summary}\n{message}"));
         hang(&mut text, &tr!("    cause: ", "    原因："), &message, None, canvas);
         if is_origin && !printed.contains(&cause.hint.as_str()) {
             hang(
@@ -205,7 +202,7 @@ fn hint_lines(site: &Site, outcome: &Outcome, printed: &[&str], canvas: &Canvas)
         .iter()
         .filter(|hint| printed.iter().all(|earlier| with_options(earlier) != **hint))
     {
-        hang(&mut text, &hint_label(), &translated(&clean(hint.trim())), Some(Tone::Good), canvas);
+        hang(&mut text, &hint_label(), &clean(hint.trim()), Some(Tone::Good), canvas);
     }
     text
 }
@@ -291,7 +288,7 @@ fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
         row(&tr!("sign in", "登录"), &sign_in(site, &facts.without));
     }
     for (installer, line) in &installers {
-        row(installer, &translated(line));
+        row(installer, &line);
     }
     if let Some(backup) = site.goal.restore().and_then(|request| undo(&site.inventory, facts, &request.id)) {
         let command = format!("{} --restore {}", site.command("up"), backup.name);

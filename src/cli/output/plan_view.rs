@@ -6,7 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use crate::cli::language::{counted, is_chinese, tr, translated};
+use crate::cli::language::{counted, is_chinese, tr};
 use crate::cli::output::diff_view::diff_view;
 use crate::cli::output::findings_view::{Notices, long_hints};
 use crate::cli::output::login_view::has_login;
@@ -50,7 +50,7 @@ impl PlanView<'_> {
         for stage in &plan.stages {
             let jobs: Vec<&Job> = plan.jobs.iter().filter(|job| job.stage == stage.id).collect();
             if !jobs.is_empty() {
-                let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, translated(&stage.title)));
+                let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, &stage.title));
                 self.stage(&mut text, &jobs, canvas);
             }
         }

@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 
 use indicatif::HumanBytes;
 
-use crate::cli::language::{counted, tr, translated};
+use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::login_view::is_login;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
@@ -377,7 +377,7 @@ fn healthy_of(healthy: usize, all: &str) -> String {
 
 /// A reason from the status on one line, in the language of the output.
 fn explained(reason: &str) -> String {
-    translated(&clean_line(reason))
+    clean_line(reason)
 }
 
 fn encryption(tls: &EtcdTlsStatus) -> String {

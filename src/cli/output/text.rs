@@ -167,7 +167,7 @@ pub fn new_evidence<'a>(error: &str, evidence: &'a [String]) -> &'a [String] {
 /// Why a step failed: its cause if it is known, otherwise the evidence. The report at the end of the run has both.
 pub fn short_reason(error: &str, evidence: &[String], cause: Option<&Cause>) -> Vec<String> {
     match cause {
-        Some(cause) => vec![format!("cause: {} [{}]", cause.message, cause.code)],
+        Some(cause) => vec![tr!("cause: {} [{}]", "原因：{} [{}]", cause.message, cause.code)],
         None => new_evidence(error, evidence).to_vec(),
     }
 }
@@ -176,9 +176,9 @@ pub fn short_reason(error: &str, evidence: &[String], cause: Option<&Cause>) -> 
 pub fn elapsed(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match seconds {
-        0..10 => format!("{:.1} s", duration.as_secs_f64()),
-        10..60 => format!("{seconds} s"),
-        _ => format!("{} min {:02} s", seconds / 60, seconds % 60),
+        0..10 => tr!("{:.1} s", "{:.1} 秒", duration.as_secs_f64()),
+        10..60 => tr!("{seconds} s", "{seconds} 秒"),
+        _ => tr!("{} min {:02} s", "{} 分 {:02} 秒", seconds / 60, seconds % 60),
     }
 }
 

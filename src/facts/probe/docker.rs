@@ -9,13 +9,14 @@ use serde_json::Value;
 use crate::catalog::{image_repository, original_image};
 use crate::facts::model::{ContainerFact, Docker, Observed, PublishedPort};
 use crate::inventory::sources::CN_IMAGE;
+use crate::language::tr;
 use crate::resource::Sha256Digest;
 
 /// Parses the output of `read_docker`. Empty output means that it timed out, `silent` or status 000 that one
 /// call did. What that call would have listed is then unknown, not absent.
 pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     if is_silent(lines) {
-        return Observed::Unknown("docker did not answer in time".to_owned());
+        return Observed::Unknown(tr!("docker did not answer in time", "docker 没有及时响应"));
     }
     if lines[0] == "absent" {
         return Observed::Known(None);
@@ -25,7 +26,7 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     for line in &lines[1..] {
         if let Some(url) = line.strip_prefix("url ").and_then(|url| url.strip_suffix(" 200")) {
             let Ok(value) = serde_json::from_str(answer) else {
-                return Observed::Unknown("the answer of docker is incomplete".to_owned());
+                return Observed::Unknown(tr!("the answer of docker is incomplete", "docker 的响应不完整"));
             };
             engine(url, &value, &mut docker);
         } else if let Some(version) = line.strip_prefix("Server: Docker/") {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{DirectoryFact, FileFact, FileState, InstallFact, Observed};
+use crate::language::{choose, tr};
 use crate::resource::{ContentKey, Sha256Digest};
 use crate::secret::{Fingerprint, SecretId};
 
@@ -74,7 +75,7 @@ pub fn files<'p>(
                 let state = FileState::Foreign(Sha256Digest::of(entry.target.as_bytes()));
                 Ok(FileFact { state, mode: 0o777, owner: String::new(), text: None })
             }
-            _ => Err("it is neither a file nor a link".to_owned()),
+            _ => Err(tr!("it is neither a file nor a link", "它既不是文件也不是链接")),
         };
         match fact {
             Ok(fact) if defaults.contains(&path.as_str()) => {
@@ -89,14 +90,16 @@ pub fn files<'p>(
 }
 
 fn file(mode: &str, owner: &str, sum: &str, recorded: Option<&String>) -> Result<FileFact, String> {
-    let digest = Sha256Digest::parse(sum).ok_or("its content could not be read")?;
+    let digest =
+        Sha256Digest::parse(sum).ok_or(choose("its content could not be read", "无法读取它的内容"))?;
     let state = match recorded.and_then(|value| value.split_once(' ')) {
         Some((key, expected)) => {
             FileState::Ours { recorded: ContentKey::observed(key), intact: expected == digest.as_str() }
         }
         None => FileState::Foreign(digest),
     };
-    let mode = u32::from_str_radix(mode, 8).map_err(|_| "its mode could not be read")?;
+    let mode =
+        u32::from_str_radix(mode, 8).map_err(|_| choose("its mode could not be read", "无法读取它的权限"))?;
     Ok(FileFact { state, mode, owner: owner.to_owned(), text: None })
 }
 

@@ -1,5 +1,6 @@
 //! Raw HTTP answers as `http_ask` in `shell/steps.sh` prints them, and the JSON in them.
 
+use crate::language::tr;
 use serde_json::Value;
 
 /// The result of a request.
@@ -59,14 +60,18 @@ impl HttpAnswer<'_> {
     pub fn json(&self, port: &str) -> Result<Option<Value>, String> {
         match self {
             Self::Refused => Ok(None),
-            Self::Silent => Err(format!("{port} did not answer in time")),
-            Self::Given { code: 200, body, .. } => {
-                serde_json::from_str(body).map(Some).map_err(|_| format!("{port} did not return JSON"))
-            }
+            Self::Silent => Err(tr!("{port} did not answer in time", "{port}没有及时响应")),
+            Self::Given { code: 200, body, .. } => serde_json::from_str(body)
+                .map(Some)
+                .map_err(|_| tr!("{port} did not return JSON", "{port}没有返回 JSON")),
             Self::Given { code, body, .. } => {
                 let value: Value = serde_json::from_str(body).unwrap_or_default();
                 let message = text(&value["message"]);
-                Err(if message.is_empty() { format!("{port} answered with status {code}") } else { message })
+                Err(if message.is_empty() {
+                    tr!("{port} answered with status {code}", "{port}返回了状态码 {code}")
+                } else {
+                    message
+                })
             }
         }
     }

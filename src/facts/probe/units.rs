@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::facts::model::{Active, HostFacts, Observed, UnitState};
 use crate::facts::probe::system::BootClock;
+use crate::language::tr;
 use crate::resource::ContentKey;
 
 /// What shows which configuration a process runs with.
@@ -114,7 +115,10 @@ fn running(
     }
     let files = configured.files.get(unit).map(Vec::as_slice).unwrap_or_default();
     let Some(started) = started else {
-        return Observed::Unknown("systemd did not report its start time".to_owned());
+        return Observed::Unknown(tr!(
+            "systemd did not report its start time",
+            "systemd 没有报告它的启动时间"
+        ));
     };
     let started = configured.clock.now - (configured.clock.uptime - started / 1e6);
     let before_start = |file: &String| configured.changed.get(file).is_none_or(|at| at + 1.0 < started);

@@ -2,6 +2,7 @@
 
 use super::{ClockSample, END, Frame, Session};
 use crate::host::HostError;
+use crate::language::choose;
 
 impl Session {
     /// The host's clock compared with this machine's. Call it right after opening, because a delay makes it less exact.
@@ -23,7 +24,7 @@ impl Session {
     /// The script's next line, of at most 64 KiB; `None` after its end. The script waits while nobody calls this.
     pub(crate) async fn streamed_line(&mut self) -> Result<Option<String>, HostError> {
         match self.frames.line().await? {
-            None => Err(self.disconnected("the connection ended")),
+            None => Err(self.disconnected(choose("the connection ended", "连接已断开"))),
             Some(line) if line == END.trim() => Ok(None),
             Some(line) => match line.strip_prefix("fatal ") {
                 Some(why) => Err(self.fatal(why)),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::host::pace::Paces;
 use crate::host::{HostError, HostErrorKind};
+use crate::language::tr;
 use crate::limits::Pace;
 use crate::resource::HostName;
 
@@ -36,7 +37,10 @@ impl Timer {
 }
 
 fn timed_out(limit: Duration) -> HostError {
-    let message =
-        format!("no answer within {} s; the command may still be running on the host", limit.as_secs());
+    let message = tr!(
+        "no answer within {} s; the command may still be running on the host",
+        "{} 秒内没有响应；命令可能仍在主机上运行",
+        limit.as_secs()
+    );
     HostError::new(HostErrorKind::Disconnected, message)
 }

@@ -87,7 +87,7 @@ impl Bastions {
             Some((_, Err(error))) => Err(error.clone()),
             None => Err(HostError::new(
                 HostErrorKind::Local,
-                format!("bastion {last}: no connection was attempted"),
+                tr!("bastion {last}: no connection was attempted", "堡垒机 {last}：没有尝试连接"),
             )),
         }
     }

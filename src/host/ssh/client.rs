@@ -1,5 +1,6 @@
 //! What the hosts of a run share on this machine.
 
+use crate::language::tr;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -70,7 +71,7 @@ async fn read_configuration(arguments: &[OsString]) -> Result<String, String> {
     ssh.arg("-G").args(arguments).stdin(Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(CONFIGURATION_LIMIT, ssh.output())
         .await
-        .map_err(|_| format!("no answer within {} s", CONFIGURATION_LIMIT.as_secs()))?
+        .map_err(|_| tr!("no answer within {} s", "{} 秒内没有响应", CONFIGURATION_LIMIT.as_secs()))?
         .map_err(|error| error.to_string())?;
     if output.status.success() {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())

@@ -173,8 +173,9 @@ impl Login<'_> {
         secret: Option<(&str, &[String], &Password)>,
     ) -> Result<Connection, FailedLogin> {
         let no_socket = |error: std::io::Error| {
-            let what = format!(
-                "cannot create a control socket in $XDG_RUNTIME_DIR or /tmp on this machine: {error}"
+            let what = tr!(
+                "cannot create a control socket in $XDG_RUNTIME_DIR or /tmp on this machine: {error}",
+                "无法在本机的 $XDG_RUNTIME_DIR 或 /tmp 中创建控制套接字：{error}"
             );
             FailedLogin { cause: Some(LoginFailure::local(what)), log: String::new() }
         };

@@ -30,6 +30,7 @@ use self::master::{Connection, EarlierLogins, Login};
 use self::persistent::REUSE_LIMIT;
 use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
 use crate::inventory::model;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 
@@ -157,7 +158,7 @@ impl Transport for SshTransport {
                     Ok(Ok(process)) => return Ok(process),
                     Ok(Err(error)) => (error, false),
                     Err(_) => {
-                        let why = format!("no answer within {} s", limit.as_secs());
+                        let why = tr!("no answer within {} s", "{} 秒内没有响应", limit.as_secs());
                         (not_started(HostErrorKind::Unreachable, &why), true)
                     }
                 };
@@ -184,7 +185,7 @@ impl Transport for SshTransport {
 }
 
 fn not_started(kind: HostErrorKind, why: &str) -> HostError {
-    HostError::new(kind, format!("cannot start a command: {why}"))
+    HostError::new(kind, tr!("cannot start a command: {why}", "无法启动命令：{why}"))
 }
 
 async fn start(connection: &Arc<Connection>, cmd: &Cmd) -> Result<Process, HostError> {

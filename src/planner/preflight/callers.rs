@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
@@ -25,15 +26,19 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         let hosts = service.hosts(inventory).iter().filter_map(|host| facts.host(host));
         let consequence =
             if hosts.clone().all(|observed| service.is_enforced(observed) || filter::is_wanted(observed)) {
-                "`kuboard-ha up` will refuse its connections"
+                choose("`kuboard-ha up` will refuse its connections", "`kuboard-ha up` 将拒绝它的连接")
             } else {
-                "systemd cannot refuse its connections on every host"
+                choose(
+                    "systemd cannot refuse its connections on every host",
+                    "systemd 无法在每台主机上都拒绝它的连接",
+                )
             };
         for (ip, hosts) in connected {
-            let place = format!("{} on {}", service.title(), Vec::from_iter(hosts).join(", "));
+            let place = tr!("{} on {}", "{1} 上的 {0}", service.title(), Vec::from_iter(hosts).join(", "));
             let name = name(inventory, facts, ip);
-            let message = format!(
-                "{name} is connected to {place}, but the inventory does not list it as a client. {consequence}."
+            let message = tr!(
+                "{name} is connected to {place}, but the inventory does not list it as a client. {consequence}.",
+                "{name} 已连接到 {place}，但清单没有把它列为客户端。{consequence}。"
             );
             findings.push(
                 Finding::cluster(Severity::Warning, "host.unknown-caller", message).hint(hint(service, ip)),
@@ -49,15 +54,23 @@ fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Fi
         .map(|(service, client)| (Some(service), client.from, client.who.as_str()));
     let forwarded =
         facts.host(host).map(|observed| forward::strangers(inventory, observed)).unwrap_or_default();
-    let forwarded = forwarded.into_iter().map(|(service, ip)| (service, ip, "through a forwarded port"));
+    let forwarded = forwarded
+        .into_iter()
+        .map(|(service, ip)| (service, ip, choose("through a forwarded port", "经由转发的端口")));
 
     let finding = |(service, ip, who): (Option<Service>, IpAddr, &str)| {
-        let title = service.map_or("the metrics", Service::title);
-        let message = format!(
-            "{ip} ({who}) is connected to {title}, but the inventory does not list it as a client. `kuboard-ha up` will refuse its connections."
+        let title = service.map_or(choose("the metrics", "监控指标"), Service::title);
+        let message = tr!(
+            "{ip} ({who}) is connected to {title}, but the inventory does not list it as a client. `kuboard-ha up` will refuse its connections.",
+            "{ip}（{who}）已连接到 {title}，但清单没有把它列为客户端。`kuboard-ha up` 将拒绝它的连接。"
         );
         let hint = service.map_or_else(
-            || "if it needs them, add it to monitoring.from".to_owned(),
+            || {
+                tr!(
+                    "if it needs them, add it to monitoring.from",
+                    "如果它需要这些指标，把它加入 monitoring.from"
+                )
+            },
             |service| hint(service, ip),
         );
         Finding::on(host, Severity::Warning, "host.unknown-caller", message).hint(hint)
@@ -76,7 +89,8 @@ fn name(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> String {
 fn hint(service: Service, ip: IpAddr) -> String {
     let (title, section) = (service.title(), service.section());
     let ip = if ip.is_loopback() { "127.0.0.0/8".to_owned() } else { ip.to_string() };
-    format!(
-        "if it needs {title}, add it to the inventory before you run `kuboard-ha up`:\n  {section}: {{ clients: [{ip}] }}"
+    tr!(
+        "if it needs {title}, add it to the inventory before you run `kuboard-ha up`:\n  {section}: {{ clients: [{ip}] }}",
+        "如果它需要 {title}，请在执行 `kuboard-ha up` 之前把它加入清单：\n  {section}: {{ clients: [{ip}] }}"
     )
 }

@@ -4,6 +4,7 @@
 use crate::diagnosis::clock::{self, HARMFUL_MS};
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
@@ -28,7 +29,10 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         // On hosts that already serve, a wrong clock must not block other repairs.
         let fresh = facts.host(host).is_some_and(|observed| observed.manifest.is_empty());
         let severity = if skew.abs() > HARMFUL_MS && fresh { Severity::Blocked } else { Severity::Warning };
-        let effect = "another replica may reject logins, and etcd logs warnings";
+        let effect = choose(
+            "another replica may reject logins, and etcd logs warnings",
+            "其他副本可能拒绝登录，etcd 也会记录警告",
+        );
         findings.push(Finding::of(Some(host), severity, clock::skewed(skew, effect)));
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::facts::model::{FileFact, FileState, HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
@@ -29,12 +30,16 @@ pub(super) fn find(
         if state.fragment.is_empty() || state.fragment == format!("/etc/systemd/system/{unit}") {
             continue;
         }
-        let message = format!(
+        let message = tr!(
             "{} already exists ({}). Two installations would use the same ports and data.",
-            unit, state.fragment
+            "{} 已存在（{}）。两套安装会使用相同的端口和数据。",
+            unit,
+            state.fragment
         );
-        let hint =
-            format!("if it is not needed, stop it and remove its package:\n  systemctl disable --now {unit}");
+        let hint = tr!(
+            "if it is not needed, stop it and remove its package:\n  systemctl disable --now {unit}",
+            "如果不再需要，停止它并删除它的软件包：\n  systemctl disable --now {unit}"
+        );
         findings.push(Finding::on(host, Severity::Blocked, "unit.foreign", message).hint(hint));
     }
     findings.extend(other_cluster(inventory, host, observed));
@@ -55,19 +60,23 @@ pub(crate) fn other_cluster(inventory: &Inventory, host: &HostName, observed: &H
         .map(|(_, profile)| profile.title)
         .collect();
     if titles.is_empty() {
-        let message =
-            format!("This host also belongs to another cluster, {names}. Their roles do not conflict.");
+        let message = tr!(
+            "This host also belongs to another cluster, {names}. Their roles do not conflict.",
+            "这台主机还属于另一个集群 {names}。两者的角色不冲突。"
+        );
         return Some(Finding::on(host, Severity::Note, OTHER_CLUSTER, message));
     }
 
-    let message = format!(
+    let message = tr!(
         "This host already runs {} for another cluster, {names} (/var/lib/kuboard-ha/{first}). A host can have a role in only one \
          cluster.",
+        "这台主机已为另一个集群 {names}（/var/lib/kuboard-ha/{first}）运行 {}。一台主机的同一角色只能属于一个集群。",
         titles.join(", ")
     );
-    let hint = format!(
+    let hint = tr!(
         "if you mean that cluster, {}\nelse choose another host. If {first} no longer exists, on {host}:\n  \
          mv /var/lib/kuboard-ha/{first} /root/kuboard-ha.{first}\nthen run `kuboard-ha up`, which reports what else is in the way",
+        "如果你指的就是那个集群，{}\n否则请另选主机。如果 {first} 已不存在，在 {host} 上执行：\n  mv /var/lib/kuboard-ha/{first} /root/kuboard-ha.{first}\n再执行 `kuboard-ha up`，它会报告其他冲突",
         WayOut::set("cluster", first)
     );
     Some(Finding::on(host, Severity::Blocked, OTHER_CLUSTER, message).hint(hint))

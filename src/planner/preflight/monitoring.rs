@@ -1,9 +1,10 @@
 //! What keeps Prometheus from reading the metrics of a host.
 
-use crate::diagnosis::port::{UNKNOWN_PROCESS, taken};
+use crate::diagnosis::port::{taken, unknown_process};
 use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::model::Firewall;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::profile::overlap;
 use crate::resource::HostName;
@@ -30,25 +31,36 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
     };
     let mut listeners = observed.listeners.iter().filter(|listener| !is_proxy(listener));
     let other = listeners.find(|listener| listener.port == port && overlap(listener.ip, address))?;
-    let process = other.process.as_deref().unwrap_or(UNKNOWN_PROCESS);
-    Some(Finding::of(Some(host), Severity::Blocked, taken(port, &other.ip.to_string(), process, PROXY)))
+    let process = other.process.as_deref().unwrap_or(unknown_process());
+    Some(Finding::of(Some(host), Severity::Blocked, taken(port, &other.ip.to_string(), process, PROXY.get())))
 }
 
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.
 fn firewall(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: u16) -> Option<Finding> {
     let firewall = observed.system.firewall.as_deref().filter(|_| inventory.firewall == Firewall::Check)?;
     let sources = inventory.scrapers(host).into_iter().collect();
-    let message = format!("{firewall} is active on this host and may block port {port} for monitoring.from.");
+    let message = tr!(
+        "{firewall} is active on this host and may block port {port} for monitoring.from.",
+        "这台主机启用了 {firewall}，它可能阻止 monitoring.from 访问端口 {port}。"
+    );
     let commands = allow_port(observed, port, sources).join("\n  ");
-    let hint = format!("if Prometheus cannot connect, run on {host}:\n  {commands}");
+    let hint = tr!(
+        "if Prometheus cannot connect, run on {host}:\n  {commands}",
+        "如果 Prometheus 无法连接，在 {host} 上执行：\n  {commands}"
+    );
     Some(Finding::on(host, Severity::Note, "monitoring.firewall", message).hint(hint))
 }
 
 fn missing_exporter(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
     let is_balancer = inventory.monitored_services(host).contains(&Service::LoadBalancer);
-    let message =
-        "HAProxy on this host has no Prometheus exporter, so the load balancer publishes no metrics here.";
-    let hint = "install HAProxy 2.0 or later with the exporter, or watch the replicas with:\n  kuboard-ha status -o prometheus";
+    let message = choose(
+        "HAProxy on this host has no Prometheus exporter, so the load balancer publishes no metrics here.",
+        "这台主机的 HAProxy 没有 Prometheus exporter，所以负载均衡在这里不发布指标。",
+    );
+    let hint = choose(
+        "install HAProxy 2.0 or later with the exporter, or watch the replicas with:\n  kuboard-ha status -o prometheus",
+        "安装带 exporter 的 HAProxy 2.0 或更高版本，或者用这条命令监控副本：\n  kuboard-ha status -o prometheus",
+    );
     (is_balancer && observed.lacks_haproxy_exporter())
         .then(|| Finding::on(host, Severity::Warning, "monitoring.no-exporter", message).hint(hint))
 }

@@ -4,7 +4,7 @@
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::{HostName, Network};
@@ -44,10 +44,16 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
     let own = proxy_network();
     let (why, hint) = match why_default_bridge(inventory, observed)? {
         Obstacle::SavedPlan => return None,
-        Obstacle::Ipv6 => ("has no IPv6", "put other containers on another network".to_owned()),
+        Obstacle::Ipv6 => (
+            choose("has no IPv6", "没有 IPv6"),
+            tr!("put other containers on another network", "把其他容器放到别的网络"),
+        ),
         Obstacle::NoMasquerading => (
-            "is not masqueraded",
-            format!("add a rule of yours that masquerades {own}, then run `kuboard-ha up`"),
+            choose("is not masqueraded", "没有做地址伪装"),
+            tr!(
+                "add a rule of yours that masquerades {own}, then run `kuboard-ha up`",
+                "自行添加一条对 {own} 做地址伪装的规则，再执行 `kuboard-ha up`"
+            ),
         ),
         Obstacle::Firewall => {
             let services =
@@ -57,17 +63,19 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
             let commands: Vec<String> =
                 allow.chain([manual::forget(inventory, &[REPLICA_NETWORK])]).collect();
             (
-                "is blocked by a firewall",
-                format!(
+                choose("is blocked by a firewall", "被防火墙阻止"),
+                tr!(
                     "allow {own} wherever that bridge is allowed. Run this on the host, then `kuboard-ha up`:\n  {}",
+                    "在放行该网桥的地方同样放行 {own}。先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
                     commands.join("\n  ")
                 ),
             )
         }
     };
 
-    let message = format!(
-        "All containers on Docker's default bridge can reach etcd. The replica stays there, because its own network {why}."
+    let message = tr!(
+        "All containers on Docker's default bridge can reach etcd. The replica stays there, because its own network {why}.",
+        "Docker 默认网桥上的所有容器都能访问 etcd。副本仍留在该网桥上，因为它自己的网络{why}。"
     );
     Some(Finding::on(host, Severity::Warning, outgoing::OPEN, message).hint(hint))
 }
@@ -98,27 +106,37 @@ fn exposed(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &Hos
         .map(|port| port.to_string())
         .collect();
     let harm = if open.contains(&Service::Etcd) {
-        "Anyone who reaches etcd can read and change every kubeconfig."
+        choose(
+            "Anyone who reaches etcd can read and change every kubeconfig.",
+            "能访问 etcd 的人可以读取和修改所有 kubeconfig。",
+        )
     } else {
-        "Clients send the password of QuestDB unencrypted."
+        choose("Clients send the password of QuestDB unencrypted.", "客户端会以明文发送 QuestDB 的密码。")
     };
-    let message = format!(
+    let message = tr!(
         "systemd cannot filter addresses on this host, so anyone can connect to {} ({}). {harm}",
-        open.iter().map(|service| service.title()).collect::<Vec<_>>().join(" and "),
+        "systemd 在这台主机上无法过滤地址，所以任何人都能连接 {}（{}）。{harm}",
+        open.iter().map(|service| service.title()).collect::<Vec<_>>().join(choose(" and ", "、")),
         ports.join(", ")
     );
     let finding = Finding::on(host, Severity::Warning, EXPOSED, message);
     if filter::is_wanted(observed) {
         let is_open_now = open.iter().any(|service| service.is_running(observed));
-        return is_open_now.then(|| finding.hint("`kuboard-ha up` closes the ports with nftables"));
+        return is_open_now.then(|| {
+            finding.hint(choose(
+                "`kuboard-ha up` closes the ports with nftables",
+                "`kuboard-ha up` 会用 nftables 关闭这些端口",
+            ))
+        });
     }
     let unit = format!(
         "[Unit]\nDefaultDependencies=no\nBefore=network-pre.target\nWants=network-pre.target\n[Service]\nType=oneshot\n\
          RemainAfterExit=yes\nExecStart=/usr/sbin/nft -f {PORTS_RULES}\n[Install]\nWantedBy=multi-user.target\n"
     );
-    let hint = format!(
+    let hint = tr!(
         "close the ports with nftables, which must be installed. The unit loads the rules at every boot. On {host}:\n  {}\n  \
          {}\n  systemctl daemon-reload; systemctl enable {PORTS_UNIT}; systemctl restart {PORTS_UNIT}",
+        "用 nftables（需先安装）关闭这些端口。下面的单元会在每次开机时加载规则。在 {host} 上执行：\n  {}\n  {}\n  systemctl daemon-reload; systemctl enable {PORTS_UNIT}; systemctl restart {PORTS_UNIT}",
         write(&rules, PORTS_RULES),
         write(&unit, &format!("/etc/systemd/system/{PORTS_UNIT}"))
     );

@@ -4,6 +4,7 @@ use crate::diagnosis::path::closed;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::probe::paths::DeadEnd;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::recovery;
@@ -43,24 +44,37 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
     let route = observed.capabilities.paths.route(path);
     let (message, hint) = match &route.dead_end {
         Some(DeadEnd::Link { path, target }) => (
-            format!("{path} is a link to {target}, which does not exist."),
-            format!(
+            tr!(
+                "{path} is a link to {target}, which does not exist.",
+                "{path} 是指向 {target} 的链接，但后者不存在。"
+            ),
+            tr!(
                 "if that is on another disk, mount it on the host:\n  mount -a\notherwise create it:\n  mkdir -p -m 0755 \"$(readlink \
                  -m {})\"",
+                "如果它在另一块磁盘上，在主机上挂载：\n  mount -a\n否则请创建它：\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
                 quote(path)
             ),
         ),
         Some(DeadEnd::File(path)) => (
-            format!("{path} is a file, but kuboard-ha needs a directory there."),
-            format!("if it is not needed, set it aside on the host:\n  mv {0} {0}.aside", quote(path)),
+            tr!(
+                "{path} is a file, but kuboard-ha needs a directory there.",
+                "{path} 是文件，而 kuboard-ha 需要它是目录。"
+            ),
+            tr!(
+                "if it is not needed, set it aside on the host:\n  mv {0} {0}.aside",
+                "如果不再需要，在主机上把它移开：\n  mv {0} {0}.aside",
+                quote(path)
+            ),
         ),
         None if route.passes(&TEMPORARY) && path != observed.docker_root() => (
-            format!(
+            tr!(
                 "{path} leads through a temporary directory to {}. The services cannot see it there.",
+                "{path} 经由临时目录指向 {}。服务看不到那里。",
                 route.real
             ),
-            format!(
-                "move it to a permanent directory and change the link. To see the links:\n  namei -l {path}"
+            tr!(
+                "move it to a permanent directory and change the link. To see the links:\n  namei -l {path}",
+                "把它移到永久目录，并修改链接。查看链接：\n  namei -l {path}"
             ),
         ),
         None => return None,

@@ -1,8 +1,9 @@
 //! Ports that another process already uses.
 
-use crate::diagnosis::port::{UNKNOWN_PROCESS, taken as taken_by};
+use crate::diagnosis::port::{taken as taken_by, unknown_process};
 use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::ports::Port;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::profile::overlap;
 use crate::resource::HostName;
@@ -29,7 +30,7 @@ pub(super) fn find(host: &HostName, services: &[Placed], observed: &HostFacts, f
                 && !is_replica(observed, listener)
         });
         let Some(taken) = taken else { continue };
-        let by = taken.process.as_deref().unwrap_or(UNKNOWN_PROCESS);
+        let by = taken.process.as_deref().unwrap_or(unknown_process());
         let cause = taken_by(port.number, &taken.ip.to_string(), by, placed.profile.title);
         let finding = Finding::of(Some(host), Severity::Blocked, cause);
         if !findings.contains(&finding) {
@@ -46,16 +47,18 @@ fn container(host: &HostName, observed: &HostFacts, port: &Port) -> Option<Findi
         found.port == port.number && overlap(found.ip, port.address) && found.container != CONTAINER
     })?;
     let name = &found.container;
-    let message = format!(
+    let message = tr!(
         "Port {} on {} is already used by the container {name} (image {}), but {} needs it.",
+        "{1} 上的端口 {0} 已被容器 {name}（镜像 {2}）占用，而 {3} 需要它。",
         port.number,
         found.ip,
         found.image,
         port.service.title()
     );
-    let hint = format!(
+    let hint = tr!(
         "choose another port in the inventory, or stop that container permanently:\n  docker update --restart no {name} && \
-         docker stop {name}"
+         docker stop {name}",
+        "在清单中另选端口，或者永久停止该容器：\n  docker update --restart no {name} && docker stop {name}"
     );
     Some(Finding::on(host, Severity::Blocked, "port.taken", message).hint(hint))
 }

@@ -143,14 +143,19 @@ fn unsuitable(host: &HostName, title: &str, folder: &Folder, mount: &Mount) -> O
         return Some(Finding::of(Some(host), Severity::Blocked, disk::read_only(path, point, title)));
     }
     if folder.synced && ["nfs", "nfs4", "cifs", "fuse.sshfs", "9p"].contains(&kind) {
-        let message = format!("{path} is on a network file system ({kind}), on which {title} can lose data.");
-        let hint = "mount a local disk there".to_owned();
+        let message = tr!(
+            "{path} is on a network file system ({kind}), on which {title} can lose data.",
+            "{path} 位于网络文件系统（{kind}）上，{title} 在那里可能丢失数据。"
+        );
+        let hint = tr!("mount a local disk there", "请在那里挂载本地磁盘");
         return Some(Finding::on(host, Severity::Warning, "disk.network", message).hint(hint));
     }
     if folder.synced && kind == "tmpfs" {
-        let message =
-            format!("{path} is in memory (tmpfs on {point}), so its data is lost at the next boot.");
-        let hint = "mount a disk there".to_owned();
+        let message = tr!(
+            "{path} is in memory (tmpfs on {point}), so its data is lost at the next boot.",
+            "{path} 位于内存中（{point} 是 tmpfs），数据会在下次开机时丢失。"
+        );
+        let hint = tr!("mount a disk there", "请在那里挂载磁盘");
         return Some(Finding::on(host, Severity::Blocked, "disk.memory", message).hint(hint));
     }
     None

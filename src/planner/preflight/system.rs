@@ -56,23 +56,31 @@ fn host(
     mut add: impl FnMut(Severity, &str, String, String),
 ) {
     if system.systemd.is_none() {
-        let message =
-            "This host does not run systemd, which starts the services and restarts them after a boot.";
-        let hint = "use a host that runs systemd; check with: ps -p 1 -o comm=";
+        let message = choose(
+            "This host does not run systemd, which starts the services and restarts them after a boot.",
+            "这台主机没有运行 systemd，而服务的启动和开机恢复都依赖它。",
+        );
+        let hint = choose(
+            "use a host that runs systemd; check with: ps -p 1 -o comm=",
+            "请使用运行 systemd 的主机；检查方法：ps -p 1 -o comm=",
+        );
         add(Severity::Blocked, "host.no-systemd", message.to_owned(), hint.to_owned());
     }
     if !system.root {
-        let message = "Commands on this host do not run as root.".to_owned();
-        let hint = format!(
-            "log in as root, or allow hosts.{host}.ssh.user to use sudo; check on the host: sudo -n true"
+        let message =
+            tr!("Commands on this host do not run as root.", "这台主机上的命令不是以 root 运行的。");
+        let hint = tr!(
+            "log in as root, or allow hosts.{host}.ssh.user to use sudo; check on the host: sudo -n true",
+            "以 root 登录，或者允许 hosts.{host}.ssh.user 使用 sudo；在主机上检查：sudo -n true"
         );
         add(Severity::Blocked, "host.not-root", message, hint);
     }
     let needs_release =
         has(services, Service::Etcd) || has(services, Service::Questdb) || has(services, Service::Kuboard);
     if system.arch.is_none() && needs_release {
-        let message = format!(
+        let message = tr!(
             "The processor of this host is {}, but there are releases only for x86_64 and aarch64.",
+            "这台主机的处理器是 {}，而发行版只支持 x86_64 和 aarch64。",
             system.machine
         );
         let cause = machine::architecture(message);
@@ -81,7 +89,7 @@ fn host(
     let major = system.os_version.split('.').next().unwrap_or_default();
     if system.os != "debian" || !["11", "12", "13"].contains(&major) {
         let name = format!("{} {}", system.os, system.os_version);
-        let name = if system.os.is_empty() { "this system" } else { name.trim() };
+        let name = if system.os.is_empty() { choose("this system", "这个系统") } else { name.trim() };
         let message = tr!(
             "kuboard-ha is not tested on {name}. It checks the versions of the programs instead.",
             "kuboard-ha 没有在 {name} 上测试过，只检查了各程序的版本。"
@@ -122,12 +130,21 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
     if observed.addresses.iter().any(|address| address.ip == wanted) {
         return;
     }
-    let found: Vec<String> =
-        observed.addresses.iter().map(|address| format!("{} on {}", address.ip, address.interface)).collect();
+    let found: Vec<String> = observed
+        .addresses
+        .iter()
+        .map(|address| tr!("{} on {}", "{}（{}）", address.ip, address.interface))
+        .collect();
     if found.is_empty() {
-        let message = "Cannot read the addresses of this host, so it is unknown whether its services can listen on the one in the \
-                       inventory.";
-        let hint = "install iproute2; then this must list addresses: ip -o addr";
+        let message = choose(
+            "Cannot read the addresses of this host, so it is unknown whether its services can listen on the one in the \
+                       inventory.",
+            "无法读取这台主机的地址，所以不知道服务能否监听清单中的地址。",
+        );
+        let hint = choose(
+            "install iproute2; then this must list addresses: ip -o addr",
+            "请安装 iproute2；之后这条命令应能列出地址：ip -o addr",
+        );
         findings.push(Finding::on(host, Severity::Unknown, "host.addresses-unseen", message).hint(hint));
         return;
     }
@@ -205,9 +222,14 @@ fn packages(
                 .as_ref()
                 .is_some_and(|balancer| balancer.packages == Packages::Install));
     if system.package_manager.is_none() && wanted {
-        let message =
-            "This host has none of apt-get, dnf, yum and zypper, so missing packages cannot be installed.";
-        let hint = "install Docker, HAProxy and Keepalived yourself, and set kuboard.docker and load_balancer.packages to present";
+        let message = choose(
+            "This host has none of apt-get, dnf, yum and zypper, so missing packages cannot be installed.",
+            "这台主机没有 apt-get、dnf、yum 或 zypper，无法安装缺少的软件包。",
+        );
+        let hint = choose(
+            "install Docker, HAProxy and Keepalived yourself, and set kuboard.docker and load_balancer.packages to present",
+            "自行安装 Docker、HAProxy 和 Keepalived，并把 kuboard.docker 和 load_balancer.packages 设为 present",
+        );
         findings.push(Finding::on(host, Severity::Warning, "host.no-package-manager", message).hint(hint));
     }
 }

@@ -4,6 +4,7 @@ use super::installed::Placed;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::HostFacts;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::load_balancer::FULL_HAPROXY;
@@ -30,13 +31,15 @@ fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts) -> Option
     let severity =
         if is_set_up && version >= SYSTEMD_WITH_IDS { Severity::Warning } else { Severity::Blocked };
     let names: Vec<&str> = services.iter().map(|placed| placed.profile.title).collect();
-    let message = format!(
+    let message = tr!(
         "This host has systemd {version}. The units of {} need {SYSTEMD} or later.",
+        "这台主机的 systemd 版本是 {version}。{} 的单元需要 {SYSTEMD} 或更高版本。",
         names.join(", ")
     );
-    let hint = format!(
+    let hint = tr!(
         "give its roles to a newer host, such as RHEL 8 or Ubuntu 20.04. If it runs your present Kuboard, keep it under `hosts` and \
-         migrate from it:\n  kuboard-ha up --restore {host}"
+         migrate from it:\n  kuboard-ha up --restore {host}",
+        "把它的角色交给较新的主机，例如 RHEL 8 或 Ubuntu 20.04。如果现有的 Kuboard 运行在这台主机上，把它保留在 `hosts` 中，再从它迁移：\n  kuboard-ha up --restore {host}"
     );
     Some(Finding::on(host, severity, "host.systemd-too-old", message).hint(hint))
 }
@@ -49,16 +52,24 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         None => Some("etcd.tls: all"),
     };
     let (needed, user, otherwise) = if has(Service::LoadBalancer) && inventory.strict_audit_log().is_some() {
-        (FULL_HAPROXY, "kuboard.audit: strict", "set kuboard.audit: enabled")
+        (
+            FULL_HAPROXY,
+            "kuboard.audit: strict",
+            choose("set kuboard.audit: enabled", "设置 kuboard.audit: enabled"),
+        )
     } else if let Some(key) = tls_key.filter(|_| has(Service::EtcdProxy)) {
         // etcd accepts gRPC only after ALPN, which HAProxy 1.8 does not send to servers.
-        (ProgramVersion(2, 0, 0), key, "run the replica on another host")
+        (ProgramVersion(2, 0, 0), key, choose("run the replica on another host", "把副本放到其他主机"))
     } else {
-        (ProgramVersion(1, 8, 0), "kuboard-ha", "use another host")
+        (ProgramVersion(1, 8, 0), "kuboard-ha", choose("use another host", "换一台主机"))
     };
-    let message = format!("HAProxy {version} of this host is too old: {user} needs {needed} or later.");
-    let hint = format!(
+    let message = tr!(
+        "HAProxy {version} of this host is too old: {user} needs {needed} or later.",
+        "这台主机的 HAProxy {version} 太旧：{user} 需要 {needed} 或更高版本。"
+    );
+    let hint = tr!(
         "{otherwise}, or add a package source with a newer HAProxy and install it:\n  {}",
+        "{otherwise}，或者添加带有较新 HAProxy 的软件源并安装：\n  {}",
         observed.system.install_command("haproxy")
     );
     (version < needed).then(|| Finding::on(host, Severity::Blocked, "haproxy.too-old", message).hint(hint))

@@ -8,6 +8,7 @@ use crate::diagnosis::{self, Evidence};
 use crate::event::Cause;
 use crate::host::session::Session;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::limits::{self, Pace};
 use crate::plan::model::{Action, Job, UnitChange};
 use crate::profile::{Folder, Profile};
@@ -69,7 +70,7 @@ pub(super) fn cause(inventory: &Inventory, job: &Job, evidence: &Evidence) -> Op
 /// What to collect: the profile of the service, and the units and the path that the job changes.
 fn profile(inventory: &Inventory, job: &Job, step: usize) -> Profile {
     let mut profile = Service::of(job).map_or_else(
-        || Profile { title: "this step", ..Profile::default() },
+        || Profile { title: choose("this step", "这个步骤"), ..Profile::default() },
         |service| service.profile(inventory, &job.host),
     );
     for step in job.steps.iter().take(step + 1) {

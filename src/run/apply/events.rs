@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use super::{Explanation, FailedStep, FailureKind};
 use crate::event::{Cause, Event, EventSink, causes};
 use crate::host::session::Frame;
+use crate::language::{Text, tr};
 use crate::plan::model::Job;
 use crate::plan::title::step_title;
 
@@ -123,14 +124,17 @@ pub(super) fn step_failed(
 }
 
 /// The hint for an archive that this machine could read but a host did not receive.
-const TRANSFER_HINT: &str = "run the same command again. If it fails again, change `transfer` in the inventory: with `push` this \
+const TRANSFER_HINT: Text = Text(
+    "run the same command again. If it fails again, change `transfer` in the inventory: with `push` this \
                              machine sends the archive, with `pull` the host downloads it from `download.url`. \
-                             In mainland China, `mirror: cn` replaces GitHub";
+                             In mainland China, `mirror: cn` replaces GitHub",
+    "再次执行同一条命令。如果仍然失败，请修改清单中的 `transfer`：`push` 由本机发送安装包，`pull` 由主机从 `download.url` 下载。在中国大陆可以用 `mirror: cn` 代替 GitHub",
+);
 
 fn hint(kind: &FailureKind, cause: Option<&Cause>) -> Option<String> {
     match kind {
         FailureKind::Artifact(Some(error)) => Some(error.hint()),
-        FailureKind::Artifact(None) => Some(TRANSFER_HINT.to_owned()),
+        FailureKind::Artifact(None) => Some(TRANSFER_HINT.to_string()),
         FailureKind::Host(error) if error.hint.is_some() => error.hint.clone(),
         _ => cause.map(|cause| cause.hint.clone()),
     }
@@ -140,11 +144,19 @@ fn hint(kind: &FailureKind, cause: Option<&Cause>) -> Option<String> {
 pub(super) fn failure_reason(rc: i32, output: &str, limit: Duration) -> (String, FailureKind) {
     let last = output.lines().rev().map(str::trim).find(|line| !line.is_empty());
     match (rc, last) {
-        (124, None) => (format!("timed out after {} s", limit.as_secs()), FailureKind::TimedOut),
-        (124, Some(last)) => {
-            (format!("timed out after {} s; last output: {last}", limit.as_secs()), FailureKind::TimedOut)
-        }
-        (rc, None) => (format!("exited with status {rc} and printed nothing"), FailureKind::Status(rc)),
+        (124, None) => (tr!("timed out after {} s", "{} 秒后超时", limit.as_secs()), FailureKind::TimedOut),
+        (124, Some(last)) => (
+            tr!(
+                "timed out after {} s; last output: {last}",
+                "{} 秒后超时；最后的输出：{last}",
+                limit.as_secs()
+            ),
+            FailureKind::TimedOut,
+        ),
+        (rc, None) => (
+            tr!("exited with status {rc} and printed nothing", "以退出码 {rc} 结束，没有任何输出"),
+            FailureKind::Status(rc),
+        ),
         (rc, Some(last)) => (last.to_owned(), FailureKind::Status(rc)),
     }
 }

@@ -10,13 +10,14 @@ use crate::event::{Event, EventSink};
 use crate::host::HostError;
 use crate::host::cancel::Cancel;
 use crate::host::session::{Holder, Lease, Session};
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// Why a lease could not be taken. Leases that were taken end when the sessions are closed or dropped.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LeaseError {
     /// Another run holds the lease.
-    #[error("{host} is locked by another run: {holder}")]
+    #[error("{}", tr!("{host} is locked by another run: {holder}", "{host} 已被另一次运行锁定：{holder}"))]
     Locked {
         /// The host.
         host: HostName,
@@ -24,7 +25,7 @@ pub enum LeaseError {
         holder: String,
     },
     /// The host did not answer correctly.
-    #[error("cannot lock {host}")]
+    #[error("{}", tr!("cannot lock {host}", "无法锁定 {host}"))]
     Host {
         /// The host.
         host: HostName,

@@ -10,6 +10,7 @@ use super::{ApplyContext, ApplyOutcome, Explanation, FailedStep, FailureKind, ap
 use crate::event::{Cause, Event, EventSink};
 use crate::host::session::Session;
 use crate::inventory::model::Transfer;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{Action, Job, Plan, Step};
 use crate::resource::HostName;
@@ -113,14 +114,20 @@ async fn locked_out(
 
     let cause = Cause::new(
         "host.locked-out",
-        "This host accepts no new login since this run changed its packages, routes or packet filter.",
-        "do not close your open connections to it, and do not reboot it. In one of them, or on its console:\n  sshd -t; journalctl -t sshd -n 20; ip route",
+        choose(
+            "This host accepts no new login since this run changed its packages, routes or packet filter.",
+            "本次运行修改了软件包、路由或包过滤规则之后，这台主机不再接受新的登录。",
+        ),
+        choose(
+            "do not close your open connections to it, and do not reboot it. In one of them, or on its console:\n  sshd -t; journalctl -t sshd -n 20; ip route",
+            "不要关闭已打开的连接，也不要重启主机。在已打开的连接或控制台中执行：\n  sshd -t; journalctl -t sshd -n 20; ip route",
+        ),
     );
     let explanation = Explanation { evidence: Vec::new(), cause: Some(cause) };
     step_failed(
         job,
         index,
-        format!("a new login fails: {error}"),
+        tr!("a new login fails: {error}", "新的登录失败：{error}"),
         &evidence,
         explanation,
         FailureKind::GaveUp,

@@ -26,6 +26,7 @@ use crate::host::fleet::Fleet;
 use crate::host::session::{JobEnd, SentJobs, Session};
 use crate::host::{HostError, HostErrorKind};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::model::{Action, Job, Plan};
 use crate::plan::script::script;
 use crate::resource::HostName;
@@ -309,7 +310,8 @@ impl<'a> Run<'a> {
         // Jobs of a host without a session could not start.
         for host in self.scheduler.unfinished_hosts() {
             if !self.idle.contains_key(host) && !self.context.cancel.is_cancelled() {
-                let error = HostError::new(HostErrorKind::Disconnected, "there is no connection");
+                let error =
+                    HostError::new(HostErrorKind::Disconnected, choose("there is no connection", "没有连接"));
                 self.outcome.disconnected.entry(host.clone()).or_insert(error);
             }
         }

@@ -82,7 +82,7 @@ async fn open(
         (path.display().to_string(), tokio::fs::File::open(&path).await)
     };
     let unreadable = |error: std::io::Error| StageFailure {
-        error: format!("cannot read {name}: {error}"),
+        error: tr!("cannot read {name}: {error}", "无法读取 {name}：{error}"),
         output: String::new(),
         kind: FailureKind::Artifact(None),
     };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::batch;
 use crate::host::HostError;
+use crate::language::tr;
 use crate::plan::model::{Action, SecretChange, Step};
 use crate::resource::HostName;
 use crate::run::certificates;
@@ -62,13 +63,14 @@ impl<'a> SecretValues<'a> {
     ) {
         let value = match result {
             Ok(Some(value)) => match id.original().fault(value.reveal()) {
-                Some(fault) => Err(format!(
+                Some(fault) => Err(tr!(
                     "the secret {id} on {from} {fault}, so it is not copied. Move its file aside on {from}, then run \
-                     `kuboard-ha up` again"
+                     `kuboard-ha up` again",
+                    "{from} 上的密钥 {id} {fault}，所以没有复制。请在 {from} 上移开该文件，再次执行 `kuboard-ha up`"
                 )),
                 None => Ok(value),
             },
-            Ok(None) => Err(format!("{from} has no secret {id}")),
+            Ok(None) => Err(tr!("{from} has no secret {id}", "{from} 上没有密钥 {id}")),
             Err(error) => Err(error.message),
         };
         self.read.insert((from, id), Some(value));
@@ -110,7 +112,9 @@ impl<'a> SecretValues<'a> {
                 (_, Some(key)) => self.read.get(&key)?.clone()?,
                 (_, None) => {
                     let supplied = self.supplied.get(&id.original()).cloned();
-                    supplied.ok_or_else(|| format!("no value was given for the secret {id}"))
+                    supplied.ok_or_else(|| {
+                        tr!("no value was given for the secret {id}", "没有给出密钥 {id} 的值")
+                    })
                 }
             };
             Some((id, value))

@@ -6,6 +6,7 @@ use chrono::DateTime;
 
 use super::format::{LogFormat, LogRecord, script};
 use super::sources::REPLICA;
+use crate::language::choose;
 use crate::services::kuboard::CONTAINER;
 
 /// The log of the containers that have the replica's name, one after another.
@@ -37,7 +38,7 @@ impl ContainerLog {
 
 impl LogFormat for ContainerLog {
     fn title(&self) -> &'static str {
-        "the log of Kuboard's container"
+        choose("the log of Kuboard's container", " Kuboard 容器的日志")
     }
 
     fn script(&mut self, since: Duration, follow: bool) -> String {

@@ -1,5 +1,6 @@
 //! Reads `journalctl --output verbose`: a line with the cursor, then the fields in any order.
 
+use crate::language::choose;
 use std::time::Duration;
 
 use super::format::{LogFormat, LogRecord, script};
@@ -55,7 +56,7 @@ impl JournalEntry {
 
 impl LogFormat for JournalLog {
     fn title(&self) -> &'static str {
-        "the journal"
+        choose("the journal", " journal 日志")
     }
 
     fn script(&mut self, since: Duration, follow: bool) -> String {

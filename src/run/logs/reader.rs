@@ -11,6 +11,7 @@ use super::merge::LogItem;
 use super::{LogEvent, LogLine, LogRun};
 use crate::host::HostError;
 use crate::host::session::Session;
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// How long a host may search for its next line of the past.
@@ -75,11 +76,15 @@ impl LogReader {
         session.start_stream(&self.format.script(offset.to_host(run.request.since), follow)).await?;
         let limit = if run.request.follow { Duration::MAX } else { SILENCE };
         let mut records = Vec::new();
-        let mut error = "its reader ended early".to_owned();
+        let mut error = tr!("its reader ended early", "读取程序提前结束");
         let mut end = None;
         loop {
             let Ok(line) = timeout(limit, session.streamed_line()).await else {
-                error = format!("the host sent no line for {} s", SILENCE.as_secs());
+                error = tr!(
+                    "the host sent no line for {} s",
+                    "主机已有 {} 秒没有发送任何一行",
+                    SILENCE.as_secs()
+                );
                 break;
             };
             let Some(line) = line? else { break };

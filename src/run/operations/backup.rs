@@ -9,6 +9,7 @@ use super::{Ending, ErrorCause, OperationError, Phase, Platform, RefusalKind};
 use crate::facts::backup::Backup;
 use crate::host::HostErrorKind;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::goal::Goal;
 use crate::resource::HostName;
 use crate::services::backup::{NEWEST, folder, members};
@@ -40,18 +41,34 @@ pub async fn fetch(
 ) -> Result<FetchedBackup, OperationError> {
     let recipient = if plain { None } else { Some(recipient(inventory)?) };
     if !to.is_dir() {
-        return Err(OperationError::new(RefusalKind::Usage, format!("there is no folder {}", to.display())));
+        return Err(OperationError::new(
+            RefusalKind::Usage,
+            tr!("there is no folder {}", "目录 {} 不存在", to.display()),
+        ));
     }
     let phase = Phase::new(inventory, Goal::Converge);
     let facts = platform.observe(&phase).await?;
     if facts.has_unreachable_host() && members(inventory).iter().all(|host| facts.host(host).is_none()) {
-        let error = OperationError::new(RefusalKind::Unreachable, "no host with backups answers");
-        return Err(error.hint("to see why:\n  kuboard-ha check"));
+        let error = OperationError::new(
+            RefusalKind::Unreachable,
+            choose("no host with backups answers", "保存备份的主机都没有响应"),
+        );
+        return Err(error.hint(choose("to see why:\n  kuboard-ha check", "查看原因：\n  kuboard-ha check")));
     }
     let Some((host, backup)) = data_history(inventory, &facts).find(name) else {
-        let wanted = if name == NEWEST { "a backup that contains users" } else { name };
-        let error = OperationError::new(RefusalKind::Blocked, format!("no reachable host has {wanted}"));
-        return Err(error.hint("to list all backups, run the same command with --list instead of --to"));
+        let wanted = if name == NEWEST {
+            choose("a backup that contains users", "含有用户的备份")
+        } else {
+            name
+        };
+        let error = OperationError::new(
+            RefusalKind::Blocked,
+            tr!("no reachable host has {wanted}", "能连接的主机上都没有{wanted}"),
+        );
+        return Err(error.hint(choose(
+            "to list all backups, run the same command with --list instead of --to",
+            "要列出全部备份，把 --to 换成 --list 再执行",
+        )));
     };
     let ending = if plain { ".tar" } else { ".tar.age" };
     let file_name = format!("{}-{}{ending}", inventory.cluster, backup.name);
@@ -74,16 +91,16 @@ fn is_closed_pipe(error: &OperationError) -> bool {
 }
 
 fn not_copied(error: &dyn std::error::Error) -> OperationError {
-    OperationError::new(RefusalKind::Local, "cannot copy the backup").because(error)
+    OperationError::new(RefusalKind::Local, choose("cannot copy the backup", "无法复制备份")).because(error)
 }
 
 /// The key for which copies are encrypted.
 fn recipient(inventory: &Inventory) -> Result<Box<dyn age::Recipient + Send>, OperationError> {
     inventory.backup.recipient().ok_or_else(|| {
-        let error = "the inventory has no key for which the backup can be encrypted";
+        let error = choose("the inventory has no key for which the backup can be encrypted", "清单中没有可用于加密备份的公钥");
         OperationError::new(RefusalKind::Blocked, error).hint(
-            "create one with `age-keygen -o key.txt`, keep that file in a safe place, and write the public key to the inventory:\n  \
-             backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters",
+            choose("create one with `age-keygen -o key.txt`, keep that file in a safe place, and write the public key to the inventory:\n  \
+             backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，并把公钥写入清单：\n  backup: { encrypt_to: age1… }\n如果使用 --plain，能读取备份文件的人就能控制所有已导入的集群"),
         )
     })
 }

@@ -20,6 +20,7 @@ use crate::artifact::{ArchiveProblem, Limits, digest_reader, read_tar};
 use crate::digest::Sha256Digest;
 use crate::facts::backup::{Backup, BackupFormat};
 use crate::inventory::{LARGEST, load_without_files};
+use crate::language::{choose, tr};
 use crate::plan::goal::BackupArchive;
 use crate::resource::Artifact;
 use crate::run::archives::OpenFiles;
@@ -58,8 +59,11 @@ impl BackupFile {
     /// Reads and checks a whole file. `identity` is the file with the private key for an encrypted one.
     pub fn open(path: &Path, identity: Option<&Path>) -> Result<Self, OperationError> {
         let failed = |error: &dyn Error| {
-            OperationError::new(RefusalKind::Usage, format!("cannot use the backup {}", path.display()))
-                .because(error)
+            OperationError::new(
+                RefusalKind::Usage,
+                tr!("cannot use the backup {}", "无法使用备份 {}", path.display()),
+            )
+            .because(error)
         };
         let mut input = File::open(path).map_err(|error| failed(&error))?;
         let mut start = Vec::new();
@@ -73,9 +77,12 @@ impl BackupFile {
         let Some(identity) = identity else {
             let error = OperationError::new(
                 RefusalKind::Usage,
-                format!("the backup {} is encrypted", path.display()),
+                tr!("the backup {} is encrypted", "备份 {} 已加密", path.display()),
             );
-            return Err(error.hint("pass the file with your private key: --identity FILE"));
+            return Err(error.hint(choose(
+                "pass the file with your private key: --identity FILE",
+                "请指定私钥文件：--identity FILE",
+            )));
         };
         let identities = identities(identity)?;
         let mut decrypted = tempfile::tempfile().map_err(|error| failed(&error))?;
@@ -89,7 +96,11 @@ impl BackupFile {
     /// Reads and checks a file that a host has sent.
     pub(super) fn received(mut file: File) -> Result<Self, OperationError> {
         let failed = |error: &dyn Error| {
-            OperationError::new(RefusalKind::Usage, "cannot use the received backup").because(error)
+            OperationError::new(
+                RefusalKind::Usage,
+                choose("cannot use the received backup", "无法使用收到的备份"),
+            )
+            .because(error)
         };
         file.rewind().map_err(|error| failed(&error))?;
         let content = check(BufReader::new(&file)).map_err(|problem| failed(&problem))?;
@@ -122,7 +133,8 @@ pub(super) fn keep_open(
 ) -> Result<Artifact, OperationError> {
     let sha256 = file.rewind().and_then(|()| digest_reader(&file));
     let sha256 = sha256.map_err(|error| {
-        OperationError::new(RefusalKind::Local, "cannot read the backup again").because(&error)
+        OperationError::new(RefusalKind::Local, choose("cannot read the backup again", "无法再次读取备份"))
+            .because(&error)
     })?;
     open.insert(sha256.clone(), Arc::new(file));
     Ok(artifact(name, sha256))
@@ -147,8 +159,11 @@ pub(super) fn save(
 ) -> Result<PathBuf, OperationError> {
     let path = folder.join(name);
     let failed = |error: &dyn Error| {
-        OperationError::new(RefusalKind::Local, format!("cannot save the backup as {}", path.display()))
-            .because(error)
+        OperationError::new(
+            RefusalKind::Local,
+            tr!("cannot save the backup as {}", "无法把备份保存为 {}", path.display()),
+        )
+        .because(error)
     };
     let part = tempfile::Builder::new().prefix(&format!(".{name}.")).tempfile_in(folder);
     let part = part.map_err(|error| failed(&error))?;
@@ -176,7 +191,10 @@ fn encrypted<W: Write>(
 /// The private keys in a file.
 fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, OperationError> {
     let failed = || {
-        OperationError::new(RefusalKind::Usage, format!("cannot use the private key in {}", path.display()))
+        OperationError::new(
+            RefusalKind::Usage,
+            tr!("cannot use the private key in {}", "无法使用 {} 中的私钥", path.display()),
+        )
     };
     let text = files::read_text(path, LARGEST).map_err(|error| {
         files::hint(&error).into_iter().fold(failed().because(&error), OperationError::hint)
@@ -186,7 +204,10 @@ fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, 
     let identities =
         IdentityFile::from_buffer(text.as_bytes()).ok().and_then(|file| file.into_identities().ok());
     identities.filter(|identities| !identities.is_empty()).ok_or_else(|| {
-        failed().hint("use a file that `age-keygen` has written, with a line AGE-SECRET-KEY-1…")
+        failed().hint(choose(
+            "use a file that `age-keygen` has written, with a line AGE-SECRET-KEY-1…",
+            "请使用 `age-keygen` 生成的文件，其中有一行 AGE-SECRET-KEY-1…",
+        ))
     })
 }
 
@@ -263,7 +284,7 @@ fn check_snapshot(content: &mut dyn Read) -> io::Result<()> {
             return if is_intact {
                 Ok(())
             } else {
-                Err(io::Error::other("the data does not match its digest"))
+                Err(io::Error::other(choose("the data does not match its digest", "数据与摘要不符")))
             };
         }
     }

@@ -5,6 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::{OperationError, Phase, RefusalKind};
 use crate::event::utc;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::goal::{DownExtent, DownRequest, Goal};
 use crate::run::random_name;
 
@@ -23,11 +24,15 @@ pub struct DownOptions<'a> {
 pub fn phase(inventory: &Inventory, options: &DownOptions<'_>) -> Result<Phase, OperationError> {
     let extent = match options.delete_data {
         Some(name) if name != inventory.cluster => {
-            let error = format!(
+            let error = tr!(
                 "--delete-data names the cluster {name}, but the inventory describes {}",
+                "--delete-data 指定的集群是 {name}，而清单描述的是 {}",
                 inventory.cluster
             );
-            let hint = "check that this is the right inventory. Nothing was changed";
+            let hint = choose(
+                "check that this is the right inventory. Nothing was changed",
+                "请确认清单没有选错。没有任何变更",
+            );
             return Err(OperationError::new(RefusalKind::Usage, error).hint(hint));
         }
         Some(_) => DownExtent::DeleteData,

@@ -4,6 +4,7 @@ use std::error::Error;
 
 use crate::event::causes;
 use crate::host::HostError;
+use crate::language::tr;
 use crate::resource::HostName;
 use crate::run::RunError;
 
@@ -16,7 +17,7 @@ pub struct OperationError(pub(crate) Box<ErrorCause>);
 pub(crate) enum ErrorCause {
     #[error("{message}")]
     Refused { kind: RefusalKind, message: String, causes: Vec<String>, hints: Vec<String> },
-    #[error("cannot use {0}")]
+    #[error("{}", tr!("cannot use {}", "无法使用 {}", _0))]
     Host(HostName, #[source] HostError),
     #[error(transparent)]
     Run(RunError),

@@ -8,6 +8,7 @@ use super::{BackupFile, Ending, OperationError, Phase, Platform, RefusalKind};
 use crate::facts::Facts;
 use crate::facts::backup::Backup;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::goal::{BackupArchive, Goal, RestoreSource};
 use crate::plan::model::Planning;
 use crate::planner::is_conflict;
@@ -99,18 +100,33 @@ pub(super) async fn check(
     let mut preview = Preview::new(platform);
     let mut predicted = facts.clone();
     if decision != MigrationDecision::Resume {
-        preview.add("prepare", "Prepare the new hosts", &preparation(inventory, old), &mut predicted);
+        preview.add(
+            "prepare",
+            choose("Prepare the new hosts", "准备新主机"),
+            &preparation(inventory, old),
+            &mut predicted,
+        );
     }
     let mut on_old_host = old.facts.clone();
     // Stopping it, copying its data out of a container without a volume, and saving the data each need new facts.
     for _ in 0..3 {
-        preview.add("moving", "Stop the old Kuboard and save its data", &old.phase, &mut on_old_host);
+        preview.add(
+            "moving",
+            choose("Stop the old Kuboard and save its data", "停止旧的 Kuboard 并保存它的数据"),
+            &old.phase,
+            &mut on_old_host,
+        );
     }
     if let Some(archive) = expected_archive(inventory, old) {
         let restore =
             Phase::new(inventory, options.goal(RestoreSource::Kuboard { host: old.name.clone(), archive }));
-        preview.add("restore", "Restore its data on the new hosts", &restore, &mut predicted);
-        preview.add("deploy", "Start the new cluster", &deployment, &mut predicted);
+        preview.add(
+            "restore",
+            choose("Restore its data on the new hosts", "在新主机上恢复它的数据"),
+            &restore,
+            &mut predicted,
+        );
+        preview.add("deploy", choose("Start the new cluster", "启动新集群"), &deployment, &mut predicted);
     }
     let mut planning = preview.into_planning();
     planning.findings.retain(|finding| !is_conflict(finding, &old.name));
@@ -136,8 +152,11 @@ async fn restoration(
     options: &RestoreOptions<'_>,
 ) -> Result<(Phase, Moved), OperationError> {
     let (file, mut moved) = fetch(platform, inventory, old).await?.ok_or_else(|| {
-        OperationError::new(RefusalKind::Blocked, format!("{} has no backup of the old Kuboard", old.name))
-            .hint("run the same command again")
+        OperationError::new(
+            RefusalKind::Blocked,
+            tr!("{} has no backup of the old Kuboard", "{} 上没有旧 Kuboard 的备份", old.name),
+        )
+        .hint(choose("run the same command again", "再次执行同一条命令"))
     })?;
     // The user has confirmed the migration when the old Kuboard was stopped.
     let mut phase = Phase { is_confirmed: true, ..Phase::new(inventory, Goal::Converge) };

@@ -8,6 +8,7 @@ use crate::facts::existing::ExistingKuboard;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::model::Host;
+use crate::language::choose;
 use crate::plan::goal::Goal;
 use crate::resource::HostName;
 use crate::services::moving;
@@ -100,7 +101,13 @@ fn only(inventory: &Inventory, login: &NamedHost) -> (HostName, Inventory) {
 }
 
 fn no_room(error: &std::io::Error) -> OperationError {
-    OperationError::new(RefusalKind::Local, "cannot store the data of the old Kuboard on this machine")
-        .because(error)
-        .hint("set TMPDIR to a folder with more space, then run the same command again")
+    OperationError::new(
+        RefusalKind::Local,
+        choose("cannot store the data of the old Kuboard on this machine", "无法在本机保存旧 Kuboard 的数据"),
+    )
+    .because(error)
+    .hint(choose(
+        "set TMPDIR to a folder with more space, then run the same command again",
+        "把 TMPDIR 设为空间更大的目录，再次执行同一条命令",
+    ))
 }

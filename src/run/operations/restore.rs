@@ -8,6 +8,7 @@ use super::{BackupFile, Ending, NamedHost, OperationError, Phase, Platform, Refu
 use crate::facts::Facts;
 use crate::facts::backup::BackupFormat;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Planning;
 use crate::resource::HostName;
@@ -70,10 +71,13 @@ pub(crate) fn require_managed_etcd(inventory: &Inventory) -> Result<(), Operatio
     if inventory.external_etcd.is_none() {
         return Ok(());
     }
-    let error = "this needs an etcd that kuboard-ha manages, but the inventory has `etcd.external`";
+    let error = choose(
+        "this needs an etcd that kuboard-ha manages, but the inventory has `etcd.external`",
+        "这需要由 kuboard-ha 管理的 etcd，但清单中有 `etcd.external`",
+    );
     Err(OperationError::new(RefusalKind::Blocked, error).hint(
-        "with an external etcd, `up --restore` accepts `newest`, the name of a backup, or its file. To list the backups:\n  \
-         kuboard-ha backup --list",
+        choose("with an external etcd, `up --restore` accepts `newest`, the name of a backup, or its file. To list the backups:\n  \
+         kuboard-ha backup --list", "使用外部 etcd 时，`up --restore` 接受 `newest`、备份名或备份文件。列出备份：\n  kuboard-ha backup --list"),
     ))
 }
 
@@ -128,15 +132,17 @@ fn requested(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phas
 
 fn require_same_format(inventory: &Inventory, file: &BackupFile, path: &Path) -> Result<(), OperationError> {
     let content = match (file.content.backup.format, &inventory.external_etcd) {
-        (Some(BackupFormat::Objects), None) => "only Kuboard's objects from an external etcd",
-        (Some(BackupFormat::Snapshot), Some(_)) => {
-            "the data of a whole etcd, but the inventory has `etcd.external`"
+        (Some(BackupFormat::Objects), None) => {
+            choose("only Kuboard's objects from an external etcd", "只是外部 etcd 中 Kuboard 的对象")
         }
+        (Some(BackupFormat::Snapshot), Some(_)) => choose(
+            "the data of a whole etcd, but the inventory has `etcd.external`",
+            "是整个 etcd 的数据，但清单中有 `etcd.external`",
+        ),
         _ => return Ok(()),
     };
     let path = path.display();
-    Err(OperationError::new(RefusalKind::Blocked, format!("{path} contains {content}")).hint(format!(
-        "restore it with an inventory like the one that it contains:\n  kuboard-ha backup --inventory {path}"
+    Err(OperationError::new(RefusalKind::Blocked, tr!("{path} contains {content}", "{path} 中{content}")).hint(tr!("restore it with an inventory like the one that it contains:\n  kuboard-ha backup --inventory {path}", "请用与其中所含清单相似的清单来恢复：\n  kuboard-ha backup --inventory {path}"
     )))
 }
 
@@ -147,23 +153,29 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
     let host = HostName::new(text);
     let mut fitting = Vec::new();
     if is_path && (path.exists() || !is_name) {
-        fitting.push((Source::File(path), "a file in this folder"));
+        fitting.push((Source::File(path), choose("a file in this folder", "当前目录中的文件")));
     }
     if inventory.hosts.contains_key(&host) {
-        fitting.push((Source::Member(host), "a host of the inventory"));
+        fitting.push((Source::Member(host), choose("a host of the inventory", "清单中的主机")));
     }
     if is_name || text == NEWEST {
-        fitting.push((Source::Backup, "the name of a backup"));
+        fitting.push((Source::Backup, choose("the name of a backup", "备份名")));
     }
     if let [(source, first), (_, second), ..] = &fitting[..] {
         let hint = match source {
             Source::File(_) => {
-                format!("for the file, write ./{text}. Otherwise run the command in another folder")
+                tr!(
+                    "for the file, write ./{text}. Otherwise run the command in another folder",
+                    "如果指文件，请写 ./{text}。否则请在其他目录中执行"
+                )
             }
-            _ => "give the host another name in the inventory".to_owned(),
+            _ => tr!("give the host another name in the inventory", "请在清单中给这台主机改名"),
         };
-        return Err(OperationError::new(RefusalKind::Usage, format!("{text} is both {first} and {second}"))
-            .hint(hint));
+        return Err(OperationError::new(
+            RefusalKind::Usage,
+            tr!("{text} is both {first} and {second}", "{text} 既是{first}，又是{second}"),
+        )
+        .hint(hint));
     }
     let other = || NamedHost::parse(text).map_or(Source::Backup, Source::Machine);
     Ok(fitting.pop().map_or_else(other, |(source, _)| source))

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
-use crate::language::in_english;
+use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
@@ -21,7 +21,10 @@ pub(crate) use tag::{pulls_tag, resolve_tag};
 
 const SCHEMA: &str = "kuboard-ha.saved-plan/1";
 const STALE: &str = "plan.stale";
-const NEXT: &str = "save the plan again, and read it:\n  kuboard-ha plan --diff --out FILE";
+const NEXT: Text = Text(
+    "save the plan again, and read it:\n  kuboard-ha plan --diff --out FILE",
+    "重新保存计划并审阅：\n  kuboard-ha plan --diff --out FILE",
+);
 /// How many new changes a refusal lists.
 const LISTED: usize = 20;
 
@@ -98,11 +101,11 @@ impl SavedChange {
             Action::Image { source: ImageSource::Load { artifact }, .. } => Some(artifact.sha256.clone()),
             _ => None,
         };
-        Self { image, ..Self::titled(job, step, in_english(|| step_title(step))) }
+        Self { image, ..Self::titled(job, step, step_title(step)) }
     }
 
     fn in_format_3(job: &Job, step: &Step) -> Self {
-        let title = in_english(|| step_title(step));
+        let title = step_title(step);
         Self::titled(job, step, title.split(clusters::APISERVERS).next().unwrap_or_default().to_owned())
     }
 
@@ -121,14 +124,17 @@ impl SavedChange {
 }
 
 impl SavedPlan {
-    pub(crate) fn new(cluster: &str, inventory: &str, facts: &Facts, planning: &Planning) -> Self {
+    pub(crate) fn new(target: &Target<'_>, facts: &Facts) -> Self {
+        let planning = in_english(|| target.plan_next(facts));
         Self {
             schema: SCHEMA.to_owned(),
-            cluster: cluster.to_owned(),
-            inventory: inventory_digest(inventory),
+            cluster: target.inventory.cluster.clone(),
+            inventory: inventory_digest(target.text),
             revision: REVISIONS.len(),
-            changes: changes(planning).map(|(job, step)| SavedChange::new(job, step)).collect(),
-            start: Some(Start::new(facts, planning)),
+            changes: in_english(|| {
+                changes(&planning).map(|(job, step)| SavedChange::new(job, step)).collect()
+            }),
+            start: Some(Start::new(facts, &planning)),
             tag: None,
             tag_now: None,
         }
@@ -143,40 +149,44 @@ impl SavedPlan {
 
         let header: Header = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if header.schema.as_deref() != Some(SCHEMA) {
-            return Err(format!("its schema is not {SCHEMA}"));
+            return Err(tr!("its schema is not {SCHEMA}", "它的 schema 不是 {SCHEMA}"));
         }
         serde_json::from_str(text).map_err(|error| error.to_string())
     }
 
-    /// Restricts the plan for these facts to what was reviewed. New files of a later version are left to the next `up`.
-    pub(crate) fn restrict(
-        &self,
-        target: &Target<'_>,
-        facts: &Facts,
-        planning: &mut Planning,
-        has_begun: bool,
-    ) {
-        if self.revised().next().is_some() {
-            let mut facts = facts.clone();
-            for host in target.inventory.hosts.keys() {
-                if let Some(observed) = facts.host_mut(host) {
-                    observed.capabilities.postponed =
-                        self.revised().filter(|path| !self.writes(host, path)).map(str::to_owned).collect();
-                }
+    /// The plan for these facts, blocked if it does more than was reviewed. New files of a later version are left to the next `up`.
+    pub(crate) fn plan(&self, target: &Target<'_>, facts: &Facts, has_begun: bool) -> Planning {
+        let mut as_reviewed = facts.clone();
+        for host in target.inventory.hosts.keys() {
+            if let Some(observed) = as_reviewed.host_mut(host) {
+                observed.capabilities.postponed =
+                    self.revised().filter(|path| !self.writes(host, path)).map(str::to_owned).collect();
             }
-            *planning = target.plan(&facts);
+        }
+        let mut planning = target.plan_next(&as_reviewed);
 
+        if self.revised().next().is_some() {
             let message = if self.is_format_3() {
-                "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from."
+                choose(
+                    "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from.",
+                    "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新，也没有记录起始状态。",
+                )
             } else {
-                "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version."
+                choose(
+                    "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version.",
+                    "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新。",
+                )
             };
             planning
                 .findings
                 .push(Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(NEXT));
             planning.findings.sort();
         }
-        self.check(target, facts, planning, has_begun);
+
+        let english = in_english(|| target.plan_next(&as_reviewed));
+        let new_changes = self.new_changes(&english, &planning);
+        self.check(target, facts, &mut planning, new_changes, has_begun);
+        planning
     }
 
     pub(crate) fn is_format_3(&self) -> bool {
@@ -203,47 +213,62 @@ impl SavedPlan {
     }
 
     /// Blocks a plan that would do something else. One that does less passes, so that a killed run can be repeated.
-    fn check(&self, target: &Target<'_>, facts: &Facts, planning: &mut Planning, has_begun: bool) {
+    fn check(
+        &self,
+        target: &Target<'_>,
+        facts: &Facts,
+        planning: &mut Planning,
+        new_changes: Vec<String>,
+        has_begun: bool,
+    ) {
         let mut lines = Vec::new();
         if let Some(start) = self.start.as_ref().filter(|_| changes(planning).next().is_some()) {
             lines = start.differences(target, facts, planning, has_begun);
         }
         lines.extend(self.moved_tag(&target.inventory.kuboard.image).filter(|_| pulls_tag(planning)));
         let has_other_start = !lines.is_empty();
-        lines.extend(self.new_changes(planning));
+        lines.extend(new_changes);
 
         let message =
             if self.inventory != inventory_digest(target.text) || self.cluster != target.inventory.cluster {
-                "The plan was saved for another inventory."
+                choose("The plan was saved for another inventory.", "这份计划是为另一份清单保存的。")
             } else if lines.is_empty() || planning.is_blocked() {
                 return;
             } else if has_other_start {
-                "The plan was saved for another state of the hosts or the image."
+                choose(
+                    "The plan was saved for another state of the hosts or the image.",
+                    "保存这份计划时，主机或镜像的状态与现在不同。",
+                )
             } else {
-                "`up` would make changes that the saved plan does not have."
+                choose(
+                    "`up` would make changes that the saved plan does not have.",
+                    "`up` 要做的一些变更不在保存的计划中。",
+                )
             };
         if let Some(more) = lines.len().checked_sub(LISTED).filter(|more| *more > 0) {
             lines.truncate(LISTED);
-            lines.push(format!("and {more} more"));
+            lines.push(tr!("and {more} more", "另有 {more} 项"));
         }
 
-        let heading = if lines.is_empty() { "" } else { "this is new:\n" };
+        let heading = if lines.is_empty() { "" } else { choose("this is new:\n", "新增的变更：\n") };
         let list: String = lines.iter().map(|line| format!("  {line}\n")).collect();
         let finding = Finding::cluster(Severity::Blocked, STALE, message);
         planning.findings.insert(0, finding.hint(format!("{heading}{list}{NEXT}")));
     }
 
-    fn new_changes(&self, planning: &Planning) -> Vec<String> {
+    /// A saved plan has the English titles. The lines describe the same steps in the language of `shown`.
+    fn new_changes(&self, english: &Planning, shown: &Planning) -> Vec<String> {
         let saved: BTreeSet<&SavedChange> = self.changes.iter().collect();
         let form = if self.start.is_some() { SavedChange::new } else { SavedChange::in_format_3 };
 
         let mut lines = Vec::new();
-        for (job, step) in changes(planning).filter(|(job, step)| !self.has_earlier_form(job, step)) {
-            let change = form(job, step);
-            if !saved.contains(&change) {
-                let detail =
-                    change.image.map_or_else(|| step.reason.to_string(), |digest| format!("sha256 {digest}"));
-                lines.push(format!("{}: {} ({detail})", change.host, change.title));
+        for ((job, step), (_, shown)) in changes(english).zip(changes(shown)) {
+            let change = in_english(|| form(job, step));
+            if !saved.contains(&change) && !self.has_earlier_form(job, step) {
+                let detail = change
+                    .image
+                    .map_or_else(|| shown.reason.to_string(), |digest| format!("sha256 {digest}"));
+                lines.push(format!("{}: {} ({detail})", change.host, form(job, shown).title));
             }
         }
         lines
@@ -251,8 +276,11 @@ impl SavedPlan {
 
     fn moved_tag(&self, image: &str) -> Option<String> {
         let saved = self.tag.as_ref().filter(|_| self.tag != self.tag_now)?;
-        let now = self.tag_now.as_ref().map_or("unknown, because it does not answer", Sha256Digest::short);
-        Some(format!("{image} in its registry: {} -> {now}", saved.short()))
+        let now = self.tag_now.as_ref().map_or(
+            choose("unknown, because it does not answer", "未知，因为仓库没有响应"),
+            Sha256Digest::short,
+        );
+        Some(tr!("{image} in its registry: {} -> {now}", "镜像仓库中的 {image}：{} -> {now}", saved.short()))
     }
 }
 

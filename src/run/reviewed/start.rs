@@ -9,6 +9,7 @@ use crate::facts::Facts;
 use crate::facts::history::{RunRecord, is_current, runs};
 use crate::facts::model::{FileFact, FileState, HostFacts};
 use crate::inventory::{InventoryChange, values};
+use crate::language::tr;
 use crate::plan::model::{Action, Planning};
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
@@ -68,13 +69,17 @@ impl Start {
                 && file_state(observed, path)
                     .is_some_and(|state| state != PACKAGE_DEFAULT && !allowed.contains(&state))
             {
-                lines.insert(format!("{host}: {path} has changed"));
+                lines.insert(tr!("{host}: {path} has changed", "{host}：{path} 有变化"));
             }
             if let Action::Container { spec, .. } = &step.action
                 && let (Some(saved), Some(id)) = (self.images.get(host), image_id(observed, &spec.image))
                 && saved.as_ref().map_or(!has_begun, |saved| *saved != id)
             {
-                lines.insert(format!("{host}: has got another image named {}", spec.image));
+                lines.insert(tr!(
+                    "{host}: has got another image named {}",
+                    "{host}：名为 {} 的镜像已被更换",
+                    spec.image
+                ));
             }
         }
 
@@ -108,7 +113,9 @@ impl Start {
         });
         latest
             .values()
-            .map(|(record, change)| format!("{change}, by {} ({})", record.started_by, record.time()))
+            .map(|(record, change)| {
+                tr!("{change}, by {} ({})", "{change}，由 {} 修改（{}）", record.started_by, record.time())
+            })
             .collect()
     }
 }

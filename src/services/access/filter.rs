@@ -8,6 +8,7 @@ use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, Facts, HostFacts};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -61,7 +62,10 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     if !job.host().is_some_and(is_wanted) || !hosts(job.inventory()).contains(job.host_name()) {
         return;
     }
-    job.packages(&[PACKAGE], "systemd cannot filter addresses without cgroup v2");
+    job.packages(
+        &[PACKAGE],
+        choose("systemd cannot filter addresses without cgroup v2", "没有 cgroup v2 时 systemd 无法过滤地址"),
+    );
     // Users may have created this unit from the hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
     match files(job.inventory(), job.host_name()) {
@@ -92,7 +96,8 @@ pub(super) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
     let is_loaded = observed.capabilities.network.filters_ports && is_active(observed);
     let was_disabled = job.enabled(PORTS_UNIT);
     if !is_loaded {
-        let reason = Reason::Needed("so that nftables enforces the access list".to_owned());
+        let reason =
+            Reason::Needed(tr!("so that nftables enforces the access list", "由 nftables 执行访问列表"));
         job.step(resource(), reload(), reason, Risk::None, limits::QUICK);
     }
     was_disabled || !is_loaded
@@ -108,7 +113,7 @@ pub(super) fn resource() -> ResourceId {
 
 /// The jobs of both services use this in any order, so it must work whether the unit is active or not.
 fn reload() -> Action {
-    let args = [("unit", PORTS_UNIT.to_owned()), (TITLE, "load the packet filter".to_owned())];
+    let args = [("unit", PORTS_UNIT.to_owned()), (TITLE, tr!("load the packet filter", "加载包过滤规则"))];
     Action::Call(Procedure::new(LOAD, r#"systemctl reload-or-restart "$unit""#, args))
 }
 
@@ -123,7 +128,7 @@ pub(super) fn undo(observed: &HostFacts) -> Option<Action> {
 pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
     let files = [UNIT_FILE, SCRIPT].map(str::to_owned);
     let role = Role {
-        name: "the packet filter",
+        name: choose("the packet filter", "包过滤规则"),
         stage: "system",
         units: &[PORTS_UNIT],
         container: None,

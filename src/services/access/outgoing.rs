@@ -13,6 +13,7 @@ use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Severity, Step, UnitChange};
@@ -192,12 +193,18 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
         return Ok(());
     }
     if belongs_to_other_cluster(inventory, observed) {
-        let message = "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.";
+        let message = choose(
+            "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.",
+            "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
+        );
         job.find(
             Severity::Warning,
             OPEN,
             message.to_owned(),
-            "give each cluster its own hosts, or set etcd.tls: all".to_owned(),
+            tr!(
+                "give each cluster its own hosts, or set etcd.tls: all",
+                "让每个集群使用各自的主机，或者设置 etcd.tls: all"
+            ),
         );
         return Ok(());
     }
@@ -214,14 +221,17 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     }) {
         let args = [
             ("unit", OUTGOING.name.to_owned()),
-            (TITLE, "keep other containers from etcd and QuestDB".to_owned()),
+            (TITLE, tr!("keep other containers from etcd and QuestDB", "阻止其他容器访问 etcd 和 QuestDB")),
         ];
         let load = Procedure::new(
             LOAD,
             r#"systemctl reload-or-restart "$unit" || fail "$(journalctl -q -n 5 -o cat -u "$unit")""#,
             args,
         );
-        let reason = Reason::Needed("after NAT, they have the address of this host".to_owned());
+        let reason = Reason::Needed(tr!(
+            "after NAT, they have the address of this host",
+            "经过 NAT 后，它们使用这台主机的地址"
+        ));
         job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, limits::QUICK);
     }
     Ok(())
@@ -239,10 +249,23 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_chan
     }
 
     if rules_change && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown) {
-        job.packages(&["nftables"], "for the rules that keep others from etcd and QuestDB");
+        job.packages(
+            &["nftables"],
+            choose(
+                "for the rules that keep others from etcd and QuestDB",
+                "用于阻止他人访问 etcd 和 QuestDB 的规则",
+            ),
+        );
     } else if is_open {
-        let message = "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.";
-        let hint = format!("install one of them:\n  {}", observed.system.install_command("nftables"));
+        let message = choose(
+            "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.",
+            "这台主机既没有 nftables 也没有 iptables，所以它的每个用户都能不用证书访问 etcd。",
+        );
+        let hint = tr!(
+            "install one of them:\n  {}",
+            "请安装其中之一：\n  {}",
+            observed.system.install_command("nftables")
+        );
         job.find(Severity::Warning, OPEN, message.to_owned(), hint);
     }
 }
@@ -258,7 +281,7 @@ fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
-    let why = "neither etcd nor QuestDB admits this host";
+    let why = choose("neither etcd nor QuestDB admits this host", "etcd 和 QuestDB 都不接受这台主机");
     if observed.own_text(OUTGOING.file).is_some() {
         job.unit(
             OUTGOING.name,

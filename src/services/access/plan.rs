@@ -3,6 +3,7 @@
 
 use super::{AccessList, filter, outgoing, unlisted_clients};
 use crate::facts::model::HostFacts;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -135,7 +136,11 @@ fn undo(service: Service, observed: &HostFacts) -> Vec<Step> {
     let step = |resource, action| Step {
         resource,
         action,
-        reason: Reason::Needed(format!("{} rejects a client that needs it", service.title())),
+        reason: Reason::Needed(tr!(
+            "{} rejects a client that needs it",
+            "{} 拒绝了需要它的客户端",
+            service.title()
+        )),
         risk: Risk::None,
         limit: limits::QUICK,
     };
@@ -160,12 +165,15 @@ fn check(builder: &mut PlanBuilder<'_>, service: Service, client: &HostName, res
         ("targets", targets.join(" ")),
         ("own", inventory.address(client).to_string()),
         ("container", container.to_owned()),
-        (TITLE, format!("{} accepts connections from here", service.title())),
+        (TITLE, tr!("{} accepts connections from here", "{} 接受来自这里的连接", service.title())),
     ];
     let probe = Procedure::new("access.accepted", include_str!("accepted.sh"), args);
     let mut job = builder.job(&format!("{}.accepts", service.section()), service.section(), client);
     job.after(restricted);
-    let reason = Reason::Needed("if a client is rejected, the previous list is restored".to_owned());
+    let reason = Reason::Needed(tr!(
+        "if a client is rejected, the previous list is restored",
+        "如果有客户端被拒绝，就恢复原来的列表"
+    ));
     job.wait(ResourceId::new(service.section(), "clients"), probe, reason, limits::CHECK);
     job.done()
 }

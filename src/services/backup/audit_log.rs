@@ -7,6 +7,7 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -73,7 +74,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
             let mut job = builder.job("backup.audit-log", STAGE, host);
             job.after_milestone(Milestone::AuditReady);
             install(&mut job, files, [SERVICE, TIMER]);
-            start(&mut job, TIMER, "to back up the audit log every day");
+            start(&mut job, TIMER, choose("to back up the audit log every day", "以便每天备份审计日志"));
             job.done();
         }
         Err(error) => builder.find(Finding::defect(Some(host), "backup.template", &error)),
@@ -85,7 +86,7 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
     let Some(questdb) = wanted(builder.inventory) else { return };
     if builder.facts.host(&questdb.host).is_some_and(is_set_up) {
         let mut job = builder.job("backup.take-audit-log", STAGE, &questdb.host);
-        run_script(&mut job, SCRIPT, "", "it was requested");
+        run_script(&mut job, SCRIPT, "", choose("it was requested", "已要求备份"));
         off_site::copy_now(&mut job, "audit-log");
         job.done();
     }
@@ -95,10 +96,15 @@ fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let files = paths();
     let role =
         Role { name: "backups", stage: STAGE, units: &[TIMER], container: None, files: &files, entry: None };
-    let procedure =
-        role.procedure("end the backups of the audit log (the existing ones are kept)".to_owned(), &[]);
+    let procedure = role.procedure(
+        tr!(
+            "end the backups of the audit log (the existing ones are kept)",
+            "停止备份审计日志（已有的备份保留）"
+        ),
+        &[],
+    );
     let mut job = builder.job("backup.no-audit-log", STAGE, host);
-    let reason = Reason::Needed("the inventory does not ask for them any more".to_owned());
+    let reason = Reason::Needed(tr!("the inventory does not ask for them any more", "清单不再要求这些备份"));
     job.call(ResourceId::new("backup", "audit-log"), procedure, reason, Risk::None, limits::QUICK);
     job.done();
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
@@ -45,16 +46,19 @@ fn is_off_site(name: &str) -> bool {
 fn future_date(inventory: &Inventory, names: &[(&HostName, &str)]) -> Option<Finding> {
     let ((host, first), others) = names.split_first()?;
     let subject = match others.len() {
-        0 => format!("The backup {first} has"),
-        more => format!("The backup {first} and {more} more have"),
+        0 => tr!("The backup {first} has", "备份 {first} "),
+        more => tr!("The backup {first} and {more} more have", "备份 {first} 和另外 {more} 个备份"),
     };
-    let message =
-        format!("{subject} a date in the future. A clock was wrong then, or that of {host} is wrong now.");
+    let message = tr!(
+        "{subject} a date in the future. A clock was wrong then, or that of {host} is wrong now.",
+        "{subject}的日期在未来。当时有时钟不准，或者 {host} 的时钟现在不准。"
+    );
     let commands: String =
         names.iter().map(|(_, name)| format!("\n  {}", delete_command(inventory, name))).collect();
-    let hint = format!(
+    let hint = tr!(
         "check the clock of {host}. If it is right, run `kuboard-ha backup`, then these commands on {host}, then `kuboard-ha backup` \
-         again:{commands}"
+         again:{commands}",
+        "检查 {host} 的时钟。如果它是准的，先执行 `kuboard-ha backup`，再在 {host} 上执行下面的命令，最后再次执行 `kuboard-ha backup`：{commands}"
     );
     Some(Finding::on(host, Severity::Warning, "backup.future-date", message).hint(hint))
 }
@@ -71,12 +75,15 @@ fn delete_command(inventory: &Inventory, name: &str) -> String {
 fn foreign_copy(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     let copies = facts.hosts.keys().filter_map(|host| facts.host(host)?.backups.foreign_copy.as_ref());
     let newest = copies.filter(|copy| is_in_folder(inventory, &copy.name)).min_by_key(|copy| copy.age)?;
-    let message = format!(
+    let message = tr!(
         "Another installation wrote the off-site copy {}. The newest file in that folder may not hold the data of this cluster.",
+        "异地备份 {} 是另一套安装写入的。该目录中最新的文件可能不是这个集群的数据。",
         newest.name
     );
-    let hint =
-        "set another folder in backup.copy_to of the other installation, and run there:\n  kuboard-ha up";
+    let hint = choose(
+        "set another folder in backup.copy_to of the other installation, and run there:\n  kuboard-ha up",
+        "为另一套安装的 backup.copy_to 设置别的目录，并在那里执行：\n  kuboard-ha up",
+    );
     Some(Finding::cluster(Severity::Warning, "backup.foreign-copy", message).hint(hint))
 }
 

@@ -4,6 +4,7 @@ use crate::facts::backup::PresentData;
 use crate::facts::manifest::{BASELINE, Baseline, INSTALLATION};
 use crate::facts::operations::Journal;
 use crate::facts::{Facts, HostFacts};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
@@ -55,8 +56,10 @@ impl DataIdentity {
             job.record(INSTALLATION, id);
             return;
         }
-        let args =
-            [("entry", INSTALLATION.to_owned()), (TITLE, "record the id of this installation".to_owned())];
+        let args = [
+            ("entry", INSTALLATION.to_owned()),
+            (TITLE, tr!("record the id of this installation", "记录这套安装的 ID")),
+        ];
         let procedure = Procedure::new(NAME_INSTALLATION, r#"record "$entry" "$RUN""#, args);
         job.call(
             ResourceId::new("manifest", "backup/installation"),
@@ -96,10 +99,10 @@ pub(super) fn read_baseline(job: &mut JobBuilder<'_, '_>, generation: u64) {
         ("entry", BASELINE.to_owned()),
         ("generation", generation.to_string()),
         ("prefix", users_prefix(inventory).to_owned()),
-        (TITLE, "the lineage of the data is recorded".to_owned()),
+        (TITLE, tr!("the lineage of the data is recorded", "已记录数据的来源")),
     ];
     let procedure = Procedure::new(READ_BASELINE, include_str!("baseline.sh"), args);
-    let reason = Reason::Needed("a later loss of the data must be noticed".to_owned());
+    let reason = Reason::Needed(tr!("a later loss of the data must be noticed", "以便日后发现数据丢失"));
     job.wait(ResourceId::new("manifest", "data/baseline"), procedure, reason, limits::UNIT);
 }
 

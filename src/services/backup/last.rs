@@ -4,6 +4,7 @@ use super::{SCRIPT, audit_log, healthy_host, is_possible, off_site, script_call,
 use crate::facts::backup::BackupReason;
 use crate::facts::manifest::BACKUP_BEFORE_STOP;
 use crate::facts::model::Facts;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
@@ -33,7 +34,12 @@ pub(crate) fn before_stop(
     let mut jobs = Vec::new();
     if let Some(host) = audit_log_host(builder) {
         let mut job = builder.job("backup.last-audit-log", stage, &host);
-        let procedure = script_call("backup.take", audit_log::SCRIPT, "", "back up the audit log");
+        let procedure = script_call(
+            "backup.take",
+            audit_log::SCRIPT,
+            "",
+            choose("back up the audit log", "备份审计日志"),
+        );
         take(job.after(after), "questdb", procedure, is_required);
         jobs.push(job.done());
     }
@@ -44,7 +50,8 @@ pub(crate) fn before_stop(
         !replicas.is_empty() && replicas.iter().all(|host| builder.observed.host(host).is_some());
     let value = if have_stopped { id.to_owned() } else { format!("{id}{EARLY}") };
     let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
-    let mut procedure = script_call("backup.take", SCRIPT, &arguments, "take a backup and prove it");
+    let mut procedure =
+        script_call("backup.take", SCRIPT, &arguments, choose("take a backup and prove it", "备份并校验"));
     procedure.args.extend([("entry", BACKUP_BEFORE_STOP.to_owned()), ("value", value)]);
 
     let mut job = builder.job("backup.last", stage, &host);
@@ -89,7 +96,7 @@ fn audit_log_host(builder: &PlanBuilder<'_>) -> Option<HostName> {
 
 fn take(job: &mut JobBuilder<'_, '_>, service: &'static str, procedure: Procedure, is_required: bool) {
     let procedure = if is_required { procedure } else { procedure.optional() };
-    let reason = Reason::Needed("no replica writes any more".to_owned());
+    let reason = Reason::Needed(tr!("no replica writes any more", "已没有副本在写入"));
     job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
 }
 

@@ -3,6 +3,7 @@
 use crate::codes::ETCD_EMPTIED;
 use crate::facts::lineage::DataHistory;
 use crate::facts::operations::{Journal, OperationKind, OperationRecord, OperationState};
+use crate::language::{choose, tr};
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -21,13 +22,19 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
     let history = data_history(inventory, builder.observed);
     if let Some(used) = other_store(builder) {
         builder.find(exchanged(&used));
-        return accept(builder, &history, "the replicas change to another etcd", Risk::Replace, &[]);
+        return accept(
+            builder,
+            &history,
+            choose("the replicas change to another etcd", "副本改用另一个 etcd"),
+            Risk::Replace,
+            &[],
+        );
     }
     let state = inventory.etcd.is_present().then(|| etcd::assess(inventory, builder.observed).verdict);
     let has_served = !hosts_that_served(inventory, builder.observed).is_empty();
     if state == Some(ClusterState::Fresh) && history.baseline.is_some() && !has_served {
         // The user has removed all records of the old cluster by hand, to start over.
-        return accept(builder, &history, "a new cluster is formed", Risk::None, &[]);
+        return accept(builder, &history, choose("a new cluster is formed", "组建新集群"), Risk::None, &[]);
     }
     let is_emptied = state == Some(ClusterState::Emptied)
         || history.is_lost()
@@ -38,7 +45,16 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
     }
     if *builder.goal == Goal::AcceptDataLoss {
         let reset = reset_replicas(builder, is_emptied);
-        accept(builder, &history, "Kuboard continues without the data that it lost", Risk::Replace, &reset);
+        accept(
+            builder,
+            &history,
+            choose(
+                "Kuboard continues without the data that it lost",
+                "Kuboard 在没有已丢失数据的情况下继续运行",
+            ),
+            Risk::Replace,
+            &reset,
+        );
         builder.end_part(Rest::CheckedLater);
     } else if state != Some(ClusterState::Emptied) {
         builder.find(lost(&history, is_emptied));
@@ -56,7 +72,10 @@ fn other_store(builder: &PlanBuilder<'_>) -> Option<String> {
 /// Blocks a command that would look for the data in another etcd than the replicas use; returns whether it did.
 pub(crate) fn refuse_other_store(builder: &mut PlanBuilder<'_>) -> bool {
     let Some(used) = other_store(builder) else { return false };
-    let message = format!("The inventory names another etcd than the one with Kuboard's data ({used}).");
+    let message = tr!(
+        "The inventory names another etcd than the one with Kuboard's data ({used}).",
+        "清单指定的 etcd 不是存有 Kuboard 数据的那一个（{used}）。"
+    );
     builder.find(
         Finding::cluster(Severity::Blocked, "etcd.exchanged", message)
             .hint(WayOut::PutBack("etcd").to_string()),
@@ -68,7 +87,7 @@ pub(crate) fn refuse_other_store(builder: &mut PlanBuilder<'_>) -> bool {
 fn accept(builder: &mut PlanBuilder<'_>, history: &DataHistory<'_>, why: &str, risk: Risk, after: &[JobId]) {
     let sequence = history.journal.next_sequence();
     let record = OperationRecord::new(OperationKind::Acceptance, "data", "accept", sequence);
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     for host in Journal::hosts(builder.inventory) {
         let mut job = builder.job("backup.accept", STAGE, host);
         job.after(after);
@@ -87,7 +106,7 @@ fn reset_replicas(builder: &mut PlanBuilder<'_>, is_emptied: bool) -> Vec<JobId>
             let stopped = kuboard::stop(builder, host, &[]);
             let mut job = builder.job("kuboard.reset", "kuboard", host);
             job.after([&stopped]);
-            job.forget(kuboard::SERVED, Reason::Needed("Kuboard starts empty".to_owned()));
+            job.forget(kuboard::SERVED, Reason::Needed(tr!("Kuboard starts empty", "Kuboard 从空数据开始")));
             jobs.push(job.done());
         }
     }
@@ -96,31 +115,46 @@ fn reset_replicas(builder: &mut PlanBuilder<'_>, is_emptied: bool) -> Vec<JobId>
 
 fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
     let restore = match history.newest() {
-        Some((_, backup)) => format!(
+        Some((_, backup)) => tr!(
             "restore the last backup before the loss, taken {} ago ({}):\n  kuboard-ha up --restore newest",
+            "恢复丢失前的最后一个备份，它是 {}前的（{}）：\n  kuboard-ha up --restore newest",
             age(backup.age),
             backup.content()
         ),
-        None => "no reachable host has a backup of that data. Restore an off-site copy:\n  kuboard-ha up --restore FILE".to_owned(),
+        None => tr!(
+            "no reachable host has a backup of that data. Restore an off-site copy:\n  kuboard-ha up --restore FILE",
+            "能连接的主机上都没有这份数据的备份。请恢复异地备份：\n  kuboard-ha up --restore FILE"
+        ),
     };
     let finding = if is_emptied {
-        let message = "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.";
+        let message = choose(
+            "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.",
+            "Kuboard 曾经正常运行，但 etcd 中已没有它的用户。数据被删除了，所有登录都会失败。",
+        );
         Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message)
     } else {
-        let message = "Kuboard lost its data: etcd has none of the earlier users any more. Kuboard starts empty after such a loss, so \
-                       it may look healthy.";
+        let message = choose(
+            "Kuboard lost its data: etcd has none of the earlier users any more. Kuboard starts empty after such a loss, so \
+                       it may look healthy.",
+            "Kuboard 的数据已丢失：etcd 中没有之前的任何用户。丢失后 Kuboard 会从空数据开始，所以看起来可能正常。",
+        );
         Finding::cluster(Severity::Warning, DATA_LOST, message)
     };
-    finding.hint(format!("{restore}\nor continue without that data:\n  kuboard-ha up --accept-data-loss"))
+    finding.hint(tr!(
+        "{restore}\nor continue without that data:\n  kuboard-ha up --accept-data-loss",
+        "{restore}\n或者放弃这些数据继续：\n  kuboard-ha up --accept-data-loss"
+    ))
 }
 
 fn exchanged(used: &str) -> Finding {
-    let message = format!(
+    let message = tr!(
         "The replicas change to another etcd (so far {used}). kuboard-ha does not copy users and clusters, so Kuboard starts empty unless \
-         the new etcd already has them."
+         the new etcd already has them.",
+        "副本将改用另一个 etcd（此前是 {used}）。kuboard-ha 不会复制用户和集群，所以除非新的 etcd 中已有这些数据，Kuboard 会从空数据开始。"
     );
-    let hint = format!(
+    let hint = tr!(
         "to keep them, {}, or copy them first:\n  kuboard-ha explain etcd.exchanged",
+        "要保留它们，{}，或者先复制数据：\n  kuboard-ha explain etcd.exchanged",
         WayOut::PutBack("etcd")
     );
     Finding::cluster(Severity::Warning, "etcd.exchanged", message).hint(hint)

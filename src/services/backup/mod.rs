@@ -20,6 +20,7 @@ use crate::facts::backup::BackupReason;
 use crate::facts::model::Facts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -103,7 +104,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     {
         kuboard::lost_agents(builder, agents);
     }
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     let identity = identity::DataIdentity::of(builder);
     identity.share(builder);
     for host in hosts(builder) {
@@ -128,8 +129,15 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
         job.after([&JobId::new(SCHEDULE_JOB, &host)]);
         let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
         if failure.is_some_and(|failure| !failure.is_temporary()) {
-            let procedure = script_call("backup.take", SCRIPT, "", "try the failed backup again").optional();
-            let reason = Reason::Needed("this run may have removed the cause".to_owned());
+            let procedure = script_call(
+                "backup.take",
+                SCRIPT,
+                "",
+                choose("try the failed backup again", "重试失败的备份"),
+            )
+            .optional();
+            let reason =
+                Reason::Needed(tr!("this run may have removed the cause", "本次运行可能已排除了原因"));
             job.call(ResourceId::new("etcd", "backup"), procedure, reason, Risk::None, limits::DATA);
         }
         job.done();
@@ -147,25 +155,29 @@ pub fn before_change(builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobI
     let Some(host) = healthy_host(builder) else { return before };
     let is_managed = builder.inventory.external_etcd.is_none();
     let has_quorum = is_managed.then(|| etcd::healthy_guard(builder, std::slice::from_ref(&host)));
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     let mut job = builder.job(BEFORE_CHANGE, STAGE, &host);
     job.after(after).after_milestone(Milestone::StoreReady);
     if let Some(has_quorum) = has_quorum {
-        job.guard("the cluster has quorum", has_quorum);
+        job.guard(choose("the cluster has quorum", "集群有 quorum"), has_quorum);
     }
     write_script(&mut job);
-    run(&mut job, BackupReason::BeforeChange, "before a member is replaced or a version changes");
+    run(
+        &mut job,
+        BackupReason::BeforeChange,
+        choose("before a member is replaced or a version changes", "在替换成员或变更版本之前"),
+    );
     before.push(job.done());
     before
 }
 
 /// Adds the job that takes a backup before anything is taken over on the hosts.
 pub fn before_adoption(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> JobId {
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     let mut job = builder.job(BEFORE_CHANGE, STAGE, host);
     job.after(after);
     write_script(&mut job);
-    run(&mut job, BackupReason::BeforeChange, "before anything is taken over");
+    run(&mut job, BackupReason::BeforeChange, choose("before anything is taken over", "在接管之前"));
     job.done()
 }
 
@@ -183,7 +195,8 @@ fn run(job: &mut JobBuilder<'_, '_>, reason: BackupReason, why: &str) {
 }
 
 fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: &str) {
-    let procedure = script_call("backup.take", script, arguments, "take a backup and prove it");
+    let procedure =
+        script_call("backup.take", script, arguments, choose("take a backup and prove it", "备份并校验"));
     let reason = Reason::Needed(why.to_owned());
     let service = if script == SCRIPT { "etcd" } else { "questdb" };
     job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
@@ -239,10 +252,15 @@ fn schedule(
         Some(tls) => {
             job.file(FileWanted::new(&certificate(inventory), 0o600, Content::text(&tls.certificate_pem)))
         }
-        None => job.no_file(&certificate(inventory), "the inventory has no certificate"),
+        None => {
+            job.no_file(&certificate(inventory), choose("the inventory has no certificate", "清单中没有证书"))
+        }
     };
     if inventory.external_etcd.is_some() {
-        job.packages(&["curl"], "it reads the objects of Kuboard from etcd");
+        job.packages(
+            &["curl"],
+            choose("it reads the objects of Kuboard from etcd", "用它从 etcd 读取 Kuboard 的对象"),
+        );
     }
     install(&mut job, files, [SERVICE, TIMER]);
     identity.record_installation(&mut job);
@@ -250,7 +268,11 @@ fn schedule(
     let mut job = builder.job(SCHEDULE_JOB, STAGE, host);
     job.after([&installed]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::ReplicaReady);
     identity.record_baseline(&mut job, host);
-    start(&mut job, TIMER, &format!("to take a backup every {} h", inventory.backup.every));
+    start(
+        &mut job,
+        TIMER,
+        &tr!("to take a backup every {} h", "以便每 {} 小时备份一次", inventory.backup.every),
+    );
     job.done();
 }
 
@@ -306,7 +328,7 @@ fn time(inventory: &Inventory, host: &HostName) -> String {
 /// Adds the jobs that end the backups on hosts that lost the role. Call it after etcd has retired its members.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     let (timer, files) = leftovers(builder.inventory);
-    let (name, units) = ("the backups", &[timer][..]);
+    let (name, units) = (choose("the backups", "备份"), &[timer][..]);
     let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
     builder.retire(&role, members(builder.inventory), |_, observed| {
         let has = |path| observed.has_written(path);

@@ -4,6 +4,7 @@ use minijinja::context;
 
 use crate::inventory::Inventory;
 use crate::inventory::model::ExternalEtcd;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
@@ -37,9 +38,16 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: 
     let mut job = builder.job("restore.check", "restore", host);
     job.after([after]);
     write_script(&mut job);
-    let check =
-        script_call("backup.check", SCRIPT, &format!("check {name}"), &format!("check {name} and etcd"));
-    let reason = Reason::Needed("Kuboard keeps running if the restore cannot work".to_owned());
+    let check = script_call(
+        "backup.check",
+        SCRIPT,
+        &format!("check {name}"),
+        &tr!("check {name} and etcd", "检查 {name} 和 etcd"),
+    );
+    let reason = Reason::Needed(tr!(
+        "Kuboard keeps running if the restore cannot work",
+        "如果无法恢复，Kuboard 会继续运行"
+    ));
     job.call(ResourceId::new("etcd", "backup"), check, reason, Risk::None, limits::DATA);
     job.done()
 }
@@ -48,16 +56,23 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: 
 pub fn replace(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: &[JobId]) -> JobId {
     let mut job = builder.job("restore.objects", "restore", host);
     job.after(after);
-    let title = format!("replace the objects of Kuboard with those of {name}");
+    let title =
+        tr!("replace the objects of Kuboard with those of {name}", "用 {name} 中的对象替换 Kuboard 的对象");
     let replace = script_call("backup.replace-objects", SCRIPT, &format!("restore {name}"), &title);
-    let reason = Reason::Needed("the backup replaces them".to_owned());
+    let reason = Reason::Needed(tr!("the backup replaces them", "由备份替换它们"));
     job.call(ResourceId::new("etcd", "data"), replace, reason, Risk::Replace, limits::DATA);
     job.done()
 }
 
 /// Reports that no host can reach etcd yet.
 pub fn not_set_up() -> Finding {
-    let message = "No Kuboard host is set up yet, so none can replace the objects in the external etcd.";
+    let message = choose(
+        "No Kuboard host is set up yet, so none can replace the objects in the external etcd.",
+        "还没有部署 Kuboard 主机，所以无法替换外部 etcd 中的对象。",
+    );
     let finding = Finding::cluster(Severity::Blocked, "backup.not-found", message);
-    finding.hint("set up Kuboard, then run the same command again:\n  kuboard-ha up")
+    finding.hint(choose(
+        "set up Kuboard, then run the same command again:\n  kuboard-ha up",
+        "先部署 Kuboard，再次执行同一条命令：\n  kuboard-ha up",
+    ))
 }

@@ -7,6 +7,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::facts::service::BackupCopy;
 use crate::inventory::{Inventory, OffSiteFolder};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -47,8 +48,14 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let id = SecretId::new(SecretId::RCLONE_CONFIG);
     let members = members(builder.inventory);
     if !builder.observed.supplied.contains_key(&id) && builder.holders(&id, members, false).is_empty() {
-        let message = "The configuration of rclone is neither on this machine nor on a host with backups.";
-        let hint = "set backup.copy_to.config to a file or an environment variable on this machine";
+        let message = choose(
+            "The configuration of rclone is neither on this machine nor on a host with backups.",
+            "本机和保存备份的主机上都没有 rclone 的配置。",
+        );
+        let hint = choose(
+            "set backup.copy_to.config to a file or an environment variable on this machine",
+            "把 backup.copy_to.config 设为本机的文件或环境变量",
+        );
         return builder
             .find(Finding::cluster(Severity::Blocked, "backup.no-rclone-config", message).hint(hint));
     }
@@ -60,7 +67,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let changed: Vec<HostName> = hosts.iter().filter(is_changed).cloned().collect();
     let secrets =
         builder.secret(&SecretWanted { id, hosts: &hosts, length, consumed: false, generated_before: false });
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     let copying = copying_host(builder);
     let is_first = newest_copy(builder.inventory, builder.observed).is_none();
     for host in &hosts {
@@ -70,7 +77,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         };
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
-        job.packages(&PACKAGES, "they copy backups to another place");
+        job.packages(&PACKAGES, choose("they copy backups to another place", "用于异地备份"));
         job.file(script);
         // So that a mistake in the configuration shows now.
         let has_backups = job.host().is_some_and(has_backup_to_copy);
@@ -102,11 +109,11 @@ pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) 
     if !job.host().is_some_and(|observed| observed.has_written(SCRIPT)) {
         return;
     }
-    let title = format!("copy the newest backup to {}", folder.rclone);
+    let title = tr!("copy the newest backup to {}", "把最新的备份复制到 {}", folder.rclone);
     let args = [("script", SCRIPT.to_owned()), ("what", what.to_owned()), (TITLE, title)];
     let procedure = Procedure::new(COPY, include_str!("copy.sh"), args);
     let procedure = if is_required { procedure } else { procedure.optional() };
-    let reason = Reason::Needed("for the loss of all hosts".to_owned());
+    let reason = Reason::Needed(tr!("for the loss of all hosts", "以防全部主机丢失"));
     job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::COPY);
 }
 
@@ -148,11 +155,11 @@ fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let files = [SCRIPT.to_owned()];
         let role =
             Role { name: "copies", stage: STAGE, units: &[], container: None, files: &files, entry: None };
-        let title = "remove the configuration of rclone".to_owned();
+        let title = tr!("remove the configuration of rclone", "删除 rclone 的配置");
         let procedure = role.procedure(title, std::slice::from_ref(&id));
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after([&JobId::new(SCHEDULE_JOB, host)]);
-        let reason = Reason::Needed("this host copies no backups any more".to_owned());
+        let reason = Reason::Needed(tr!("this host copies no backups any more", "这台主机不再复制备份"));
         job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::QUICK);
         job.done();
     }

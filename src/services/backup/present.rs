@@ -7,6 +7,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::probe::http::{answer, number};
 use crate::facts::requests::{FactRequests, HttpRequest, Probe};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::limits;
 use crate::services::common::usage::stores_users;
 use crate::services::etcd_proxy;
@@ -49,7 +50,12 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 }
 
 fn read_member(output: &str, facts: &mut HostFacts) {
-    facts.backups.present = answer(output).json("the client port").ok().flatten().as_ref().and_then(present);
+    facts.backups.present = answer(output)
+        .json(choose("the client port", "客户端端口"))
+        .ok()
+        .flatten()
+        .as_ref()
+        .and_then(present);
 }
 
 fn read_external(output: &str, facts: &mut HostFacts) {

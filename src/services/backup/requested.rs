@@ -2,6 +2,7 @@
 
 use super::{STAGE, audit_log, hosts, members, off_site, run, write_script};
 use crate::facts::backup::BackupReason;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -12,7 +13,7 @@ pub(crate) const SKIPPED: &str = "backup.skipped";
 
 /// Adds the jobs that take a backup now on every etcd host. One host also copies it to another place, if the inventory says so.
 pub fn take(builder: &mut PlanBuilder<'_>) {
-    builder.stage(STAGE, "Backups");
+    builder.stage(STAGE, choose("Backups", "备份"));
     let copying = off_site::copying_host(builder);
     let able = able_hosts(builder);
     report_skipped(builder, &able);
@@ -20,7 +21,7 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
     for host in able {
         let mut job = builder.job("backup.take", STAGE, &host);
         write_script(&mut job);
-        run(&mut job, BackupReason::Manual, "it was requested");
+        run(&mut job, BackupReason::Manual, choose("it was requested", "已要求备份"));
         if copying.as_ref() == Some(&host) {
             off_site::copy_now(&mut job, off_site::DATA);
         }
@@ -56,9 +57,13 @@ fn report_skipped(builder: &mut PlanBuilder<'_>, able: &[HostName]) {
     }
 
     let severity = if able.is_empty() { Severity::Blocked } else { Severity::Warning };
-    let message = format!(
+    let message = tr!(
         "No backup is taken on {}: etcd is not set up there, is stopped, or has no quorum.",
+        "不会在 {} 上备份：那里的 etcd 没有部署、已停止或没有 quorum。",
         skipped.join(", ")
     );
-    builder.find(Finding::cluster(severity, SKIPPED, message).hint("to repair it:\n  kuboard-ha up"));
+    builder.find(
+        Finding::cluster(severity, SKIPPED, message)
+            .hint(choose("to repair it:\n  kuboard-ha up", "修复它：\n  kuboard-ha up")),
+    );
 }

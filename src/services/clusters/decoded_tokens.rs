@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::entry;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
@@ -33,9 +34,10 @@ fn importers<'i>(inventory: &'i Inventory, facts: &Facts, name: &str) -> Vec<&'i
 
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     for name in with_decoded_tokens(builder.inventory, builder.observed) {
-        let message = format!(
+        let message = tr!(
             "An earlier kuboard-ha imported {name} with decoded tokens. Kuboard's own installer stores them in Base64, so Kuboard \
-             probably cannot open this cluster."
+             probably cannot open this cluster.",
+            "较早的 kuboard-ha 导入 {name} 时解码了 token。Kuboard 自己的安装程序以 Base64 保存它们，所以 Kuboard 很可能打不开这个集群。"
         );
         let hint = import_again(builder.inventory, builder.observed, name);
         builder.find(Finding::cluster(Severity::Warning, DECODED_TOKENS, message).hint(hint));
@@ -46,18 +48,21 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
 fn import_again(inventory: &Inventory, facts: &Facts, name: &str) -> String {
     let delete = format!("etcdctl --endpoints=127.0.0.1:{} del --prefix", inventory.etcd.client_port);
     let mut lines = vec![
-        "to import it again, run `kuboard-ha backup`, then this on one etcd host:".to_owned(),
+        tr!(
+            "to import it again, run `kuboard-ha backup`, then this on one etcd host:",
+            "要重新导入，先执行 `kuboard-ha backup`，再在一台 etcd 主机上执行："
+        ),
         format!("  {delete} /kind/KubernetesClusterToken/cluster/{name}/"),
         format!("  {delete} /kind/KubernetesCluster/cluster/{name}/"),
     ];
     let importers = importers(inventory, facts, name);
     if !importers.is_empty() {
-        lines.push(format!("and this on {}:", importers.join(" and ")));
+        lines.push(tr!("and this on {}:", "并在 {} 上执行：", importers.join(choose(" and ", "、"))));
         lines.push(format!("  {}", manual::forget(inventory, &[&entry(name)])));
     }
     if !inventory.clusters.contains_key(name) {
-        lines.push(format!("add clusters.{name} to the inventory again"));
+        lines.push(tr!("add clusters.{name} to the inventory again", "把 clusters.{name} 重新加入清单"));
     }
-    lines.push("then run `kuboard-ha up`".to_owned());
+    lines.push(tr!("then run `kuboard-ha up`", "再执行 `kuboard-ha up`"));
     lines.join("\n")
 }

@@ -14,7 +14,7 @@ use crate::codes::IMPORT_WAITS;
 use crate::event::{Cause, day};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
@@ -42,8 +42,14 @@ fn record<'b>(builder: &'b PlanBuilder<'_>, name: &str) -> Option<(&'b HostName,
 
 /// The finding for an import that would stop the last replica that works.
 pub(super) fn import_waits() -> Finding {
-    let message = "Clusters are not imported: the import restarts a replica, and no other one works.";
-    let hint = "repair another replica, then run `kuboard-ha up`";
+    let message = choose(
+        "Clusters are not imported: the import restarts a replica, and no other one works.",
+        "没有导入集群：导入需要重启一个副本，而没有其他可用的副本。",
+    );
+    let hint = choose(
+        "repair another replica, then run `kuboard-ha up`",
+        "先修复另一个副本，再执行 `kuboard-ha up`",
+    );
     Finding::cluster(Severity::Blocked, IMPORT_WAITS, message).hint(hint)
 }
 
@@ -167,7 +173,7 @@ fn changed(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Opti
 
 /// `kuboard-1 and kuboard-2`.
 fn joined(hosts: &[&HostName]) -> String {
-    hosts.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(" and ")
+    hosts.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(choose(" and ", "、"))
 }
 
 fn problem(name: &str, url: &str, answer: &ApiserverAnswer, hosts: &str) -> Option<Finding> {
@@ -175,24 +181,36 @@ fn problem(name: &str, url: &str, answer: &ApiserverAnswer, hosts: &str) -> Opti
         ApiserverAnswer::Version(_) => return None,
         ApiserverAnswer::Unauthorized => (
             "kubernetes.credentials",
-            format!("The apiserver {url} of {name} does not accept the credentials in the kubeconfig."),
-            format!(
-                "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials"
+            tr!(
+                "The apiserver {url} of {name} does not accept the credentials in the kubeconfig.",
+                "{name} 的 apiserver {url} 不接受 kubeconfig 中的凭据。"
+            ),
+            tr!(
+                "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials",
+                "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain kubernetes.credentials"
             ),
         ),
         ApiserverAnswer::Certificate(why) => (
             "kubernetes.certificate",
-            format!("The certificate of the apiserver {url} of {name} is not valid for {hosts}: {why}."),
-            format!(
+            tr!(
+                "The certificate of the apiserver {url} of {name} is not valid for {hosts}: {why}.",
+                "{name} 的 apiserver {url} 的证书对 {hosts} 无效：{why}。"
+            ),
+            tr!(
                 "set clusters.{name}.apiservers to addresses in the certificate, or add this address to it. How to do this:\n  kuboard-ha \
-                 explain kubernetes.certificate"
+                 explain kubernetes.certificate",
+                "把 clusters.{name}.apiservers 设为证书中的地址，或者把这个地址加入证书。方法见：\n  kuboard-ha explain kubernetes.certificate"
             ),
         ),
         ApiserverAnswer::Failure(why) => (
             "kubernetes.unreachable",
-            format!("The apiserver {url} of {name} does not answer {hosts}: {why}."),
-            format!(
-                "start the apiserver, open its port for all replicas, or correct clusters.{name}.apiservers"
+            tr!(
+                "The apiserver {url} of {name} does not answer {hosts}: {why}.",
+                "{name} 的 apiserver {url} 不响应 {hosts}：{why}。"
+            ),
+            tr!(
+                "start the apiserver, open its port for all replicas, or correct clusters.{name}.apiservers",
+                "启动 apiserver，对所有副本开放它的端口，或者更正 clusters.{name}.apiservers"
             ),
         ),
     };
@@ -205,24 +223,29 @@ fn unsupported(name: &str, version: &str) -> Option<Finding> {
         return None;
     }
     let (first, last) = SUPPORTED.into_inner();
-    let message = format!(
-        "{name} runs Kubernetes {version}. Kuboard v3 supports 1.{first} to 1.{last}, so some pages may fail."
+    let message = tr!(
+        "{name} runs Kubernetes {version}. Kuboard v3 supports 1.{first} to 1.{last}, so some pages may fail.",
+        "{name} 运行的是 Kubernetes {version}。Kuboard v3 支持 1.{first} 到 1.{last}，所以部分页面可能出错。"
     );
-    let hint =
-        "test the pages that you need, or accept this warning in the inventory: accept: [kubernetes.version]";
+    let hint = choose(
+        "test the pages that you need, or accept this warning in the inventory: accept: [kubernetes.version]",
+        "测试你需要的页面，或者在清单中接受这个警告：accept: [kubernetes.version]",
+    );
     Some(Finding::cluster(Severity::Warning, "kubernetes.version", message).hint(hint))
 }
 
 /// Reports a cluster that Kuboard does not have after an import.
 fn refused(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Finding {
-    let message = format!(
+    let message = tr!(
         "Kuboard does not have the cluster {name}, although a replica has read its import file. Kuboard rejected it, or someone has \
-         removed the cluster."
+         removed the cluster.",
+        "副本已读取 {name} 的导入文件，但 Kuboard 中没有这个集群。Kuboard 拒绝了它，或者有人删除了它。"
     );
     let host = record(builder, name).map_or_else(String::new, |(host, _)| host.to_string());
-    let hint = format!(
+    let hint = tr!(
         "import it on Kuboard's web page: choose \"kubeconfig\", and as the address of the apiserver write\n  {}\nto try the import file \
          again, run this on {host}, then `kuboard-ha up`:\n  sed -i '/^{} /d' {}/manifest",
+        "在 Kuboard 的页面上导入：选择“kubeconfig”，apiserver 的地址填写\n  {}\n要重试导入文件，先在 {host} 上执行下面的命令，再执行 `kuboard-ha up`：\n  sed -i '/^{} /d' {}/manifest",
         apiservers.join(","),
         entry(name),
         manual::state(builder.inventory)
@@ -240,9 +263,15 @@ fn left_inventory(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>) {
     if left.is_empty() {
         return;
     }
-    let message =
-        format!("Kuboard still has clusters that the inventory no longer lists: {}.", left.join(", "));
-    let hint = "if you no longer need them, remove them on Kuboard's web page";
+    let message = tr!(
+        "Kuboard still has clusters that the inventory no longer lists: {}.",
+        "Kuboard 中还有清单不再列出的集群：{}。",
+        left.join(", ")
+    );
+    let hint = choose(
+        "if you no longer need them, remove them on Kuboard's web page",
+        "如果不再需要，请在 Kuboard 的页面上删除",
+    );
     builder.find(Finding::cluster(Severity::Note, "kubernetes.left-inventory", message).hint(hint));
 }
 
@@ -257,11 +286,13 @@ pub fn expired_certificates(inventory: &Inventory, now: Duration) -> Vec<Finding
         }
         let date = day(end);
         let verb = if left.is_some() { "expires" } else { "expired" };
-        let message = format!(
-            "The client certificate in the kubeconfig of {name} {verb} on {date}. Then Kuboard cannot use the cluster."
+        let message = tr!(
+            "The client certificate in the kubeconfig of {name} {verb} on {date}. Then Kuboard cannot use the cluster.",
+            "{name} 的 kubeconfig 中的客户端证书于 {date} 到期。到期后 Kuboard 无法使用该集群。"
         );
-        let hint = format!(
-            "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials"
+        let hint = tr!(
+            "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials",
+            "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain kubernetes.credentials"
         );
         Some(Finding::cluster(Severity::Warning, "kubernetes.client-certificate", message).hint(hint))
     };

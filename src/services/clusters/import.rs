@@ -10,6 +10,7 @@ use super::{PENDING, apiservers_entry, credentials, decoded_tokens, entry, findi
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
@@ -36,7 +37,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !inventory.kuboard.is_present() || !inventory.etcd.is_present() {
         return;
     }
-    builder.stage(STAGE, "Kubernetes clusters");
+    builder.stage(STAGE, choose("Kubernetes clusters", "Kubernetes 集群"));
     let Some(imported) = imported(builder) else {
         // etcd does not answer yet, so its clusters are unknown.
         if has_clusters(inventory) {
@@ -113,13 +114,14 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
     let imports = imports(builder, names);
     let mut job = builder.job("clusters.import", STAGE, host);
     job.after(&turn.after);
-    job.packages(&["curl"], "it connects to the apiservers");
+    job.packages(&["curl"], choose("it connects to the apiservers", "用它连接 apiserver"));
     for name in names {
         let apiservers =
             inventory.clusters.get(*name).map(|cluster| cluster.apiservers.join(" ")).unwrap_or_default();
-        let title = format!(
+        let title = tr!(
             "create in {name}: the namespace kuboard, the service accounts kuboard-admin and kuboard-viewer, their ClusterRoleBindings and \
-             token Secrets{APISERVERS}{apiservers}"
+             token Secrets{APISERVERS}{apiservers}",
+            "在 {name} 中创建：命名空间 kuboard，ServiceAccount kuboard-admin 和 kuboard-viewer，以及它们的 ClusterRoleBinding 和 token Secret；它的 apiserver：{apiservers}"
         );
         let args = [
             ("name", (*name).clone()),
@@ -147,11 +149,19 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
         ("container", kuboard::CONTAINER.to_owned()),
         ("file", FILE.to_owned()),
         ("clusters", list.join(" ")),
-        (TITLE, format!("restart the replica with the import file of {}", list.join(", "))),
+        (
+            TITLE,
+            tr!(
+                "restart the replica with the import file of {}",
+                "带着 {} 的导入文件重启副本",
+                list.join(", ")
+            ),
+        ),
     ];
     let restart =
         Procedure::new(IMPORT, concat!(include_str!("import.sh"), include_str!("restart.sh")), args);
-    let reason = Reason::Needed("Kuboard reads new clusters only when it starts".to_owned());
+    let reason =
+        Reason::Needed(tr!("Kuboard reads new clusters only when it starts", "Kuboard 只在启动时读取新集群"));
     job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, limits::START);
     let undo = undo(&job, names, new_entries);
     job.undo(undo);
@@ -177,7 +187,7 @@ pub(super) fn await_replica<'b, 'a>(
     let ready = kuboard::ready(builder.inventory, host, &etcd::observed_hosts(builder), true);
     let mut job = builder.job(what, Service::Kuboard.stage(), host);
     job.after([restarted]);
-    let reason = Reason::Needed("it must answer and accept logins".to_owned());
+    let reason = Reason::Needed(tr!("it must answer and accept logins", "它必须有响应并接受登录"));
     job.wait(ResourceId::new("kuboard", "replica"), ready, reason, limits::READY);
     job
 }
@@ -189,7 +199,10 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
     let step = |resource, action, limit| Step {
         resource,
         action,
-        reason: Reason::Needed("the replica does not start with the import file".to_owned()),
+        reason: Reason::Needed(tr!(
+            "the replica does not start with the import file",
+            "副本带着导入文件无法启动"
+        )),
         risk: Risk::None,
         limit,
     };
@@ -222,9 +235,9 @@ fn finish(job: &mut JobBuilder<'_, '_>, members: &[HostName], imports: String) {
         ("file", FILE.to_owned()),
         ("etcd", etcd.join(" ")),
         ("imports", imports),
-        (TITLE, "delete the import file".to_owned()),
+        (TITLE, tr!("delete the import file", "删除导入文件")),
     ];
-    let reason = Reason::Needed("it contains credentials".to_owned());
+    let reason = Reason::Needed(tr!("it contains credentials", "其中含有凭据"));
     let finish = Procedure::new(FINISH, include_str!("finish.sh"), args);
     job.call(ResourceId::new("file", FILE), finish, reason, Risk::None, limits::START);
 }

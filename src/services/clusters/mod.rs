@@ -17,6 +17,7 @@ pub use probe::requests;
 
 use crate::facts::manifest::IMPORTED;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::Reason;
 use crate::secret::SecretId;
@@ -43,7 +44,10 @@ pub(crate) fn forget_imports(job: &mut JobBuilder<'_, '_>) {
     let entries = job.host().into_iter().flat_map(|observed| &observed.manifest);
     let finished = entries.filter(|(entry, value)| entry.starts_with(IMPORTED) && *value != PENDING);
     for entry in finished.map(|(entry, _)| entry.clone()).collect::<Vec<_>>() {
-        job.forget(&entry, Reason::Needed("the new data may lack this cluster".to_owned()));
+        job.forget(
+            &entry,
+            Reason::Needed(tr!("the new data may lack this cluster", "新的数据中可能没有这个集群")),
+        );
     }
 }
 

@@ -10,6 +10,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::kuboard::resolver::{Server, has_proxy};
@@ -75,11 +76,16 @@ fn answer(exit: &str, status: &str, text: &str) -> ApiserverAnswer {
                 Some(version) if version.starts_with('v') && version.len() < 64 => {
                     ApiserverAnswer::Version(version.chars().filter(char::is_ascii_graphic).collect())
                 }
-                _ => ApiserverAnswer::Failure("it is not an apiserver of Kubernetes".to_owned()),
+                _ => ApiserverAnswer::Failure(tr!(
+                    "it is not an apiserver of Kubernetes",
+                    "它不是 Kubernetes 的 apiserver"
+                )),
             }
         }
         ("0", "401" | "403") => ApiserverAnswer::Unauthorized,
-        ("0", status) => ApiserverAnswer::Failure(format!("it answers with status {status}")),
+        ("0", status) => {
+            ApiserverAnswer::Failure(tr!("it answers with status {status}", "它返回状态码 {status}"))
+        }
         // A peer's certificate that is not trusted or has another name. 51 is from curl before 7.62.
         ("51" | "60", _) => ApiserverAnswer::Certificate(why()),
         _ => ApiserverAnswer::Failure(why()),

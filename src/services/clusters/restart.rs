@@ -5,6 +5,7 @@
 
 use super::import::{STAGE, await_replica, restart_risk};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
@@ -53,7 +54,10 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostNam
         let mut job = builder.job("clusters.end", STAGE, importer);
         job.after(&before);
         for entry in finished {
-            job.forget(&entry, Reason::Needed("this replica needs no further restart".to_owned()));
+            job.forget(
+                &entry,
+                Reason::Needed(tr!("this replica needs no further restart", "这个副本不需要再重启")),
+            );
         }
         job.done();
     }
@@ -69,9 +73,13 @@ fn restart(builder: &mut PlanBuilder<'_>, host: &HostName, turn: &Turn) -> JobId
     let risk = restart_risk(builder, host, turn);
     let mut job = builder.job("clusters.restart", STAGE, host);
     job.after(&turn.after);
-    let args = [("container", kuboard::CONTAINER.to_owned()), (TITLE, "restart the replica".to_owned())];
+    let args =
+        [("container", kuboard::CONTAINER.to_owned()), (TITLE, tr!("restart the replica", "重启副本"))];
     let restart = Procedure::new("clusters.restart", include_str!("restart.sh"), args);
-    let reason = Reason::Needed("it may not serve the imported clusters until it restarts".to_owned());
+    let reason = Reason::Needed(tr!(
+        "it may not serve the imported clusters until it restarts",
+        "重启之前，它可能无法访问已导入的集群"
+    ));
     job.call(ResourceId::new("container", kuboard::CONTAINER), restart, reason, risk, limits::START);
     let restarted = job.done();
     await_replica(builder, "clusters.restarted", host, &restarted).done()

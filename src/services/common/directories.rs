@@ -4,6 +4,7 @@ use crate::facts::ownership;
 use crate::facts::probe::docker_settings::DEFAULT_ROOT;
 use crate::facts::requests::FactRequests;
 use crate::inventory::{Inventory, Service};
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -62,20 +63,28 @@ impl DataDirectory<'_> {
         let (severity, consequence) = if is_in_use {
             (
                 Severity::Warning,
-                format!("{title} uses the whole directory, and its owner and mode stay as they are"),
+                tr!(
+                    "{title} uses the whole directory, and its owner and mode stay as they are",
+                    "{title} 使用整个目录，目录的属主和权限保持不变"
+                ),
             )
         } else {
             (
                 Severity::Blocked,
-                format!("{title} would get the whole directory, and other users would lose access"),
+                tr!(
+                    "{title} would get the whole directory, and other users would lose access",
+                    "{title} 将占用整个目录，其他用户会失去访问权限"
+                ),
             )
         };
-        let message = format!(
+        let message = tr!(
             "{path} contains files that kuboard-ha did not create, such as {}. {consequence}.",
+            "{path} 中有不是 kuboard-ha 创建的文件，例如 {}。{consequence}。",
             names.join(", ")
         );
-        let hint = format!(
-            "move these files, or give {title} a directory of its own in the inventory:\n  {section}: {{ data_dir: {path}/{section} }}"
+        let hint = tr!(
+            "move these files, or give {title} a directory of its own in the inventory:\n  {section}: {{ data_dir: {path}/{section} }}",
+            "移走这些文件，或者在清单中为 {title} 指定单独的目录：\n  {section}: {{ data_dir: {path}/{section} }}"
         );
         builder.find(Finding::on(host, severity, self.code, message).hint(hint));
     }

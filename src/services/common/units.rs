@@ -2,6 +2,7 @@
 
 use super::names::ENV_FILE;
 use crate::inventory::{Inventory, Service};
+use crate::language::Text;
 use crate::render::Template;
 use crate::resource::HostName;
 use crate::template;
@@ -41,7 +42,7 @@ pub(crate) enum Down {
     /// Before the replicas, because it would start a service or a backup.
     First,
     /// After the last backup, at this place and for this reason.
-    At(u8, &'static str),
+    At(u8, Text),
     /// It serves nobody by itself, or other containers may need it.
     Stays,
 }
@@ -79,11 +80,11 @@ macro_rules! units {
 // The name and the folder of its template, the owner, the name in `logs`, the place in `down`, the restart rule.
 units! {
     ETCD = "etcd.service" from "etcd", Owner::Service(Service::Etcd), Some("etcd"),
-        Down::At(2, "one member after another, the leader last"), Restart::With("/etc/etcd.env", None);
+        Down::At(2, Text("one member after another, the leader last", "逐个停止成员，leader 最后")), Restart::With("/etc/etcd.env", None);
     QUESTDB = "questdb.service" from "questdb", Owner::Service(Service::Questdb), Some("questdb"),
-        Down::At(1, "no replica writes to it any more"), Restart::With("/etc/questdb.env", None);
+        Down::At(1, Text("no replica writes to it any more", "已没有副本向它写入")), Restart::With("/etc/questdb.env", None);
     ETCD_PROXY = "kuboard-etcd-proxy.service" from "etcd-proxy", Owner::Service(Service::EtcdProxy), Some("etcd-proxy"),
-        Down::At(3, "no replica uses it any more"), Restart::Itself;
+        Down::At(3, Text("no replica uses it any more", "已没有副本使用它")), Restart::Itself;
 
     DOCKER = "docker.service" from "docker", Owner::Service(Service::Kuboard), Some("docker"),
         Down::Stays, Restart::With(ENV_FILE, Some("2s"));
@@ -96,9 +97,9 @@ units! {
 
     // HAProxy restarts before Keepalived has seen two failed checks.
     HAPROXY = "haproxy.service", Owner::Service(Service::LoadBalancer), Some("haproxy"),
-        Down::At(6, "last, so that users get an answer"), Restart::With("/etc/haproxy/haproxy.cfg", Some("500ms"));
+        Down::At(6, Text("last, so that users get an answer", "最后停止，使用户能得到响应")), Restart::With("/etc/haproxy/haproxy.cfg", Some("500ms"));
     KEEPALIVED = "keepalived.service", Owner::Service(Service::LoadBalancer), Some("keepalived"),
-        Down::At(5, "it releases the address"), Restart::With("/etc/keepalived/keepalived.conf", Some("1s"));
+        Down::At(5, Text("it releases the address", "它会释放地址")), Restart::With("/etc/keepalived/keepalived.conf", Some("1s"));
 
     BACKUP = "kuboard-ha-backup.service" from "backup", Owner::Backup(Service::Etcd), Some("backup"),
         Down::First, Restart::WithUnit;
@@ -120,7 +121,7 @@ units! {
     DISKS = "kuboard-ha-disks.service" from "recovery", Owner::Host, Some("disks"),
         Down::Stays, Restart::Itself;
     METRICS = "kuboard-ha-metrics.service" from "monitoring", Owner::Host, Some("metrics"),
-        Down::At(4, "the services behind it stop"), Restart::Itself;
+        Down::At(4, Text("the services behind it stop", "它后面的服务将停止")), Restart::Itself;
 }
 
 /// The units that change routes or the packet filter.

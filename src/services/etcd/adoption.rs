@@ -12,6 +12,7 @@ use super::tls::Listeners;
 use super::{CLUSTER_ID, CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, assess, peer_url};
 use crate::facts::model::Observed;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
@@ -67,8 +68,12 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
 }
 
 fn finding(host: Option<&HostName>, why: &str) -> Finding {
-    let message = format!("`up --adopt` cannot take over this etcd: {why}.");
-    let hint = "it takes over only an installation that follows Kuboard's manual. Others: `kuboard-ha explain etcd.cannot-adopt`";
+    let message =
+        tr!("`up --adopt` cannot take over this etcd: {why}.", "`up --adopt` 无法接管这个 etcd：{why}。");
+    let hint = choose(
+        "it takes over only an installation that follows Kuboard's manual. Others: `kuboard-ha explain etcd.cannot-adopt`",
+        "它只接管按 Kuboard 手册部署的安装。其他情况见 `kuboard-ha explain etcd.cannot-adopt`",
+    );
     let finding = match host {
         Some(host) => Finding::on(host, Severity::Blocked, "etcd.cannot-adopt", message),
         None => Finding::cluster(Severity::Blocked, "etcd.cannot-adopt", message),
@@ -79,15 +84,19 @@ fn finding(host: Option<&HostName>, why: &str) -> Finding {
 /// Why the member on a host is not exactly an installation from the manual.
 fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
     let Some((settings, unit)) = view.reached.and_then(files_on_disk) else {
-        return Some(format!("{ENV_FILE} or {UNIT_FILE} is missing"));
+        return Some(tr!("{ENV_FILE} or {UNIT_FILE} is missing", "缺少 {ENV_FILE} 或 {UNIT_FILE}"));
     };
     if settings.contains("written by kuboard-ha") {
-        return Some(
-            "kuboard-ha has installed it, and only its records are lost. Run up without --adopt".to_owned(),
-        );
+        return Some(tr!(
+            "kuboard-ha has installed it, and only its records are lost. Run up without --adopt",
+            "它是 kuboard-ha 安装的，只是记录丢失了。请不带 --adopt 执行 `up`"
+        ));
     }
     if view.etcd?.kubernetes == Observed::Known(true) {
-        return Some("it belongs to a Kubernetes, because it has keys below /registry".to_owned());
+        return Some(tr!(
+            "it belongs to a Kubernetes, because it has keys below /registry",
+            "它在 /registry 下有键，属于某个 Kubernetes"
+        ));
     }
     let unit = assignments(unit);
     for (name, value) in MANUAL_UNIT {
@@ -96,17 +105,23 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
             None if name == "User" => {}
             found => {
                 let found = found.map_or("nothing", String::as_str);
-                return Some(format!("{UNIT_FILE} has {found} for {name}, and the manual has {value}"));
+                return Some(tr!(
+                    "{UNIT_FILE} has {found} for {name}, and the manual has {value}",
+                    "{UNIT_FILE} 中 {name} 的值是 {found}，而手册中是 {value}"
+                ));
             }
         }
     }
     let is_known =
         |name: &&String| FREE.contains(&name.as_str()) || MANUAL_UNIT.iter().any(|(known, _)| known == name);
     if let Some(name) = unit.keys().find(|name| !is_known(name)) {
-        return Some(format!("{UNIT_FILE} has the setting {name}, which the manual does not have"));
+        return Some(tr!(
+            "{UNIT_FILE} has the setting {name}, which the manual does not have",
+            "{UNIT_FILE} 中有手册里没有的设置 {name}"
+        ));
     }
     let Some(process) = view.process().filter(|_| view.live_cluster().is_some()) else {
-        return Some("its member does not run. Start it first".to_owned());
+        return Some(tr!("its member does not run. Start it first", "它的成员没有运行，请先启动"));
     };
     other_setting(
         inventory,
@@ -129,9 +144,13 @@ fn other_setting(
     };
     let (name, value) = running.iter().find(|(name, value)| !is_decided(name, value))?;
     Some(match wanted.get(name) {
-        Some(wanted) => format!("it runs with {name}={value}, but the inventory results in {wanted}"),
-        None => format!(
-            "it runs with {name}={value}, which the manual does not have. Add it to etcd.settings to keep it"
+        Some(wanted) => tr!(
+            "it runs with {name}={value}, but the inventory results in {wanted}",
+            "它以 {name}={value} 运行，而按清单应为 {wanted}"
+        ),
+        None => tr!(
+            "it runs with {name}={value}, which the manual does not have. Add it to etcd.settings to keep it",
+            "它以 {name}={value} 运行，手册中没有这项设置。要保留它，请加入 etcd.settings"
         ),
     })
 }
@@ -140,29 +159,47 @@ fn other_setting(
 fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<String> {
     let inventory = builder.inventory;
     if let Some(view) = views.iter().find(|view| view.reached.is_none()) {
-        return Some(format!("{} is not reachable. All members must be healthy", view.host));
+        return Some(tr!(
+            "{} is not reachable. All members must be healthy",
+            "{} 无法连接，而所有成员都必须健康",
+            view.host
+        ));
     }
     let is_certain =
         |view: &MemberView<'_>| view.etcd.is_some_and(|etcd| etcd.kubernetes == Observed::Known(false));
     let assessment = assess(inventory, builder.observed);
     if assessment.quorum != Some(true) || !views.iter().any(is_certain) {
-        return Some("it has no quorum, or it answers too slowly. Run the command again".to_owned());
+        return Some(tr!(
+            "it has no quorum, or it answers too slowly. Run the command again",
+            "它没有 quorum，或者响应太慢。请再次执行命令"
+        ));
     }
     for host in &inventory.etcd.hosts {
         let url = peer_url(inventory, host);
         match assessment.entry(inventory, host) {
             Some(member) if member.name == host.as_str() && !member.learner => {}
             Some(member) => {
-                return Some(format!(
+                return Some(tr!(
                     "its member at {url} has the name {:?}, but the inventory has {host}",
+                    "它在 {url} 的成员名为 {:?}，而清单中是 {host}",
                     member.name
                 ));
             }
-            None => return Some(format!("{host} is in the inventory, but its member list has no {url}")),
+            None => {
+                return Some(tr!(
+                    "{host} is in the inventory, but its member list has no {url}",
+                    "清单中有 {host}，但它的成员列表中没有 {url}"
+                ));
+            }
         }
     }
     let extra = assessment.extras.first()?;
-    Some(format!("its member {} at {} is not in the inventory", extra.name, extra.peer_urls.join(", ")))
+    Some(tr!(
+        "its member {} at {} is not in the inventory",
+        "它的成员 {}（{}）不在清单中",
+        extra.name,
+        extra.peer_urls.join(", ")
+    ))
 }
 
 /// Adds the job that installs the programs which a backup needs on a healthy member. Returns the host and the job.
@@ -170,7 +207,7 @@ pub fn install_beside(builder: &mut PlanBuilder<'_>) -> Option<(HostName, JobId)
     let views = MemberView::all(builder.inventory, builder.observed);
     let running = views.iter().filter(|view| view.live_cluster().is_some());
     let Some(host) = running.max_by_key(|view| view.is_healthy()).map(|view| view.host.clone()) else {
-        builder.find(finding(None, "no member runs"));
+        builder.find(finding(None, choose("no member runs", "没有成员在运行")));
         return None;
     };
     let artifact = release_for(builder, &host)?;
@@ -190,7 +227,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     let inventory = builder.inventory;
     let guard = healthy_guard(builder, std::slice::from_ref(host));
     let mut job = builder.job("etcd.adopt", "etcd", host);
-    job.after(after).guard("the member is healthy", guard);
+    job.after(after).guard(choose("the member is healthy", "成员健康"), guard);
     for path in [ENV_FILE.to_owned(), UNIT_FILE.to_owned()] {
         job.adopt(&path);
     }
@@ -211,15 +248,21 @@ pub(super) fn has_root_data(job: &JobBuilder<'_, '_>) -> bool {
 
 /// Adds the steps that stop the member and give its data to etcd's user.
 pub(super) fn own_data(job: &mut JobBuilder<'_, '_>, risk: Risk) {
-    let reason = Reason::Needed("the owner of its data changes".to_owned());
+    let reason = Reason::Needed(tr!("the owner of its data changes", "它的数据要更换属主"));
     job.unit(UNIT, UnitChange::Stop, &[], reason, risk, limits::START);
     let data_dir = job.inventory().etcd.data_dir.clone();
     let args = [
         ("data_dir", data_dir.clone()),
         ("user", USER.to_owned()),
-        (TITLE, format!("change the owner of the data in {data_dir} from root to {USER}")),
+        (
+            TITLE,
+            tr!(
+                "change the owner of the data in {data_dir} from root to {USER}",
+                "把 {data_dir} 中数据的属主从 root 改为 {USER}"
+            ),
+        ),
     ];
     let own = Procedure::new(OWN_DATA, include_str!("sh/own_data.sh"), args);
-    let reason = Reason::Needed("etcd no longer runs as root".to_owned());
+    let reason = Reason::Needed(tr!("etcd no longer runs as root", "etcd 不再以 root 运行"));
     job.call(ResourceId::new("directory", data_dir), own, reason, Risk::None, limits::START);
 }

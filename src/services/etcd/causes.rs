@@ -5,6 +5,7 @@ use super::recovery_commands;
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 
 /// The cause of a failure, the most certain one first. The messages of etcd are those of 3.5 and 3.6.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
@@ -17,29 +18,41 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
 }
 
 fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
-    let mount = format!("mount its disk:\n  {}\nthen run up again", recovery_commands::mount_disk(dir));
+    let mount = tr!(
+        "mount its disk:\n  {}\nthen run up again",
+        "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
+        recovery_commands::mount_disk(dir)
+    );
     if evidence.says(&["has already been bootstrapped"]) {
         return Some(Cause::new(
             "etcd.already-bootstrapped",
-            format!("This member has served the cluster before, but {dir} is empty now."),
+            tr!(
+                "This member has served the cluster before, but {dir} is empty now.",
+                "这个成员曾在集群中服务，但 {dir} 现在是空的。"
+            ),
             mount,
         ));
     }
     if evidence.says(&["tocommit("]) {
         return Some(Cause::new(
             "etcd.amnesiac",
-            format!("The member restarted with an empty {dir} and lost its Raft log."),
+            tr!(
+                "The member restarted with an empty {dir} and lost its Raft log.",
+                "成员在 {dir} 为空的情况下重启，丢失了 Raft 日志。"
+            ),
             mount,
         ));
     }
     if evidence.says(&["permanently removed from the cluster"]) {
         return Some(Cause::new(
             "etcd.member-removed",
-            format!(
-                "{dir} has the data of a member that was removed from the cluster, so etcd exits after each start."
+            tr!(
+                "{dir} has the data of a member that was removed from the cluster, so etcd exits after each start.",
+                "{dir} 中的数据属于已从集群移除的成员，所以 etcd 每次启动后都会退出。"
             ),
-            format!(
+            tr!(
                 "move the data aside:\n  {}\nthen run up again",
+                "把数据移开：\n  {}\n然后再次执行 `up`",
                 recovery_commands::move_member_aside(dir)
             ),
         ));
@@ -47,15 +60,27 @@ fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
     if evidence.says(&["member count is unequal", "unmatched member while checking PeerURLs"]) {
         return Some(Cause::new(
             "etcd.member-count-unequal",
-            "The cluster has other members than the configuration of this member lists, so it cannot join.",
-            "compare etcd.hosts with the list of a healthy member:\n  etcdctl member list -w table\nthen run `kuboard-ha plan`",
+            choose(
+                "The cluster has other members than the configuration of this member lists, so it cannot join.",
+                "集群的成员与这个成员配置中列出的不同，所以它无法加入。",
+            ),
+            choose(
+                "compare etcd.hosts with the list of a healthy member:\n  etcdctl member list -w table\nthen run `kuboard-ha plan`",
+                "把 etcd.hosts 与健康成员的列表对照：\n  etcdctl member list -w table\n再执行 `kuboard-ha plan`",
+            ),
         ));
     }
     if evidence.says(&["couldn't find local name", "missing from --initial-", "has duplicate url"]) {
         return Some(Cause::new(
             "etcd.member-list",
-            "The member is missing in its own list of initial members, or the list is invalid.",
-            "check ETCD_NAME and ETCD_INITIAL_CLUSTER in /etc/etcd.env; `kuboard-ha up` writes them from the inventory",
+            choose(
+                "The member is missing in its own list of initial members, or the list is invalid.",
+                "这个成员不在它自己的初始成员列表中，或者该列表无效。",
+            ),
+            choose(
+                "check ETCD_NAME and ETCD_INITIAL_CLUSTER in /etc/etcd.env; `kuboard-ha up` writes them from the inventory",
+                "检查 /etc/etcd.env 中的 ETCD_NAME 和 ETCD_INITIAL_CLUSTER；`kuboard-ha up` 会按清单写入它们",
+            ),
         ));
     }
     let line = evidence.line(&["cluster ID mismatch"])?;
@@ -64,13 +89,19 @@ fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
         rest.split('"').next().map(str::to_owned)
     };
     let ids = match (id("local-member-cluster-id"), id("remote-peer-cluster-id")) {
-        (Some(own), Some(other)) => format!(" ({own} here, {other} there)"),
+        (Some(own), Some(other)) => tr!(" ({own} here, {other} there)", "（这里是 {own}，对方是 {other}）"),
         _ => String::new(),
     };
     let cause = Cause::new(
         "etcd.cluster-id-mismatch",
-        format!("This member and its peers belong to different clusters{ids}, so they reject each other."),
-        "run `kuboard-ha plan`: it lists the clusters and the commands that keep the right one",
+        tr!(
+            "This member and its peers belong to different clusters{ids}, so they reject each other.",
+            "这个成员与其他成员属于不同的集群{ids}，所以互相拒绝。"
+        ),
+        choose(
+            "run `kuboard-ha plan`: it lists the clusters and the commands that keep the right one",
+            "执行 `kuboard-ha plan`：它会列出各个集群，以及保留正确集群的命令",
+        ),
     );
     // A running member logs the same if a member of another cluster connects to it.
     let up = evidence.units.iter().all(|unit| unit.active == "active");
@@ -78,9 +109,10 @@ fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
 }
 
 fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
-    let replace = format!(
+    let replace = tr!(
         "if the other members have quorum, move the damaged data aside:\n  {}\nthen run up again: it replaces the member. \
          Without quorum, restore a backup:\n  kuboard-ha up --restore newest",
+        "如果其他成员有 quorum，把损坏的数据移开：\n  {}\n然后再次执行 `up`，它会替换该成员。如果没有 quorum，请恢复备份：\n  kuboard-ha up --restore newest",
         recovery_commands::move_member_aside(dir)
     );
     if evidence.says(&[
@@ -91,7 +123,10 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         "wal: slice bounds out of range",
         "cannot use none as id",
     ]) {
-        let message = format!("The write-ahead log in {dir}/member/wal is damaged.");
+        let message = tr!(
+            "The write-ahead log in {dir}/member/wal is damaged.",
+            "{dir}/member/wal 中的预写日志已损坏。"
+        );
         return Some(Cause::new("etcd.corrupt-wal", message, replace));
     }
     if evidence.says(&[
@@ -104,23 +139,35 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         "invalid database",
         "file size too small",
     ]) {
-        let message = format!("The database in {dir}/member/snap is damaged.");
+        let message =
+            tr!("The database in {dir}/member/snap is damaged.", "{dir}/member/snap 中的数据库已损坏。");
         return Some(Cause::new("etcd.corrupt-database", message, replace));
     }
     if evidence.says(&["both member and proxy directories exist"]) {
         return Some(Cause::new(
             "etcd.foreign-data",
-            format!("{dir} contains old data of an etcd proxy, and etcd refuses to start with it."),
-            format!("move it aside:\n  mv {dir}/proxy /root/etcd-proxy\nthen run up again"),
+            tr!(
+                "{dir} contains old data of an etcd proxy, and etcd refuses to start with it.",
+                "{dir} 中有 etcd proxy 的旧数据，etcd 因此拒绝启动。"
+            ),
+            tr!(
+                "move it aside:\n  mv {dir}/proxy /root/etcd-proxy\nthen run up again",
+                "把它移开：\n  mv {dir}/proxy /root/etcd-proxy\n然后再次执行 `up`"
+            ),
         ));
     }
     if evidence.says(&["asserts failed", "assertion failed on job", "assertion failed for"]) {
         return Some(Cause::new(
             "etcd.data-missing",
-            format!(
-                "{dir} has no data, but this member has served a cluster. Its unit refuses to start without data."
+            tr!(
+                "{dir} has no data, but this member has served a cluster. Its unit refuses to start without data.",
+                "这个成员曾在集群中服务，但 {dir} 中没有数据。它的单元拒绝在没有数据时启动。"
             ),
-            format!("mount its disk:\n  {}\nthen run up again", recovery_commands::mount_disk(dir)),
+            tr!(
+                "mount its disk:\n  {}\nthen run up again",
+                "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
+                recovery_commands::mount_disk(dir)
+            ),
         ));
     }
     None
@@ -130,8 +177,11 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
 pub(super) fn no_space() -> Cause {
     Cause::new(
         "etcd.alarm",
-        "etcd's database is full (alarm NOSPACE), so it rejects all writes and Kuboard logins fail.",
-        "run `kuboard-ha up`, which makes room",
+        choose(
+            "etcd's database is full (alarm NOSPACE), so it rejects all writes and Kuboard logins fail.",
+            "etcd 的数据库已满（告警 NOSPACE），它拒绝所有写入，Kuboard 无法登录。",
+        ),
+        choose("run `kuboard-ha up`, which makes room", "执行 `kuboard-ha up`，它会腾出空间"),
     )
 }
 
@@ -149,10 +199,14 @@ pub(super) fn corrupt(inventory: &Inventory, kind: &str) -> Cause {
         inventory.etcd.hosts.iter().map(|host| client_url(inventory, host)).collect();
     Cause::new(
         "etcd.alarm",
-        format!("The data of the etcd members differs (alarm {kind}), so etcd has stopped serving."),
-        format!(
+        tr!(
+            "The data of the etcd members differs (alarm {kind}), so etcd has stopped serving.",
+            "各 etcd 成员的数据不一致（告警 {kind}），etcd 已停止服务。"
+        ),
+        tr!(
             "find the member with another hash:\n  {} endpoint hashkv -w table\nthen replace it: \
              `kuboard-ha explain etcd.alarm`",
+            "找出哈希值不同的成员：\n  {} endpoint hashkv -w table\n再替换它：`kuboard-ha explain etcd.alarm`",
             super::tls::etcdctl(&endpoints.join(","))
         ),
     )
@@ -169,9 +223,15 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
     if evidence.says(&["detected disallowed"]) {
         return Some(Cause::new(
             "etcd.v2-data",
-            "The member has keys of etcd's v2 API, with which etcd 3.6 does not start. Kuboard does not use them.",
-            "set etcd.version back to 3.5 and run up. Then drop these keys, because a backup does not have them:\n  \
+            choose(
+                "The member has keys of etcd's v2 API, with which etcd 3.6 does not start. Kuboard does not use them.",
+                "这个成员有 etcd v2 API 的键，etcd 3.6 因此无法启动。Kuboard 不使用这些键。",
+            ),
+            choose(
+                "set etcd.version back to 3.5 and run up. Then drop these keys, because a backup does not have them:\n  \
              kuboard-ha backup\n  kuboard-ha up --restore newest",
+                "把 etcd.version 改回 3.5 并执行 `up`。备份中不含这些键，可以借此去掉它们：\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
+            ),
         ));
     }
     let older = [
@@ -182,8 +242,15 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
     if let Some(line) = evidence.line(&older) {
         return Some(Cause::new(
             "etcd.version",
-            format!("This version of etcd is older than the data: {}.", plain(line)),
-            "set etcd.version to the version that wrote the data, or to a later patch release",
+            tr!(
+                "This version of etcd is older than the data: {}.",
+                "这个 etcd 的版本比数据旧：{}。",
+                plain(line)
+            ),
+            choose(
+                "set etcd.version to the version that wrote the data, or to a later patch release",
+                "把 etcd.version 设为写入数据的版本，或者更新的补丁版本",
+            ),
         ));
     }
     let line = evidence.line(&[
@@ -195,8 +262,11 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
     ])?;
     Some(Cause::new(
         "etcd.setting",
-        format!("etcd rejects a setting: {}.", plain(line)),
-        "correct etcd.settings in the inventory, then run up again",
+        tr!("etcd rejects a setting: {}.", "etcd 拒绝了一项设置：{}。", plain(line)),
+        choose(
+            "correct etcd.settings in the inventory, then run up again",
+            "更正清单中的 etcd.settings，再次执行 `up`",
+        ),
     ))
 }
 
@@ -213,11 +283,14 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .iter()
         .map(|reached| {
             let how = match reached.how {
-                Reach::Refused => "refuses connections (nothing listens there)",
-                Reach::NoRoute => "cannot be reached (no route)",
-                Reach::Silent | Reach::Open => {
-                    "does not answer (the host is down, or a firewall drops the packets)"
+                Reach::Refused => {
+                    choose("refuses connections (nothing listens there)", "拒绝连接（没有进程监听）")
                 }
+                Reach::NoRoute => choose("cannot be reached (no route)", "不可达（没有路由）"),
+                Reach::Silent | Reach::Open => choose(
+                    "does not answer (the host is down, or a firewall drops the packets)",
+                    "没有响应（主机宕机，或者防火墙丢弃了数据包）",
+                ),
             };
             format!("{} ({}:{}) {how}", reached.host, reached.address, reached.port)
         })
@@ -226,12 +299,14 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let is_cut_off =
         evidence.reach.len() > 1 && evidence.reach.iter().all(|reached| reached.how == Reach::Silent);
     let hint = if is_cut_off {
-        format!(
-            "no other member answers, so check the firewall of this host first. It must allow TCP port {port} in both directions"
+        tr!(
+            "no other member answers, so check the firewall of this host first. It must allow TCP port {port} in both directions",
+            "其他成员都没有响应，请先检查这台主机的防火墙。它必须双向放行 TCP 端口 {port}"
         )
     } else {
-        format!(
+        tr!(
             "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nand that no firewall drops tcp {port} between the hosts",
+            "在 {} 上检查：\n  systemctl status etcd; ss -ltn 'sport = :{port}'\n并确认主机之间没有防火墙丢弃 TCP 端口 {port} 的数据包",
             first.host
         )
     };
@@ -239,7 +314,11 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         waits_for: unreachable.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(
             "etcd.peers-unreachable",
-            format!("Other members are unreachable from this host: {}.", observed.join("; ")),
+            tr!(
+                "Other members are unreachable from this host: {}.",
+                "从这台主机无法连接其他成员：{}。",
+                observed.join("; ")
+            ),
             hint,
         )
         .temporary()

@@ -12,6 +12,7 @@ use super::peer_url;
 use crate::facts::model::{Facts, HostState, Observed};
 use crate::facts::service::Member;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::resource::HostName;
 use crate::services::common::usage::users_are_expected;
 
@@ -192,7 +193,7 @@ impl<'a> ClusterView<'a> {
         if view.reached.is_none() {
             let why = match facts.hosts.get(view.host) {
                 Some(HostState::Unreachable { why, .. }) => why.clone(),
-                _ => "not observed".to_owned(),
+                _ => tr!("not observed", "状态未读取"),
             };
             return MemberState::Unreachable { why };
         }

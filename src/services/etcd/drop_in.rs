@@ -3,6 +3,7 @@
 use super::member_view::MemberView;
 use super::{ENV_FILE, config};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::services::Service;
 use crate::services::common::units;
@@ -18,14 +19,16 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
     let additions = additions(view);
     let files: Vec<String> = additions.iter().map(|path| quote(path)).collect();
     if process.environment.get(FORCE).is_some_and(|value| value != "false") {
-        let message = format!(
+        let message = tr!(
             "The member on {host} runs with {FORCE}. With this setting, each start forms a new cluster without the other \
-             members."
+             members.",
+            "{host} 上的成员以 {FORCE} 运行。有这项设置时，每次启动都会抛开其他成员组建新集群。"
         );
         let files: String = files.iter().map(|path| format!("{path} ")).collect();
-        let hint = format!(
+        let hint = tr!(
             "remove the setting, on {host}:\n  sed -i '/{FORCE}/d' {files}{ENV_FILE}; systemctl daemon-reload; systemctl \
-             restart etcd\nthen run up again"
+             restart etcd\nthen run up again",
+            "删除这项设置，在 {host} 上执行：\n  sed -i '/{FORCE}/d' {files}{ENV_FILE}; systemctl daemon-reload; systemctl restart etcd\n然后再次执行 `up`"
         );
         return Some(Finding::on(host, Severity::Blocked, "etcd.force-new-cluster", message).hint(hint));
     }
@@ -42,15 +45,17 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
     if unknown.is_empty() {
         return None;
     }
-    let message = format!(
+    let message = tr!(
         "The member on {host} runs with settings that are neither in etcd.settings nor in {ENV_FILE}: {}. Its unit has \
          drop-ins: {}. With them, `up` would restart the member in every run.",
+        "{host} 上成员的一些设置既不在 etcd.settings 中，也不在 {ENV_FILE} 中：{}。它的单元有 drop-in：{}。这样 `up` 每次运行都会重启该成员。",
         unknown.join(", "),
         additions.join(", ")
     );
-    let hint = format!(
+    let hint = tr!(
         "add the settings that you need to etcd.settings, then remove the drop-ins, on {host}:\n  rm {}; systemctl \
          daemon-reload\nthen run up again",
+        "把需要的设置加入 etcd.settings，再在 {host} 上删除这些 drop-in：\n  rm {}; systemctl daemon-reload\n然后再次执行 `up`",
         files.join(" ")
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.drop-in", message).hint(hint))

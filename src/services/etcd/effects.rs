@@ -12,6 +12,7 @@ use super::{CLUSTER_ID, CURRENT, UNIT, config, peer_url};
 use crate::facts::model::{Facts, HostFacts, HostState, Observed};
 use crate::facts::service::{EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::model::{Action, Step, UnitChange};
 use crate::resource::HostName;
 
@@ -142,8 +143,10 @@ fn change_process(change: UnitChange, data_dir: &str, observed: &mut HostFacts) 
             etcd.running = Observed::Known(None);
             etcd.peers = Observed::Known(None);
             etcd.status = Observed::Known(None);
-            etcd.health = Observed::Known(Err("nothing listens on the client port".to_owned()));
-            etcd.members = Observed::Unknown("nothing listens on the client port".to_owned());
+            etcd.health =
+                Observed::Known(Err(tr!("nothing listens on the client port", "客户端端口没有进程监听")));
+            etcd.members =
+                Observed::Unknown(tr!("nothing listens on the client port", "客户端端口没有进程监听"));
         }
         UnitChange::DaemonReload | UnitChange::Enable | UnitChange::Reload => {}
     }

@@ -13,6 +13,7 @@ use super::recovery_commands;
 use crate::codes::ETCD_EMPTIED;
 use crate::facts::service::Backup;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -94,15 +95,17 @@ impl<'a> FindingContext<'a> {
         if without.is_empty() || members.len() - without.len() >= quorum {
             return None;
         }
-        let message = format!(
+        let message = tr!(
             "Without {} this run observes only {} of {} etcd members, but a quorum needs {quorum}. Changes could cost the \
              cluster its quorum.",
+            "排除 {0} 后，本次运行只能读取 {2} 个 etcd 成员中的 {1} 个，而 quorum 需要 {quorum} 个。此时变更可能使集群失去 quorum。",
             without.join(", "),
             members.len() - without.len(),
             members.len()
         );
-        let hint = format!(
+        let hint = tr!(
             "leave out only members that are down, {} at most. If more are lost, replace them in the inventory or remove them from it",
+            "只排除已宕机的成员，最多 {} 个。如果丢失的更多，请在清单中替换或删除它们",
             members.len() - quorum
         );
         Some(Finding::cluster(Severity::Blocked, "etcd.quorum-left-out", message).hint(hint))
@@ -110,9 +113,10 @@ impl<'a> FindingContext<'a> {
 
     fn lost_quorum(&self) -> Finding {
         let (with, without) = (self.names(true), self.names(false));
-        let message = format!(
+        let message = tr!(
             "etcd lost its quorum: data is left on {with}, but none on {without}. A start with empty members would hide \
-             what Kuboard stored."
+             what Kuboard stored.",
+            "etcd 失去了 quorum：{with} 上还有数据，{without} 上没有。用空成员启动会掩盖 Kuboard 已存的数据。"
         );
         let hint = self.recovery_without_disks(&without);
         Finding::cluster(Severity::Blocked, "etcd.lost-quorum", message).hint(hint)
@@ -123,7 +127,9 @@ impl<'a> FindingContext<'a> {
         let mut running: BTreeMap<&str, &HostName> = BTreeMap::new();
         for view in &self.views {
             let ids = [view.live_cluster(), view.recorded_cluster()];
-            for (id, how) in ids.into_iter().zip(["runs on", "is recorded on"]) {
+            for (id, how) in
+                ids.into_iter().zip([choose("runs on", "运行在"), choose("is recorded on", "记录在")])
+            {
                 if let Some(id) = id {
                     places.entry((id, how)).or_default().push(view.host);
                 }
@@ -134,8 +140,9 @@ impl<'a> FindingContext<'a> {
         }
         let observed: Vec<String> =
             places.iter().map(|((id, how), hosts)| format!("{id} {how} {}", join(hosts))).collect();
-        let message = format!(
+        let message = tr!(
             "The etcd members belong to different clusters: {}. Kuboard would use data from both.",
+            "etcd 成员属于不同的集群：{}。Kuboard 会混用两边的数据。",
             observed.join("; ")
         );
         let requests: String = running
@@ -149,11 +156,14 @@ impl<'a> FindingContext<'a> {
         ids.dedup();
         let choices: String = ids.into_iter().map(|id| self.keep_cluster(id)).collect();
         let find = if requests.is_empty() {
-            "decide which cluster to keep"
+            choose("decide which cluster to keep", "决定保留哪个集群")
         } else {
-            "find the cluster with Kuboard's data:"
+            choose("find the cluster with Kuboard's data:", "找出存有 Kuboard 数据的集群：")
         };
-        let hint = format!("{find}{requests}{choices}\nthen run up again");
+        let hint = tr!(
+            "{find}{requests}{choices}\nthen run up again",
+            "{find}{requests}{choices}\n然后再次执行 `up`"
+        );
         Finding::cluster(Severity::Blocked, "etcd.split", message).hint(hint)
     }
 
@@ -178,9 +188,9 @@ impl<'a> FindingContext<'a> {
         }
         let all: Vec<String> = hosts_by_command
             .iter()
-            .map(|(command, hosts)| format!("on {}:\n  {command}", join(hosts)))
+            .map(|(command, hosts)| tr!("on {}:\n  {command}", "在 {} 上执行：\n  {command}", join(hosts)))
             .collect();
-        format!("\nif it is {kept}, {}", all.join("\nand "))
+        tr!("\nif it is {kept}, {}", "\n如果是 {kept}，{}", all.join("\nand "))
     }
 
     fn data_missing(&self) -> Vec<Finding> {
@@ -191,15 +201,13 @@ impl<'a> FindingContext<'a> {
             .filter(is_empty)
             .filter(|view| self.assessment.members.get(view.host) != Some(&MemberState::DiskMissing))
             .map(|view| {
-                let message = format!(
-                    "{} was a member of the etcd cluster {}, but {dir} has no data now. Forming a new cluster would hide \
-                     what Kuboard stored.",
+                let message = tr!("{} was a member of the etcd cluster {}, but {dir} has no data now. Forming a new cluster would hide \
+                     what Kuboard stored.", "{} 曾是 etcd 集群 {} 的成员，但 {dir} 中现在没有数据。组建新集群会掩盖 Kuboard 已存的数据。",
                     view.host,
                     view.recorded_cluster().unwrap_or_default()
                 );
-                let hint = format!(
-                    "mount its disk:\n  {}\nthen run up again. If all members lost their data, restore the newest backup:\n  \
-                     kuboard-ha up --restore newest",
+                let hint = tr!("mount its disk:\n  {}\nthen run up again. If all members lost their data, restore the newest backup:\n  \
+                     kuboard-ha up --restore newest", "挂载它的磁盘：\n  {}\n然后再次执行 `up`。如果所有成员都丢失了数据，请恢复最新的备份：\n  kuboard-ha up --restore newest",
                     recovery_commands::mount_disk(dir)
                 );
                 Finding::on(view.host, Severity::Blocked, "etcd.data-missing", message).hint(hint)
@@ -208,13 +216,17 @@ impl<'a> FindingContext<'a> {
     }
 
     fn emptied(&self) -> Finding {
-        let message = format!(
+        let message = tr!(
             "etcd has no user of Kuboard any more, although Kuboard has worked on {}. Its data was deleted in the running \
              cluster, so no member has it and all logins fail.",
+            "Kuboard 曾在 {} 上正常运行，但 etcd 中已没有它的用户。数据是在集群运行时被删除的，所有成员都没有了，登录全部失败。",
             join(&self.replicas)
         );
-        let hint = "restore the newest backup with users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
-                    kuboard-ha up --accept-data-loss";
+        let hint = choose(
+            "restore the newest backup with users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
+                    kuboard-ha up --accept-data-loss",
+            "恢复最新的、含有用户的备份：\n  kuboard-ha up --restore newest\n或者从空的 Kuboard 重新开始：\n  kuboard-ha up --accept-data-loss",
+        );
         Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message).hint(hint)
     }
 
@@ -223,17 +235,22 @@ impl<'a> FindingContext<'a> {
             self.views.iter().filter(|view| view.etcd.is_none()).map(|view| view.host).collect();
         let names = join(&unobserved);
         let was = if unobserved.len() == 1 { "was" } else { "were" };
-        let message = format!(
-            "Cannot determine the state of etcd: {names} {was} not observed, and no observed member has quorum."
+        let message = tr!(
+            "Cannot determine the state of etcd: {names} {was} not observed, and no observed member has quorum.",
+            "无法确定 etcd 的状态：没有读到 {names} 的状态，而读到的成员都没有 quorum。"
         );
         let (severity, hint) = if unobserved.iter().all(|host| self.left_out.contains(*host)) {
-            let hint = format!(
+            let hint = tr!(
                 "run up without --without: a quorum or a first start needs {names}. Put an empty host in the place of each \
-                 one that is lost"
+                 one that is lost",
+                "不带 --without 执行 `up`：形成 quorum 或首次启动需要 {names}。每台已丢失的主机，请用空主机代替"
             );
             (Severity::Blocked, hint)
         } else {
-            (Severity::Unknown, format!("make {names} reachable, then run up again"))
+            (
+                Severity::Unknown,
+                tr!("make {names} reachable, then run up again", "恢复 {names} 的连接，再次执行 `up`"),
+            )
         };
         Finding::cluster(severity, "etcd.unreachable", message).hint(hint)
     }
@@ -246,12 +263,17 @@ impl<'a> FindingContext<'a> {
                 .iter()
                 .map(|name| recovery_commands::quote_if_needed(&format!("{dir}/{name}")))
                 .collect();
-            let message = format!(
+            let message = tr!(
                 "{} keeps the old data of its replaced member in {}.",
+                "{} 在 {} 中保留着被替换成员的旧数据。",
                 view.host,
-                paths.join(" and ")
+                paths.join(choose(" and ", "、"))
             );
-            let hint = format!("delete it when you no longer need it:\n  rm -r {}", paths.join(" "));
+            let hint = tr!(
+                "delete it when you no longer need it:\n  rm -r {}",
+                "不再需要时删除它：\n  rm -r {}",
+                paths.join(" ")
+            );
             let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message).hint(hint);
             (!names.is_empty()).then_some(finding)
         };
@@ -289,14 +311,16 @@ impl<'a> FindingContext<'a> {
         if self.assessment.verdict != ClusterState::InterruptedBootstrap {
             return None;
         }
-        let message = format!(
+        let message = tr!(
             "The first start on {} used other members, and its data contains them: {}.",
+            "{} 首次启动时用的是另一组成员，它的数据中记录着：{}。",
             view.host,
             view.bootstrap().unwrap_or_default()
         );
-        let hint = format!(
+        let hint = tr!(
             "put these members back into the inventory. Or start over, as this cluster has never served: on every member \
              host\n  {}\nthen run up again",
+            "把这些成员写回清单。这个集群从未提供过服务，也可以重新开始：在每台成员主机上执行\n  {}\n然后再次执行 `up`",
             recovery_commands::move_member_aside(&self.inventory.etcd.data_dir)
         );
         Some(Finding::on(view.host, Severity::Blocked, "etcd.bootstrap-differs", message).hint(hint))
@@ -317,11 +341,11 @@ impl<'a> FindingContext<'a> {
 /// `etcd1, etcd2 and etcd3`.
 pub(super) fn join(hosts: &[&HostName]) -> String {
     match hosts {
-        [] => "none".to_owned(),
+        [] => tr!("none", "（无）"),
         [one] => one.to_string(),
         [most @ .., last] => {
             let most: Vec<&str> = most.iter().map(|host| host.as_str()).collect();
-            format!("{} and {last}", most.join(", "))
+            tr!("{} and {last}", "{}、{last}", most.join(", "))
         }
     }
 }

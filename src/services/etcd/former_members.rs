@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use super::assessment::{Assessment, ClusterState};
 use super::member_view::MemberView;
 use super::{config, member_to_save};
+use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
@@ -76,11 +77,13 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let hosts = removed.map(|(name, address)| (format!("hosts.{name}"), address.ip().to_string()));
     let put_back = WayOut::Set(hosts.chain([("etcd.hosts".to_owned(), format!("[{names}]"))]).collect());
 
-    let message = format!(
-        "etcd has stopped with other members: {names}. Its members can change only while it has quorum."
+    let message = tr!(
+        "etcd has stopped with other members: {names}. Its members can change only while it has quorum.",
+        "etcd 停止时的成员与现在不同：{names}。只有在有 quorum 时才能变更成员。"
     );
-    let hint = format!(
+    let hint = tr!(
         "to start with the old members first, {put_back}\nrun up, and change them afterwards. If they are lost, {}",
+        "要先用原来的成员启动，{put_back}\n执行 `up`，之后再变更成员。如果它们已丢失，{}",
         WayOut::Restore(source.clone())
     );
     builder.find(Finding::cluster(Severity::Blocked, "etcd.members-changed", message).hint(hint));

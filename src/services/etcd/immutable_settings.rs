@@ -11,6 +11,7 @@ use super::upgrade::UNINSTALLED;
 use super::{config, member_to_save, recovery_commands};
 use crate::facts::manifest::Setting;
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
@@ -128,10 +129,11 @@ pub(crate) fn report_changes(builder: &mut PlanBuilder<'_>, fixed: Fixed) -> boo
 
     for member in &all {
         let Changed { view, old, new } = member;
-        let name = (old.name != new.name).then(|| format!("name {} -> {}", old.name, new.name));
+        let name = (old.name != new.name).then(|| tr!("name {} -> {}", "名称 {} -> {}", old.name, new.name));
         let values = member.values().map(|(key, old, new)| format!("{key} {old} -> {new}"));
-        let message = format!(
+        let message = tr!(
             "The member was formed with other settings: {}. Its data and the member list depend on them.",
+            "这个成员创建时的设置与现在不同：{}。它的数据和成员列表都依赖这些设置。",
             name.into_iter().chain(values).collect::<Vec<_>>().join(", ")
         );
         let hint = hint(builder, member, &all);
@@ -153,7 +155,10 @@ fn hint(builder: &PlanBuilder<'_>, member: &Changed<'_>, all: &[Changed<'_>]) ->
         let put_back = WayOut::Set(old.into_iter().collect());
         let only_moves = MemberSettings { peer: member.new.peer, ..member.old.clone() } == member.new;
         return if only_moves {
-            format!("{put_back}\nor keep the new values, and {restore}")
+            tr!(
+                "{put_back}\nor keep the new values, and {restore}",
+                "{put_back}\n或者保留新的值，并{restore}"
+            )
         } else {
             put_back.to_string()
         };
@@ -161,11 +166,12 @@ fn hint(builder: &PlanBuilder<'_>, member: &Changed<'_>, all: &[Changed<'_>]) ->
 
     if MemberView::all(inventory, builder.observed).iter().any(|view| view.host != host && view.is_healthy())
     {
-        return format!(
+        return tr!(
             "{host} no longer has its old address. To replace its member, run this on the host, then run up again:\n  {}\n  {}",
+            "{host} 已不再有原来的地址。要替换它的成员，先在主机上执行下面的命令，再次执行 `up`：\n  {}\n  {}",
             recovery_commands::move_member_aside(&inventory.etcd.data_dir),
             recovery_commands::remove_records(inventory)
         );
     }
-    format!("the old addresses are gone, so {restore}")
+    tr!("the old addresses are gone, so {restore}", "原来的地址已不存在，所以请{restore}")
 }

@@ -8,6 +8,7 @@ use super::jobs::EtcdPlanner;
 use crate::facts::service::EtcdFacts;
 use crate::inventory::Service;
 use crate::inventory::release::{self, NoDigest};
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::{Artifact, HostName};
@@ -95,13 +96,15 @@ impl EtcdPlanner<'_, '_> {
                 Ok(artifact) => {
                     let mislabelled = reached.etcd.as_ref().and_then(|etcd| mislabelled(etcd, &artifact));
                     if let Some(version) = mislabelled {
-                        let message = format!(
+                        let message = tr!(
                             "{host} runs etcd {version}, but the inventory asks for {wanted}: etcd.download.sha256 is the \
-                             digest of {version}."
+                             digest of {version}.",
+                            "{host} 运行的是 etcd {version}，而清单要求 {wanted}：etcd.download.sha256 是 {version} 的摘要。"
                         );
-                        let hint = format!(
+                        let hint = tr!(
                             "set etcd.download.sha256 to the digest of etcd {wanted}, or etcd.version to {version}, then run \
-                             up again"
+                             up again",
+                            "把 etcd.download.sha256 设为 etcd {wanted} 的摘要，或者把 etcd.version 设为 {version}，再次执行 `up`"
                         );
                         let finding = Finding::on(host, Severity::Blocked, "etcd.wrong-version", message);
                         self.builder.find(finding.hint(hint));
@@ -128,7 +131,7 @@ fn mislabelled<'e>(etcd: &'e EtcdFacts, artifact: &Artifact) -> Option<&'e str> 
 }
 
 pub(super) fn no_digest(host: &HostName, error: &NoDigest) -> Finding {
-    let message = format!("Cannot install etcd on {host}: {error}.");
+    let message = tr!("Cannot install etcd on {host}: {error}.", "无法在 {host} 上安装 etcd：{error}。");
     Finding::on(host, Severity::Blocked, "etcd.no-digest", message).hint(error.hint.clone())
 }
 

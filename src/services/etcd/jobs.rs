@@ -16,6 +16,7 @@ use super::questions;
 use super::repair::needs_replacement;
 use super::tls::{certificates, switch};
 use super::{BOOTSTRAP, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
@@ -258,7 +259,7 @@ impl EtcdPlanner<'_, '_> {
                 ("holders", holders.clone()),
                 ("port", etcd.peer_port.to_string()),
                 ("name", host.to_string()),
-                (TITLE, "the members with data answer".to_owned()),
+                (TITLE, tr!("the members with data answer", "有数据的成员都有响应")),
             ];
             Procedure::new(name, text, args)
         };
@@ -268,9 +269,14 @@ impl EtcdPlanner<'_, '_> {
             let mut wait = self.builder.job("etcd.peers", "etcd", host);
             wait.after(configured).after(&before);
             let mut probe = ask("etcd.peers", include_str!("sh/await_peers.sh"));
-            probe.args.insert(TITLE, "the members with data answer on their peer port".to_owned());
-            let reason =
-                Reason::Needed("the members with data know whether this one has ever served".to_owned());
+            probe.args.insert(
+                TITLE,
+                tr!("the members with data answer on their peer port", "有数据的成员在 peer 端口上都有响应"),
+            );
+            let reason = Reason::Needed(tr!(
+                "the members with data know whether this one has ever served",
+                "有数据的成员知道这个成员是否服务过"
+            ));
             wait.wait(ResourceId::new("etcd", "peers"), probe, reason, limits::START);
             before.push(wait.done());
         }
@@ -280,12 +286,15 @@ impl EtcdPlanner<'_, '_> {
         if !holders.is_empty() {
             let unpublished = ask("etcd.unpublished", include_str!("sh/guard_unpublished.sh"));
             let unpublished = unpublished.read_by(questions::UNPUBLISHED);
-            job.guard("no member lists this one as having served", unpublished);
+            job.guard(
+                choose("no member lists this one as having served", "没有成员记录这个成员曾经服务过"),
+                unpublished,
+            );
         }
         job.record(BOOTSTRAP, &config::initial_cluster(inventory));
         let reason = match self.assessment.verdict {
-            ClusterState::Fresh => Reason::Needed("to form the cluster".to_owned()),
-            _ => Reason::Needed("its first start was interrupted".to_owned()),
+            ClusterState::Fresh => Reason::Needed(tr!("to form the cluster", "以便组建集群")),
+            _ => Reason::Needed(tr!("its first start was interrupted", "它的首次启动被中断了")),
         };
         wait_for_turn(&mut job, &earlier);
         job.unit(UNIT, change, &STAMP, reason, Risk::None, limits::QUICK);
@@ -302,11 +311,11 @@ impl EtcdPlanner<'_, '_> {
         job.after(configured);
         let has_data =
             Procedure::new("etcd.wal", with_wal!("sh/guard_wal.sh"), [("data_dir", data_dir.clone())]);
-        job.guard(&format!("data in {data_dir}"), has_data);
+        job.guard(&tr!("data in {data_dir}", "{data_dir} 中有数据"), has_data);
         let restarts = change == UnitChange::RestartNoBlock;
         if restarts {
             // It may have been observed during an election, when every member is unhealthy for a moment.
-            job.guard("the member is still unhealthy", unhealthy);
+            job.guard(choose("the member is still unhealthy", "成员仍然不健康"), unhealthy);
         }
         let risk = if restarts { Risk::Restart } else { Risk::None };
         let reason = Reason::Differs(differs.unwrap_or_else(|| "stopped -> started".to_owned()));
@@ -328,9 +337,12 @@ impl EtcdPlanner<'_, '_> {
             if !healthy || started.contains_key(host) {
                 let reason = match self.assessment.members.get(host) {
                     Some(MemberState::Unhealthy { why }) if !started.contains_key(host) => {
-                        Reason::Differs(format!("not healthy ({why}) -> healthy"))
+                        Reason::Differs(tr!("not healthy ({why}) -> healthy", "不健康（{why}）-> 健康"))
                     }
-                    _ => Reason::Needed("all members must take part before the next change".to_owned()),
+                    _ => Reason::Needed(tr!(
+                        "all members must take part before the next change",
+                        "下一项变更之前，所有成员都必须参与"
+                    )),
                 };
                 job.wait(ResourceId::new("etcd", "member"), probe, reason, limits::START);
             }
@@ -348,10 +360,11 @@ fn wait_for_turn(job: &mut JobBuilder<'_, '_>, earlier: &str) {
     let args = [
         ("earlier", earlier.to_owned()),
         ("port", job.inventory().etcd.peer_port.to_string()),
-        (TITLE, "the previous members answer on their peer port".to_owned()),
+        (TITLE, tr!("the previous members answer on their peer port", "之前的成员在 peer 端口上都有响应")),
     ];
     let turn = Procedure::new("etcd.turn", include_str!("sh/await_turn.sh"), args);
-    let why = Reason::Needed("members that start together slow each other down".to_owned());
+    let why =
+        Reason::Needed(tr!("members that start together slow each other down", "同时启动的成员会互相拖慢"));
     job.wait(ResourceId::new("etcd", "turn"), turn, why, limits::QUICK);
 }
 
@@ -366,7 +379,10 @@ pub(super) fn formed_probe(builder: &PlanBuilder<'_>, host: &HostName, hosts: &[
             ("peer_port", etcd.peer_port.to_string()),
             ("client_port", etcd.client_port.to_string()),
             ("names", names.join(" ")),
-            (TITLE, "the member is healthy and all others have taken part".to_owned()),
+            (
+                TITLE,
+                tr!("the member is healthy and all others have taken part", "成员健康，且其他成员都已参与"),
+            ),
         ],
     )
     .read_by(questions::FORMED)
@@ -379,7 +395,7 @@ pub(super) fn addresses<'h>(builder: &PlanBuilder<'_>, hosts: impl Iterator<Item
 fn no_wal_guard(job: &mut JobBuilder<'_, '_>, data_dir: &str) {
     let args = [("data_dir", data_dir.to_owned())];
     let empty = Procedure::new("etcd.no-wal", with_wal!("sh/guard_no_wal.sh"), args);
-    job.guard(&format!("no data in {data_dir}"), empty);
+    job.guard(&tr!("no data in {data_dir}", "{data_dir} 中没有数据"), empty);
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::questions::decimal;
 use super::{assess, healthy_guard};
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
@@ -33,7 +34,7 @@ pub(crate) fn others_are_healthy(builder: &PlanBuilder<'_>, host: &HostName) -> 
 /// The wait until the member on a host is healthy. Its test is a linearizable read, so the member then has all writes.
 pub(crate) fn has_rejoined(builder: &PlanBuilder<'_>, host: &HostName) -> Procedure {
     let mut probe = formed_probe(builder, host, std::slice::from_ref(host));
-    probe.args.insert(TITLE, "the etcd member is healthy".to_owned());
+    probe.args.insert(TITLE, tr!("the etcd member is healthy", "etcd 成员健康"));
     probe
 }
 
@@ -59,13 +60,13 @@ pub(crate) fn hand_over_leadership(
         ("port", inventory.etcd.client_port.to_string()),
         ("member", member.id.clone()),
         ("body", serde_json::json!({ "targetID": decimal(&member.id) }).to_string()),
-        (TITLE, format!("hand over etcd's leadership to {successor}")),
+        (TITLE, tr!("hand over etcd's leadership to {successor}", "把 etcd 的 leader 移交给 {successor}")),
     ];
     let procedure = Procedure::new(MOVE, include_str!("sh/move_leader.sh"), args);
     builder.stage("etcd", "etcd");
     let mut job = builder.job(MOVE, "etcd", host);
     job.after(after);
-    let reason = Reason::Needed("an election would pause all writes".to_owned());
+    let reason = Reason::Needed(tr!("an election would pause all writes", "重新选举会暂停所有写入"));
     job.call(ResourceId::new("etcd", "leader"), procedure, reason, Risk::None, limits::QUICK);
     job.done();
 }

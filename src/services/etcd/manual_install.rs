@@ -7,6 +7,7 @@ use super::member_view::MemberView;
 use super::{ENV_FILE, HOME, PROGRAMS, UNIT_FILE, USER, config};
 use crate::facts::model::{FileState, HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::language::tr;
 use crate::plan::adoption::ADOPTED;
 use crate::plan::model::{Finding, Severity};
 
@@ -15,18 +16,20 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
     let (host, inventory) = (view.host, context.inventory);
     let differences = differences(inventory, view)?;
     let dir = &inventory.etcd.data_dir;
-    let cluster = view.live_cluster().map_or(String::new(), |id| format!(" (cluster {id})"));
-    let message = format!(
+    let cluster = view.live_cluster().map_or(String::new(), |id| tr!(" (cluster {id})", "（集群 {id}）"));
+    let message = tr!(
         "etcd on {host}{cluster} was installed by hand from the manual. `up` does not change it, because its data may be \
          the only copy. `up` would change: {}.",
+        "{host} 上的 etcd{cluster} 是按手册手工安装的。它的数据可能是唯一的一份，所以 `up` 不会改动它。`up` 本会改动：{}。",
         differences.join("; ")
     );
     let data = format!("{dir}/*");
     let moved: Vec<String> =
         [&data, ENV_FILE, UNIT_FILE].map(str::to_owned).into_iter().chain(programs(view)).collect();
-    let hint = format!(
+    let hint = tr!(
         "to take it over with its data:\n  kuboard-ha up --adopt\nto start with an empty etcd instead, move it aside on each member host:\n  systemctl disable --now etcd; mkdir -p \
          /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\nthen run up again",
+        "连同数据一起接管它：\n  kuboard-ha up --adopt\n如果要从空的 etcd 开始，在每台成员主机上把它移开：\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\n然后再次执行 `up`",
         moved.join(" ")
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.by-hand", message).hint(hint))
@@ -48,32 +51,48 @@ fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<Strin
     }
     let mut all = Vec::new();
     if environment.get("ETCD_INITIAL_CLUSTER_STATE").is_some_and(|state| state == "new") {
-        all.push("the state (new -> existing: with an empty disk it would form a second cluster)".to_owned());
+        all.push(tr!(
+            "the state (new -> existing: with an empty disk it would form a second cluster)",
+            "状态（new -> existing：否则磁盘为空时它会组建第二个集群）"
+        ));
     }
     if setting(unit, "User").unwrap_or("root") == "root" {
-        all.push(format!("the user (root -> {USER})"));
+        all.push(tr!("the user (root -> {USER})", "用户（root -> {USER}）"));
     }
     let owner = reached.directories.get(&inventory.etcd.data_dir).and_then(Option::as_ref);
     if let Some(observed) = owner.filter(|observed| !observed.owner.starts_with(USER)) {
-        all.push(format!("the owner of its data ({} -> {USER}:{USER})", observed.owner));
+        all.push(tr!(
+            "the owner of its data ({} -> {USER}:{USER})",
+            "数据的属主（{} -> {USER}:{USER}）",
+            observed.owner
+        ));
     }
     if programs(view).next().is_some() {
-        all.push(format!("the programs (files in /usr/local/bin -> links into {HOME})"));
+        all.push(tr!(
+            "the programs (files in /usr/local/bin -> links into {HOME})",
+            "程序（/usr/local/bin 中的文件 -> 指向 {HOME} 的链接）"
+        ));
     }
     all.push(if etcd.manual_token {
-        "the token (the manual's, which is public -> a generated one)".to_owned()
+        tr!(
+            "the token (the manual's, which is public -> a generated one)",
+            "token（手册中公开的值 -> 生成的值）"
+        )
     } else {
-        "the token (unknown to kuboard-ha -> a generated one)".to_owned()
+        tr!(
+            "the token (unknown to kuboard-ha -> a generated one)",
+            "token（kuboard-ha 不知道的值 -> 生成的值）"
+        )
     });
     let wanted = config::env(inventory, view.host, config::InitialState::Existing).ok()?.masked();
     let settings = changes(&environment, &config::parsed(&wanted));
     if !settings.is_empty() {
-        all.push(format!("settings ({})", settings.join(", ")));
+        all.push(tr!("settings ({})", "设置（{}）", settings.join(", ")));
     }
     let wanted = config::unit(inventory, config::InitialState::Existing).ok()?.masked();
     let lines = changes(&assignments(unit), &assignments(&wanted));
     if !lines.is_empty() {
-        all.push(format!("the unit's text ({})", lines.join(", ")));
+        all.push(tr!("the unit's text ({})", "单元的内容（{}）", lines.join(", ")));
     }
     Some(all)
 }
@@ -135,12 +154,12 @@ fn changes(observed: &BTreeMap<String, String>, wanted: &BTreeMap<String, String
         match observed.get(name) {
             Some(old) if old == value => {}
             Some(old) if old.len() + value.len() < 80 => all.push(format!("{name} {old} -> {value}")),
-            Some(_) => all.push(format!("{name} changed")),
-            None => all.push(format!("{name} added")),
+            Some(_) => all.push(tr!("{name} changed", "修改 {name}")),
+            None => all.push(tr!("{name} added", "新增 {name}")),
         }
     }
     let extra =
         observed.keys().filter(|name| !wanted.contains_key(*name) && !DESCRIBED.contains(&name.as_str()));
-    all.extend(extra.map(|name| format!("{name} removed")));
+    all.extend(extra.map(|name| tr!("{name} removed", "删除 {name}")));
     all
 }

@@ -5,6 +5,7 @@ use super::install::directory;
 use super::tls::Listeners;
 use super::{CURRENT, ENV_FILE, PROGRAMS, UNIT_FILE, USER};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
 use crate::resource::{Artifact, Content, HostName};
@@ -42,7 +43,10 @@ pub(super) fn files_with(
             listeners.record(job);
             let first_start = config::first_start_file(inventory);
             if state == InitialState::Existing {
-                job.no_file(&first_start, "the member must not start without its data");
+                job.no_file(
+                    &first_start,
+                    choose("the member must not start without its data", "成员不能在没有数据时启动"),
+                );
             }
             let owner = format!("root:{USER}");
             job.file(FileWanted { owner, ..FileWanted::new(ENV_FILE, 0o640, env) });

@@ -6,6 +6,7 @@ use super::manual_install;
 use super::member_view::MemberView;
 use super::recovery_commands;
 use super::{CLUSTER_ID, DISK, HOME};
+use crate::language::tr;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -23,13 +24,15 @@ impl FindingContext<'_> {
             }
             MemberState::DiskMissing => blocked(
                 "etcd.data-missing",
-                format!(
+                tr!(
                     "The data of the member on {host} is on a separate disk ({}), which is not mounted at {dir}.",
+                    "{host} 上成员的数据在单独的磁盘（{}）上，但它没有挂载到 {dir}。",
                     self.view(host).and_then(|view| view.entry(DISK)).unwrap_or_default()
                 ),
-                format!(
+                tr!(
                     "mount it:\n  findmnt {dir}; mount -a\nthen run up again. If the disk is lost: `kuboard-ha explain \
-                     etcd.data-missing`"
+                     etcd.data-missing`",
+                    "挂载它：\n  findmnt {dir}; mount -a\n然后再次执行 `up`。如果磁盘已丢失，见 `kuboard-ha explain etcd.data-missing`"
                 ),
             ),
             // With quorum the member is replaced. Without it, this data may be the newest or an old copy.
@@ -37,14 +40,16 @@ impl FindingContext<'_> {
                 let view = self.view(host)?;
                 blocked(
                     "etcd.disk-changed",
-                    format!(
+                    tr!(
                         "The data of the member on {host} is on {} now, but on {} according to the records. It may be an \
                          old copy.",
+                        "{host} 上成员的数据现在位于{}，而记录中是{}。它可能是一份旧数据。",
                         disk(view.disk_id().as_deref()),
                         disk(view.entry(DISK))
                     ),
-                    format!(
+                    tr!(
                         "if you moved all data to this disk, on {host}:\n  {}\nelse mount the old disk. Then run up again",
+                        "如果你已把全部数据迁到这块磁盘，在 {host} 上执行：\n  {}\n否则请挂载原来的磁盘。然后再次执行 `up`",
                         recovery_commands::remove_disk_record(self.inventory)
                     ),
                 )
@@ -54,9 +59,15 @@ impl FindingContext<'_> {
                     host,
                     Severity::Unknown,
                     "etcd.unseen",
-                    format!("Cannot read {dir} and the etcd process on {host}."),
+                    tr!(
+                        "Cannot read {dir} and the etcd process on {host}.",
+                        "无法读取 {host} 上的 {dir} 和 etcd 进程。"
+                    ),
                 )
-                .hint(format!("check on {host}:\n  ls -la {dir}; systemctl status etcd\nthen run up again")),
+                .hint(tr!(
+                    "check on {host}:\n  ls -la {dir}; systemctl status etcd\nthen run up again",
+                    "在 {host} 上检查：\n  ls -la {dir}; systemctl status etcd\n然后再次执行 `up`"
+                )),
             ),
             MemberState::Unreachable { .. }
             | MemberState::Healthy
@@ -92,37 +103,42 @@ impl FindingContext<'_> {
         let dir = &self.inventory.etcd.data_dir;
         let mut observed = Vec::new();
         if etcd.wal {
-            let of = view.data_cluster().map(|id| format!(" of cluster {id}")).unwrap_or_default();
-            observed.push(format!("a write-ahead log{of} in {dir}/member/wal"));
+            let of =
+                view.data_cluster().map(|id| tr!(" of cluster {id}", "（集群 {id}）")).unwrap_or_default();
+            observed
+                .push(tr!("a write-ahead log{of} in {dir}/member/wal", "{dir}/member/wal 中的预写日志{of}"));
         } else if !etcd.entries.is_empty() {
-            observed.push(format!("{} in {dir}", etcd.entries.join(", ")));
+            observed.push(tr!("{} in {dir}", "{dir} 中的 {}", etcd.entries.join(", ")));
         }
         if let Some(id) = view.live_cluster() {
-            observed.push(format!("a running member of cluster {id}"));
+            observed.push(tr!("a running member of cluster {id}", "集群 {id} 的一个正在运行的成员"));
         }
         if let Some(process) = view.process() {
-            observed.push(format!("the process {}", process.executable));
+            observed.push(tr!("the process {}", "进程 {}", process.executable));
             if let Some(state) = process.environment.get("ETCD_INITIAL_CLUSTER_STATE") {
                 observed.push(format!("ETCD_INITIAL_CLUSTER_STATE={state}"));
             }
         }
         if let Some(recorded) = view.recorded_cluster() {
-            observed.push(format!("a record of cluster {recorded}"));
+            observed.push(tr!("a record of cluster {recorded}", "集群 {recorded} 的记录"));
         }
-        let message = format!(
+        let message = tr!(
             "{host} has etcd data that kuboard-ha did not create: {}. `up` does not touch it, because it may be the only copy.",
+            "{host} 上有不是 kuboard-ha 创建的 etcd 数据：{}。它可能是唯一的一份，所以 `up` 不会改动它。",
             observed.join(", ")
         );
         let hint = if let Some(id) = self.cluster_without_record(view) {
             let folder = manual::state(self.inventory);
-            format!(
+            tr!(
                 "if it is your cluster and only {folder} was lost, restore the record on each host that lost it:\n  mkdir -p -m \
-                 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\nthen run up again"
+                 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\nthen run up again",
+                "如果这是你的集群，只是丢失了 {folder}，请在每台丢失它的主机上恢复记录：\n  mkdir -p -m 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\n然后再次执行 `up`"
             )
         } else {
             let entries: Vec<&str> = etcd.entries.iter().map(String::as_str).collect();
-            format!(
+            tr!(
                 "if you do not need this data:\n  {}\nthen run up again. Else set another etcd.data_dir",
+                "如果不需要这些数据：\n  {}\n然后再次执行 `up`。否则请另设 etcd.data_dir",
                 recovery_commands::move_aside(dir, &entries)
             )
         };
@@ -133,7 +149,7 @@ impl FindingContext<'_> {
 /// A manifest entry such as `/var/lib/etcd 1-2` in words.
 fn disk(id: Option<&str>) -> String {
     match id.and_then(|id| id.split_once(' ')) {
-        Some((point, uuid)) => format!("the disk {uuid} at {point}"),
-        None => "the root disk".to_owned(),
+        Some((point, uuid)) => tr!("the disk {uuid} at {point}", "磁盘 {uuid}（{point}）"),
+        None => tr!("the root disk", "根磁盘"),
     }
 }

@@ -4,6 +4,7 @@ use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::resource::HostName;
 
 /// The facts of a member host.
@@ -117,8 +118,8 @@ impl<'a> MemberView<'a> {
     /// The damage that keeps the member from starting, according to its journal.
     pub fn damage(&self) -> Option<&'static str> {
         self.etcd?.complaints.iter().find_map(|complaint| match complaint.as_str() {
-            "corrupt-database" => Some("its database is damaged"),
-            "corrupt-wal" => Some("its write-ahead log is damaged"),
+            "corrupt-database" => Some(choose("its database is damaged", "它的数据库已损坏")),
+            "corrupt-wal" => Some(choose("its write-ahead log is damaged", "它的预写日志已损坏")),
             _ => None,
         })
     }

@@ -11,6 +11,7 @@ use super::rolling_update::{healthy_guard, settle_steps};
 use super::tls::Listeners;
 use super::{CLUSTER_ID, UNIT};
 use crate::facts::service::Member;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
@@ -37,12 +38,14 @@ impl EtcdPlanner<'_, '_> {
             .host(host)
             .is_some_and(|observed| observed.secrets.contains_key(&SecretId::new(SecretId::ETCD_CA)))
         {
-            let message = format!(
+            let message = tr!(
                 "{} keeps the key of etcd's CA in its backups. That key can issue certificates for this cluster.",
+                "{} 的备份中还有 etcd 的 CA 私钥。这个私钥能为本集群签发证书。",
                 display_name(member)
             );
-            let hint = format!(
+            let hint = tr!(
                 "delete its backups and secrets in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
+                "删除它在 {} 中的备份和密钥。如果做不到：\n  kuboard-ha explain etcd.ca-left",
                 manual::state(self.builder.inventory)
             );
             self.builder.find(Finding::cluster(Severity::Warning, "etcd.ca-left", message).hint(hint));
@@ -52,9 +55,9 @@ impl EtcdPlanner<'_, '_> {
         let call = self.removal(member, quorum);
         let mut job = self.builder.job(&format!("etcd.remove-{}", member.id), "etcd", host);
         job.after(&before);
-        job.guard("the member list has not changed", listed);
-        job.guard("the cluster has quorum", safe);
-        let reason = Reason::Differs("it is not in the inventory".to_owned());
+        job.guard(choose("the member list has not changed", "成员列表没有变化"), listed);
+        job.guard(choose("the cluster has quorum", "集群有 quorum"), safe);
+        let reason = Reason::Differs(tr!("it is not in the inventory", "它不在清单中"));
         add_removal(&mut job, call, reason);
         job.done()
     }
@@ -79,15 +82,18 @@ impl EtcdPlanner<'_, '_> {
         let why = replacement_reason(state);
         let mut job = self.builder.job("etcd.retire", "etcd", host);
         job.after(&before).after(&ready);
-        job.guard("the member list has not changed", listed);
-        job.guard("the cluster has quorum without this member", safe);
+        job.guard(choose("the member list has not changed", "成员列表没有变化"), listed);
+        job.guard(
+            choose("the cluster has quorum without this member", "没有这个成员时集群仍有 quorum"),
+            safe,
+        );
         if has_unit {
             // Without data, this host must not start as the old member after a reboot.
             files(&mut job, inventory, host, InitialState::Existing);
             job.reloaded_units(UNIT);
         }
         if is_running {
-            let reason = Reason::Needed("to set its data aside".to_owned());
+            let reason = Reason::Needed(tr!("to set its data aside", "以便移开它的数据"));
             job.unit(UNIT, UnitChange::Stop, &[], reason, Risk::Replace, limits::START);
         }
         if has_entries {
@@ -133,14 +139,18 @@ impl EtcdPlanner<'_, '_> {
 
         let mut job = self.builder.job("etcd.join", "etcd", host);
         job.after(after).after(&ready);
-        job.guard("the member list has not changed", listed);
-        job.guard("the cluster has quorum", safe);
+        job.guard(choose("the member list has not changed", "成员列表没有变化"), listed);
+        job.guard(choose("the cluster has quorum", "集群有 quorum"), safe);
         if let Some(artifact) = artifact {
             links(&mut job, &artifact);
         }
         let member = || ResourceId::new("etcd", "member");
         if entry.is_none() {
-            let probe = ask(ADDED, questions::ADDED, "the host is added to the cluster as a learner");
+            let probe = ask(
+                ADDED,
+                questions::ADDED,
+                choose("the host is added to the cluster as a learner", "主机已作为 learner 加入集群"),
+            );
             job.wait(member(), probe, Reason::Missing, limits::UNIT);
         }
         if !is_running {
@@ -151,18 +161,27 @@ impl EtcdPlanner<'_, '_> {
                 job.record(CLUSTER_ID, &id);
             }
             job.enabled(UNIT);
-            let reason = Reason::Needed("to copy the data from the others".to_owned());
+            let reason = Reason::Needed(tr!("to copy the data from the others", "以便从其他成员复制数据"));
             job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::QUICK);
         }
         announce(&mut job);
-        let probe = ask(PROMOTED, questions::VOTES, "the member has copied all data and votes");
-        job.wait(member(), probe, Reason::Needed("a learner does not vote".to_owned()), limits::INSTALL);
-        let args = [("port", port.clone()), (TITLE, "the member is healthy".to_owned())];
+        let probe = ask(
+            PROMOTED,
+            questions::VOTES,
+            choose("the member has copied all data and votes", "成员已复制全部数据并参与投票"),
+        );
+        job.wait(
+            member(),
+            probe,
+            Reason::Needed(tr!("a learner does not vote", "learner 不参与投票")),
+            limits::INSTALL,
+        );
+        let args = [("port", port.clone()), (TITLE, tr!("the member is healthy", "成员健康"))];
         let probe = Procedure::new(HEALTHY, with_health!("sh/await_healthy.sh"), args);
         job.wait(
             member(),
             probe,
-            Reason::Needed("the job ends when the member is healthy".to_owned()),
+            Reason::Needed(tr!("the job ends when the member is healthy", "成员健康后任务才结束")),
             limits::START,
         );
         settle_steps(&mut job, inventory, host, &records);
@@ -175,7 +194,7 @@ impl EtcdPlanner<'_, '_> {
             ("port", self.builder.inventory.etcd.client_port.to_string()),
             ("url", member.peer_urls.first().cloned().unwrap_or_default()),
             ("id", decimal(&member.id)),
-            (TITLE, format!("remove {} from the cluster", display_name(member))),
+            (TITLE, tr!("remove {} from the cluster", "把 {} 从集群中移除", display_name(member))),
         ];
         Procedure::new(REMOVE, include_str!("sh/remove_member.sh"), args)
     }
@@ -201,13 +220,21 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
     let args = [
         ("data_dir", data_dir),
         ("port", port.clone()),
-        (TITLE, "the member has copied the data".to_owned()),
+        (TITLE, tr!("the member has copied the data", "成员已复制数据")),
     ];
     let received = Procedure::new("etcd.received", include_str!("sh/received.sh"), args);
     let member = || ResourceId::new("etcd", "member");
-    let reason = || Reason::Needed("the member must serve clients before it votes".to_owned());
+    let reason = || {
+        Reason::Needed(tr!(
+            "the member must serve clients before it votes",
+            "成员要先能服务客户端，才能参与投票"
+        ))
+    };
     job.wait(member(), received, reason(), limits::INSTALL);
-    let args = [("port", port), (TITLE, "restart etcd if its announcement got lost".to_owned())];
+    let args = [
+        ("port", port),
+        (TITLE, tr!("restart etcd if its announcement got lost", "如果 etcd 的通告丢失，就重启它")),
+    ];
     let announce = Procedure::new("etcd.announce", include_str!("sh/announce.sh"), args);
     job.call(member(), announce, reason(), Risk::None, limits::START);
 }
@@ -238,11 +265,16 @@ fn initial_cluster(quorum: &VotingMembers, host: &HostName, url: &str) -> String
 /// Why a member must be replaced.
 pub(super) fn replacement_reason(state: &MemberState) -> String {
     match state {
-        MemberState::Wiped => "its data is gone",
-        MemberState::LostRaftLog => "it restarted with an empty data directory and lost its Raft log",
-        MemberState::Removed => "its data belongs to a removed member",
-        MemberState::DiskChanged => "its data is on another disk than before",
-        _ => "it must be replaced",
+        MemberState::Wiped => choose("its data is gone", "它的数据已丢失"),
+        MemberState::LostRaftLog => choose(
+            "it restarted with an empty data directory and lost its Raft log",
+            "它以空的数据目录重启，丢失了 Raft 日志",
+        ),
+        MemberState::Removed => choose("its data belongs to a removed member", "它的数据属于已移除的成员"),
+        MemberState::DiskChanged => {
+            choose("its data is on another disk than before", "它的数据所在的磁盘与之前不同")
+        }
+        _ => choose("it must be replaced", "它必须被替换"),
     }
     .to_owned()
 }

@@ -3,6 +3,7 @@
 use super::CLUSTER_ID;
 use super::assessment::{Assessment, ClusterState};
 use super::findings::join;
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
@@ -24,28 +25,40 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let mut known = Vec::new();
     if let Some(id) = members.iter().find_map(recorded) {
         let (was, member) = if members.len() == 1 { ("was", "a member") } else { ("were", "members") };
-        known.push(format!("{} {was} {member} of the etcd cluster {id}", join(&members)));
+        known.push(tr!(
+            "{} {was} {member} of the etcd cluster {id}",
+            "{} 曾是 etcd 集群 {id} 的成员",
+            join(&members)
+        ));
     }
     if !replicas.is_empty() {
-        known.push(format!("Kuboard has worked on {}", join(&replicas)));
+        known.push(tr!("Kuboard has worked on {}", "Kuboard 曾在 {} 上正常运行", join(&replicas)));
     }
     let now: Vec<&HostName> = inventory.etcd.hosts.iter().collect();
     let has = if now.len() == 1 { "has" } else { "have" };
-    let message = format!(
+    let message = tr!(
         "{}, but {} {has} neither etcd data nor records of it. Forming a new cluster would hide what Kuboard stored.",
+        "{}，但 {} 上既没有 etcd 数据，也没有相关记录。组建新集群会掩盖 Kuboard 已存的数据。",
         known.join("; "),
         join(&now)
     );
     let keep = if members.is_empty() {
-        "if the disk of an old member still exists, put it back and run up again".to_owned()
+        tr!(
+            "if the disk of an old member still exists, put it back and run up again",
+            "如果旧成员的磁盘还在，把它装回去，再次执行 `up`"
+        )
     } else {
-        format!(
+        tr!(
             "{}. If you keep at least one of {} there, up replaces the others one by one",
+            "{}。只要保留 {} 中的至少一台，`up` 就会逐个替换其余的",
             WayOut::PutBack("etcd.hosts"),
             join(&members)
         )
     };
-    let hint = format!("{keep}\nif all data is lost, start over: `kuboard-ha explain etcd.served-before`");
+    let hint = tr!(
+        "{keep}\nif all data is lost, start over: `kuboard-ha explain etcd.served-before`",
+        "{keep}\n如果数据全部丢失，请重新开始：`kuboard-ha explain etcd.served-before`"
+    );
     builder.find(Finding::cluster(Severity::Blocked, "etcd.served-before", message).hint(hint));
     true
 }

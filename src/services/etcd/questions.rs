@@ -8,6 +8,7 @@ use super::read::{health, members, peers};
 use crate::facts::model::Observed;
 use crate::facts::probe::http::{HttpAnswer, answer, answers};
 use crate::facts::service::Member;
+use crate::language::tr;
 use crate::shell::{Condition, Procedure, Reader};
 
 /// Shell text that prints the member list of the first of `survivors` that answers.
@@ -43,9 +44,11 @@ fn as_expected(asked: &Procedure, output: &str) -> Condition {
     let expected = argument(asked, "expected");
     match members(&answer(output)) {
         Observed::Known(list) if member_states(&list) == expected => Condition::Holds,
-        Observed::Known(list) => {
-            Condition::Differs(format!("the members are now {}, but were {expected}", member_states(&list)))
-        }
+        Observed::Known(list) => Condition::Differs(tr!(
+            "the members are now {}, but were {expected}",
+            "成员现在是 {}，之前是 {expected}",
+            member_states(&list)
+        )),
         Observed::Unknown(why) => Condition::Differs(why),
     }
 }
@@ -56,7 +59,7 @@ fn added(asked: &Procedure, output: &str) -> Condition {
         Observed::Known(list) if entry(&list, url).is_some() => Condition::Holds,
         Observed::Known(_) => change("add", &json!({ "peerURLs": [url], "isLearner": true })),
         // etcd 3.5 refuses with `unhealthy cluster` until every voter has been connected for 5 s.
-        Observed::Unknown(why) => Condition::Differs(format!("not added yet: {why}")),
+        Observed::Unknown(why) => Condition::Differs(tr!("not added yet: {why}", "尚未加入：{why}")),
     }
 }
 
@@ -64,13 +67,15 @@ fn votes(asked: &Procedure, output: &str) -> Condition {
     let url = argument(asked, "url");
     let list = match members(&answer(output)) {
         Observed::Known(list) => list,
-        Observed::Unknown(why) => return Condition::Differs(format!("not promoted yet: {why}")),
+        Observed::Unknown(why) => {
+            return Condition::Differs(tr!("not promoted yet: {why}", "尚未提升：{why}"));
+        }
     };
     match entry(&list, url) {
-        None => Condition::Differs(format!("the cluster does not list {url}")),
+        None => Condition::Differs(tr!("the cluster does not list {url}", "集群没有列出 {url}")),
         // etcd 3.5.6 would make a voter of a member that never started.
         Some(member) if member.name.is_empty() => {
-            Condition::Differs("the member has not started yet".to_owned())
+            Condition::Differs(tr!("the member has not started yet", "成员还没有启动"))
         }
         Some(member) if !member.learner => Condition::Holds,
         Some(member) => change("promote", &json!({ "ID": decimal(&member.id) })),
@@ -83,10 +88,15 @@ fn unpublished(asked: &Procedure, output: &str) -> Condition {
         match peers(answer_of(&answers, holder)) {
             Observed::Known(Some(view)) if !view.published.iter().any(|published| published == name) => {}
             Observed::Known(Some(_)) => {
-                let why = format!("{holder} lists {name} as a member that has served");
+                let why = tr!(
+                    "{holder} lists {name} as a member that has served",
+                    "{holder} 记录 {name} 是服务过的成员"
+                );
                 return Condition::Differs(why);
             }
-            Observed::Known(None) => return Condition::Differs(format!("{holder} does not answer")),
+            Observed::Known(None) => {
+                return Condition::Differs(tr!("{holder} does not answer", "{holder} 没有响应"));
+            }
             Observed::Unknown(why) => return Condition::Differs(format!("{holder}: {why}")),
         }
     }
@@ -102,11 +112,15 @@ fn formed(asked: &Procedure, output: &str) -> Condition {
     let absent = |name: &&str| !published.iter().any(|published| published == name);
     let missing: Vec<&str> = argument(asked, "names").split_whitespace().filter(absent).collect();
     if !missing.is_empty() {
-        return Condition::Differs(format!("members that have not taken part yet: {}", missing.join(" ")));
+        return Condition::Differs(tr!(
+            "members that have not taken part yet: {}",
+            "还没有参与的成员：{}",
+            missing.join(" ")
+        ));
     }
     match health(answer_of(&answers, "health")) {
         Ok(()) => Condition::Holds,
-        Err(why) => Condition::Differs(format!("the member is not healthy: {why}")),
+        Err(why) => Condition::Differs(tr!("the member is not healthy: {why}", "成员不健康：{why}")),
     }
 }
 

@@ -9,6 +9,7 @@ use super::membership::replacement_reason;
 use super::repair::needs_replacement;
 use crate::facts::backup::age;
 use crate::facts::lineage::NEWEST;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
@@ -44,9 +45,14 @@ impl FindingContext<'_> {
             .map(|(host, state)| format!("{host}: {}", start_obstacle(state)))
             .collect();
         let able: Vec<&HostName> = startable.iter().chain(&disks).collect();
-        let able = if able.is_empty() { "none".to_owned() } else { format!("only {}", join(&able)) };
-        let message = format!(
+        let able = if able.is_empty() {
+            tr!("none", "没有成员")
+        } else {
+            tr!("only {}", "只有 {} 个", join(&able))
+        };
+        let message = tr!(
             "etcd cannot get quorum: it needs {needed} of {} members, and {able} can start. {}.",
+            "etcd 无法形成 quorum：{} 个成员中需要 {needed} 个，而{able}能启动。{}。",
             assessment.voters,
             others.join("; ")
         );
@@ -61,8 +67,9 @@ impl FindingContext<'_> {
 
     /// What to do if the disks of `hosts` are lost.
     pub(super) fn recovery_without_disks(&self, hosts: &str) -> String {
-        format!(
+        tr!(
             "if the old disks of {hosts} still exist, mount them and run up again. If they are lost, {}",
+            "如果 {hosts} 原来的磁盘还在，挂载后再次执行 `up`。如果已丢失，{}",
             self.recovery()
         )
     }
@@ -73,23 +80,35 @@ impl FindingContext<'_> {
             Ok(members) => members,
             Err(first) => return first,
         };
-        let members = members.into_iter().map(|host| (host.as_str(), format!("the data of {host}")));
+        let members =
+            members.into_iter().map(|host| (host.as_str(), tr!("the data of {host}", "{host} 的数据")));
         let backup = self.backup.iter().map(|backup| {
-            (NEWEST, format!("the backup from {} ago with {}", age(backup.age), backup.content()))
+            (
+                NEWEST,
+                tr!("the backup from {} ago with {}", "{}前的备份（{}）", age(backup.age), backup.content()),
+            )
         });
         let sources: Vec<(&str, String)> = members.chain(backup).collect();
         match &sources[..] {
-            [] => "no data and no backup with users is left on the reachable hosts. Restore a copy from elsewhere:\n  kuboard-ha \
-                   up --restore FILE"
-                .to_owned(),
-            [(source, what)] => format!("continue with {what}:\n  kuboard-ha up --restore {source}"),
+            [] => tr!(
+                "no data and no backup with users is left on the reachable hosts. Restore a copy from elsewhere:\n  kuboard-ha \
+                   up --restore FILE",
+                "能连接的主机上既没有数据，也没有含有用户的备份。请恢复异地备份：\n  kuboard-ha up --restore FILE"
+            ),
+            [(source, what)] => tr!(
+                "continue with {what}:\n  kuboard-ha up --restore {source}",
+                "用 {what}继续：\n  kuboard-ha up --restore {source}"
+            ),
             _ => {
                 let width = sources.iter().map(|(source, _)| source.len()).max().unwrap_or_default();
                 let line = |(source, what): &(&str, String)| {
                     format!("\n  kuboard-ha up --restore {source:<width$}  # {what}")
                 };
                 let lines: String = sources.iter().map(line).collect();
-                format!("continue with one of these, the newest data first:{lines}")
+                tr!(
+                    "continue with one of these, the newest data first:{lines}",
+                    "从下面选一个继续，最新的数据排在前面：{lines}"
+                )
             }
         }
     }
@@ -101,8 +120,9 @@ impl FindingContext<'_> {
         let unobserved: Vec<&HostName> = unobserved.filter(|host| !self.left_out.contains(*host)).collect();
         if !copies.is_empty() && !unobserved.is_empty() {
             let without: Vec<String> = unobserved.iter().map(|host| format!("--without {host}")).collect();
-            return Err(format!(
+            return Err(tr!(
                 "make {} reachable: newer data may be there. Then run up again; for lost hosts add {}",
+                "恢复 {} 的连接：那里可能有更新的数据。然后再次执行 `up`；如果主机已丢失，加上 {}",
                 join(&unobserved),
                 without.join(" ")
             ));
@@ -110,9 +130,10 @@ impl FindingContext<'_> {
         let silent: Vec<&HostName> =
             copies.iter().filter(|view| view.status().is_none()).map(|view| view.host).collect();
         if !silent.is_empty() && copies.len() > 1 {
-            return Err(format!(
+            return Err(tr!(
                 "start etcd to find out which data is the newest, on {}:\n  systemctl start --no-block etcd\nthen run up \
                  again",
+                "启动 etcd 以确定哪份数据最新，在 {} 上执行：\n  systemctl start --no-block etcd\n然后再次执行 `up`",
                 join(&silent)
             ));
         }
@@ -132,10 +153,10 @@ impl FindingContext<'_> {
 
 fn start_obstacle(state: &MemberState) -> String {
     match state {
-        MemberState::Unreachable { why } => format!("not reachable ({why})"),
+        MemberState::Unreachable { why } => tr!("not reachable ({why})", "无法连接（{why}）"),
         MemberState::Unhealthy { why } => why.clone(),
-        MemberState::NotObserved => "not observed".to_owned(),
+        MemberState::NotObserved => tr!("not observed", "状态未读取"),
         state if needs_replacement(state) => replacement_reason(state),
-        _ => "does not vote yet".to_owned(),
+        _ => tr!("does not vote yet", "还不参与投票"),
     }
 }

@@ -4,6 +4,7 @@ use super::config::quota;
 use super::member_view::MemberView;
 use super::tls::{Listeners, certificates};
 use super::{CURRENT, causes, client_url};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Reason, Risk, Severity};
@@ -33,12 +34,18 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
         ("tls", certificates::etcdctl_options()),
         ("etcdctl", format!("{CURRENT}/etcdctl")),
         ("quota", quota(inventory).to_string()),
-        (TITLE, "remove old revisions and defragment every member".to_owned()),
+        (
+            TITLE,
+            tr!(
+                "remove old revisions and defragment every member",
+                "删除旧的 revision，并对每个成员做碎片整理"
+            ),
+        ),
     ];
     let procedure = Procedure::new(MAKE_ROOM, include_str!("sh/make_room.sh"), args);
     let host = first.host.clone();
     let mut job = builder.job("etcd.make-room", "etcd", &host);
-    let reason = Reason::Differs("the database is full, so logins fail".to_owned());
+    let reason = Reason::Differs(tr!("the database is full, so logins fail", "数据库已满，无法登录"));
     job.call(ResourceId::new("etcd", "database"), procedure, reason, Risk::None, limits::DATA);
     let job = job.done();
     for member in &inventory.etcd.hosts {
@@ -77,13 +84,15 @@ pub(super) fn nearly_full(builder: &PlanBuilder<'_>) -> Option<Finding> {
     if percent < WARNING || is_full {
         return None;
     }
-    let message = format!(
-        "The database of etcd uses {percent} % of its quota. When it is full, logins to Kuboard fail."
+    let message = tr!(
+        "The database of etcd uses {percent} % of its quota. When it is full, logins to Kuboard fail.",
+        "etcd 的数据库已用掉配额的 {percent} %。写满后将无法登录 Kuboard。"
     );
     let finding = Finding::on(host, Severity::Warning, "etcd.nearly-full", message);
     let endpoint = client_url(builder.inventory, host);
-    Some(finding.hint(format!(
+    Some(finding.hint(tr!(
         "set a larger ETCD_QUOTA_BACKEND_BYTES in etcd.settings, or make room on {host}:\n  {}",
+        "在 etcd.settings 中调大 ETCD_QUOTA_BACKEND_BYTES，或者在 {host} 上腾出空间：\n  {}",
         causes::make_room(&endpoint)
     )))
 }

@@ -11,9 +11,10 @@ use crate::facts::model::{HostFacts, Observed};
 use crate::facts::probe::http::{HttpAnswer, answer, number, text, texts};
 use crate::facts::service::{MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::WebUrl;
+use crate::language::{Text, choose, tr};
 
 /// The client port, as reasons name it.
-const CLIENT_PORT: &str = "the client port";
+const CLIENT_PORT: Text = Text("the client port", "客户端端口");
 
 /// Reads the member's status and its alarms. A separate request for alarms would need a quorum.
 pub(super) fn status_and_alarms(output: &str, facts: &mut HostFacts) {
@@ -53,7 +54,7 @@ pub(super) fn local(output: &str, facts: &mut HostFacts) {
     etcd.running = if is_complete {
         Observed::Known(running)
     } else {
-        Observed::Unknown("the data directory could not be read".to_owned())
+        Observed::Unknown(tr!("the data directory could not be read", "无法读取数据目录"))
     };
 }
 
@@ -63,9 +64,14 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
         HttpAnswer::Given { head, .. } => *head,
         _ => "",
     };
-    let list = match answer.json("the peer port") {
+    let list = match answer.json(choose("the peer port", "peer 端口")) {
         Ok(Some(Value::Array(list))) => list,
-        Ok(Some(_)) => return Observed::Unknown("the peer port returned no member list".to_owned()),
+        Ok(Some(_)) => {
+            return Observed::Unknown(tr!(
+                "the peer port returned no member list",
+                "peer 端口没有返回成员列表"
+            ));
+        }
         Ok(None) => return Observed::Known(None),
         Err(why) => return Observed::Unknown(why),
     };
@@ -75,7 +81,7 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
         .find(|(name, _)| name.eq_ignore_ascii_case("x-etcd-cluster-id"))
         .and_then(|(_, id)| hexadecimal(id.trim()));
     let Some(cluster_id) = cluster_id else {
-        return Observed::Unknown("the peer port returned no cluster id".to_owned());
+        return Observed::Unknown(tr!("the peer port returned no cluster id", "peer 端口没有返回集群 ID"));
     };
     let published = list
         .iter()
@@ -86,7 +92,7 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
 }
 
 pub(super) fn status(answer: &HttpAnswer<'_>) -> Observed<Option<MaintenanceStatus>> {
-    let value = match answer.json(CLIENT_PORT) {
+    let value = match answer.json(CLIENT_PORT.get()) {
         Ok(Some(value)) => value,
         Ok(None) => return Observed::Known(None),
         Err(why) => return Observed::Unknown(why),
@@ -110,22 +116,27 @@ pub(super) fn status(answer: &HttpAnswer<'_>) -> Observed<Option<MaintenanceStat
 /// Reads the member list. It decides which members are removed, so one invalid entry makes the whole list unknown.
 pub(super) fn members(answer: &HttpAnswer<'_>) -> Observed<Vec<Member>> {
     let unknown = |why: &str| Observed::Unknown(why.to_owned());
-    match answer.json(CLIENT_PORT) {
+    match answer.json(CLIENT_PORT.get()) {
         Ok(Some(value)) => match value["members"].as_array() {
             Some(list) if !list.is_empty() => list.iter().map(member).collect::<Option<_>>().map_or_else(
-                || unknown("the member list has an entry without an id or with an invalid address"),
+                || {
+                    unknown(choose(
+                        "the member list has an entry without an id or with an invalid address",
+                        "成员列表中有一项缺少 ID 或地址无效",
+                    ))
+                },
                 Observed::Known,
             ),
-            _ => unknown("the client port returned no member list"),
+            _ => unknown(choose("the client port returned no member list", "客户端端口没有返回成员列表")),
         },
-        Ok(None) => unknown("nothing listens on the client port"),
+        Ok(None) => unknown(choose("nothing listens on the client port", "客户端端口没有进程监听")),
         Err(why) => Observed::Unknown(why),
     }
 }
 
 /// The names of the clusters in a list of keys.
 pub(super) fn names(answer: &HttpAnswer<'_>) -> Vec<String> {
-    let Ok(Some(value)) = answer.json(CLIENT_PORT) else { return Vec::new() };
+    let Ok(Some(value)) = answer.json(CLIENT_PORT.get()) else { return Vec::new() };
     let entries = value["kvs"].as_array().into_iter().flatten();
     entries.filter_map(|entry| cluster_name(entry["key"].as_str()?)).collect()
 }
@@ -139,9 +150,9 @@ pub(super) fn cluster_name(key: &str) -> Option<String> {
 }
 
 pub(super) fn has_keys(answer: &HttpAnswer<'_>) -> Observed<bool> {
-    match answer.json(CLIENT_PORT) {
+    match answer.json(CLIENT_PORT.get()) {
         Ok(Some(value)) => Observed::Known(number(&value["count"]) > 0),
-        Ok(None) => Observed::Unknown("nothing listens on the client port".to_owned()),
+        Ok(None) => Observed::Unknown(tr!("nothing listens on the client port", "客户端端口没有进程监听")),
         Err(why) => Observed::Unknown(why),
     }
 }
@@ -160,13 +171,15 @@ fn member(value: &Value) -> Option<Member> {
 /// Reads whether a member is healthy, or the reason why not.
 pub(super) fn health(answer: &HttpAnswer<'_>) -> Result<(), String> {
     match answer {
-        HttpAnswer::Refused => Err("nothing listens on the client port".to_owned()),
-        HttpAnswer::Silent => Err(NO_ANSWER.to_owned()),
+        HttpAnswer::Refused => Err(tr!("nothing listens on the client port", "客户端端口没有进程监听")),
+        HttpAnswer::Silent => Err(NO_ANSWER.to_string()),
         HttpAnswer::Given { code, body, .. } => {
             let value: Value = serde_json::from_str(body).unwrap_or_default();
             match text(&value["reason"]) {
                 _ if value["health"] == "true" || value["health"] == true => Ok(()),
-                reason if reason.is_empty() => Err(format!("/health answered with status {code}")),
+                reason if reason.is_empty() => {
+                    Err(tr!("/health answered with status {code}", "/health 返回了状态码 {code}"))
+                }
                 reason => Err(reason),
             }
         }

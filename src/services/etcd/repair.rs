@@ -9,6 +9,7 @@ use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
 use super::{peer_url, tls};
 use crate::facts::service::Member;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
 
@@ -187,12 +188,14 @@ impl VotingMembers {
             .filter(|_| self.healthy.is_empty())
             .find_map(|member| Some((member, self.running.iter().find(|(.., id)| *id == member.id)?)))?;
         let (_, url) = self.urls.iter().find(|(name, _)| name == host)?;
-        let message = format!(
+        let message = tr!(
             "etcd lists the member on {host} with the peer URL {}, but it must be {url}. Until then, no other member can join.",
+            "etcd 记录的 {host} 上成员的 peer URL 是 {}，但应为 {url}。更正之前，其他成员无法加入。",
             member.peer_urls.join(" ")
         );
-        let hint = format!(
+        let hint = tr!(
             "correct the URL, on {host}:\n  {} member update {} --peer-urls={url}\nthen run up again",
+            "更正这个 URL，在 {host} 上执行：\n  {} member update {} --peer-urls={url}\n然后再次执行 `up`",
             tls::etcdctl(client),
             member.id
         );
@@ -210,21 +213,27 @@ impl VotingMembers {
         for host in assessment.hosts(|state| needs_replacement(state) || *state == MemberState::New) {
             let (message, hint) = if down.is_empty() {
                 (
-                    format!(
+                    tr!(
                         "The member on {host} cannot be replaced now: without it, the cluster of {} members would lose \
                          quorum.",
+                        "现在不能替换 {host} 上的成员：没有它，这个 {} 成员的集群会失去 quorum。",
                         self.listed.iter().filter(|member| !member.learner).count()
                     ),
-                    "start the other members first: kuboard-ha status".to_owned(),
+                    tr!(
+                        "start the other members first: kuboard-ha status",
+                        "请先启动其他成员：kuboard-ha status"
+                    ),
                 )
             } else {
                 (
-                    format!(
+                    tr!(
                         "The member on {host} cannot join now: etcd rejects new members while another one is down ({}).",
+                        "{host} 上的成员现在不能加入：有成员宕机时（{}），etcd 拒绝新成员。",
                         down.join(", ")
                     ),
-                    format!(
+                    tr!(
                         "start {}, or remove it from etcd.hosts if it is lost. Then run up again",
+                        "启动 {}；如果它已丢失，把它从 etcd.hosts 中删除。然后再次执行 `up`",
                         down.join(", ")
                     ),
                 )
@@ -233,14 +242,18 @@ impl VotingMembers {
             all.push(Finding::on(&host, severity, "etcd.repair-waits", message).hint(hint));
         }
         for member in &assessment.extras {
-            let message = format!(
+            let message = tr!(
                 "etcd has a member that is not in the inventory: {} ({}, id {}). It cannot be removed now, because the cluster \
                  would lose quorum.",
+                "etcd 有一个不在清单中的成员：{}（{}，ID {}）。现在不能移除它，否则集群会失去 quorum。",
                 display_name(member),
                 member.peer_urls.join(" "),
                 member.id
             );
-            let hint = "start the other members first: kuboard-ha status";
+            let hint = choose(
+                "start the other members first: kuboard-ha status",
+                "请先启动其他成员：kuboard-ha status",
+            );
             all.push(Finding::cluster(Severity::Blocked, "etcd.member-extra", message).hint(hint));
         }
         all

@@ -9,6 +9,7 @@ use super::membership::HEALTHY;
 use super::rolling_update::record_cluster;
 use super::tls::{Listeners, certificates};
 use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
@@ -44,10 +45,13 @@ pub fn unpack(
         ("etcdutl", format!("{}/etcdutl", directory(&artifact))),
         ("member", source.to_string()),
         ("url", Listeners::wanted(inventory).peer_url(inventory, source)),
-        (TITLE, "unpack the backup beside the present data".to_owned()),
+        (TITLE, tr!("unpack the backup beside the present data", "在现有数据旁边解开备份")),
     ];
     let unpack = Procedure::new("etcd.unpack", include_str!("sh/unpack_snapshot.sh"), args);
-    let reason = Reason::Needed("the present data stays until the backup is unpacked".to_owned());
+    let reason = Reason::Needed(tr!(
+        "the present data stays until the backup is unpacked",
+        "备份解开之前，现有数据保持不动"
+    ));
     job.call(ResourceId::new("etcd", "snapshot"), unpack, reason, Risk::None, limits::INSTALL);
     Some(Unpacked { artifact, job: job.done() })
 }
@@ -76,19 +80,20 @@ pub fn restore(
     set_aside(&mut job);
     // Before the data, so that a reboot starts it with the release that unpacked it.
     links(&mut job, &unpacked.artifact);
-    let args = [("data_dir", data_dir.clone()), (TITLE, "put the unpacked backup in place".to_owned())];
+    let args =
+        [("data_dir", data_dir.clone()), (TITLE, tr!("put the unpacked backup in place", "换上解开的备份"))];
     let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);
-    let reason = Reason::Needed("a restore was requested".to_owned());
+    let reason = Reason::Needed(tr!("a restore was requested", "已要求恢复"));
     job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, limits::START);
     files_with(&mut job, source, InitialState::Existing, Listeners::wanted(inventory));
     job.enabled(UNIT);
     job.reloaded_units(UNIT);
-    let reason = Reason::Needed("to serve the restored data".to_owned());
+    let reason = Reason::Needed(tr!("to serve the restored data", "以便提供恢复后的数据"));
     job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::START);
     let args = [
         ("etcdctl", format!("{CURRENT}/etcdctl")),
         ("port", inventory.etcd.client_port.to_string()),
-        (TITLE, "the member is healthy".to_owned()),
+        (TITLE, tr!("the member is healthy", "成员健康")),
     ];
     // Twice, because the member may begin to answer during the check, which accepts a full database.
     let text = concat!(
@@ -97,7 +102,8 @@ pub fn restore(
         include_str!("sh/disarm.sh")
     );
     let healthy = Procedure::new(HEALTHY, text, args);
-    let reason = Reason::Needed("the other members copy the data from this one".to_owned());
+    let reason =
+        Reason::Needed(tr!("the other members copy the data from this one", "其他成员从这个成员复制数据"));
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, limits::START);
     record_restored_cluster(&mut job);
     job.done()
@@ -115,12 +121,12 @@ fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId
 }
 
 fn reason() -> Reason {
-    Reason::Needed("a backup replaces its data".to_owned())
+    Reason::Needed(tr!("a backup replaces its data", "它的数据由备份替换"))
 }
 
 fn stop(job: &mut JobBuilder<'_, '_>) {
     if job.host().is_some_and(|observed| observed.runs(UNIT)) {
-        let args = [("unit", UNIT.to_owned()), (TITLE, "end the process of etcd".to_owned())];
+        let args = [("unit", UNIT.to_owned()), (TITLE, tr!("end the process of etcd", "结束 etcd 的进程"))];
         let end = Procedure::new("etcd.end", include_str!("sh/end.sh"), args);
         job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, limits::START);
     }

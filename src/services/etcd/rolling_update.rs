@@ -13,6 +13,7 @@ use super::member_view::MemberView;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
@@ -127,7 +128,7 @@ impl EtcdPlanner<'_, '_> {
         settle_files(&mut job, inventory, host);
         settle_records(&mut job, &records);
         if !job.is_empty() {
-            job.guard("the cluster has quorum", guard);
+            job.guard(choose("the cluster has quorum", "集群有 quorum"), guard);
         }
         let settled = job.done();
         // The new files take effect at the next start, so no job waits until systemd has read them.
@@ -149,7 +150,7 @@ impl EtcdPlanner<'_, '_> {
         let mut job = self.builder.job(round.name, "etcd", host);
         job.after(after).after(&ready);
         if !others.is_empty() {
-            job.guard("every other member is healthy", guard);
+            job.guard(choose("every other member is healthy", "其他成员都健康"), guard);
         }
         if let Some((title, guard)) = &round.guard {
             job.guard(title, guard.clone());
@@ -167,7 +168,10 @@ impl EtcdPlanner<'_, '_> {
         settle_steps(&mut job, inventory, host, &records);
         let reason = Reason::Differs(why.to_owned());
         job.unit(UNIT, change, &STAMP, reason, Risk::Restart, limits::START);
-        let reason = Reason::Needed("the next member waits until this one is healthy".to_owned());
+        let reason = Reason::Needed(tr!(
+            "the next member waits until this one is healthy",
+            "这个成员健康后才轮到下一个"
+        ));
         job.wait(ResourceId::new("etcd", "member"), probe, reason, limits::START);
         job.done()
     }
@@ -191,8 +195,9 @@ impl EtcdPlanner<'_, '_> {
     }
 
     fn no_margin(&mut self, host: &HostName, why: &str) {
-        let message = format!(
-            "The member on {host} must restart ({why}), but without it the cluster would lose quorum: other members are down."
+        let message = tr!(
+            "The member on {host} must restart ({why}), but without it the cluster would lose quorum: other members are down.",
+            "{host} 上的成员需要重启（{why}），但其他成员已宕机，没有它集群会失去 quorum。"
         );
         let hint = match self
             .builder
@@ -202,8 +207,13 @@ impl EtcdPlanner<'_, '_> {
             .iter()
             .find(|other| self.builder.observed.host(other).is_none())
         {
-            Some(missing) => format!("make {missing} reachable, then run `kuboard-ha up`"),
-            None => "start the other members first: kuboard-ha status".to_owned(),
+            Some(missing) => tr!(
+                "make {missing} reachable, then run `kuboard-ha up`",
+                "恢复 {missing} 的连接，再执行 `kuboard-ha up`"
+            ),
+            None => {
+                tr!("start the other members first: kuboard-ha status", "请先启动其他成员：kuboard-ha status")
+            }
         };
         self.builder.find(Finding::on(host, Severity::Blocked, "etcd.no-margin", message).hint(hint));
     }
@@ -214,7 +224,7 @@ pub(super) fn record_cluster(inventory: &Inventory, host: &HostName) -> Procedur
     let args = [
         ("address", inventory.address(host).to_string()),
         ("peer_port", inventory.etcd.peer_port.to_string()),
-        (TITLE, "record the id of the cluster".to_owned()),
+        (TITLE, tr!("record the id of the cluster", "记录集群的 ID")),
     ];
     Procedure::new(RECORD_CLUSTER, include_str!("sh/record_cluster.sh"), args)
 }
@@ -251,9 +261,12 @@ fn settle_records(job: &mut JobBuilder<'_, '_>, records: &Records) {
         job.record(DISK, disk);
     }
     // The new unit is in place, so no process of root creates files in the data any more.
-    job.forget(&Service::Etcd.adopted(), Reason::Needed(format!("the data belongs to {USER}")));
+    job.forget(
+        &Service::Etcd.adopted(),
+        Reason::Needed(tr!("the data belongs to {USER}", "数据已属于 {USER}")),
+    );
     for entry in [super::upgrade::UNINSTALLED, super::former_members::MEMBERS] {
-        job.forget(entry, Reason::Needed("the member runs again".to_owned()));
+        job.forget(entry, Reason::Needed(tr!("the member runs again", "成员已重新运行")));
     }
     if job.host().is_some_and(|observed| !observed.manifest.contains_key(CLUSTER_ID)) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
@@ -285,8 +298,8 @@ fn changes(observed: &RunningEtcd, executable: &str, wanted: &BTreeMap<String, S
         match (observed.environment.get(name), wanted.get(name)) {
             (old, new) if old == new => {}
             (Some(old), Some(new)) => changes.push(format!("{name} {old} -> {new}")),
-            (None, Some(new)) => changes.push(format!("{name} unset -> {new}")),
-            (_, None) => changes.push(format!("{name} removed")),
+            (None, Some(new)) => changes.push(tr!("{name} unset -> {new}", "{name} 未设置 -> {new}")),
+            (_, None) => changes.push(tr!("{name} removed", "删除 {name}")),
         }
     }
     changes

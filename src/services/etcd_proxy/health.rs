@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::files::PLAIN;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::service::EtcdProxyFacts;
+use crate::language::tr;
 use crate::shell::{Condition, Procedure};
 
 /// The members by name, each with the reason why it is not healthy. One that is listed with both schemes needs only one.
@@ -51,14 +52,16 @@ fn reason(check: &str, status: &str, text: &str) -> String {
     // HAProxy also names the protocol of a connection that was refused: `SSL handshake failure (Connection refused)`.
     let text = text.split_once('(').map_or(text, |(_, inner)| inner.trim_end_matches(')'));
     match check {
-        "L4TOUT" => "it does not answer".to_owned(),
-        "L4CON" if text.is_empty() => "the connection fails".to_owned(),
+        "L4TOUT" => tr!("it does not answer", "没有响应"),
+        "L4CON" if text.is_empty() => tr!("the connection fails", "连接失败"),
         "L4CON" => text.to_lowercase(),
-        "L7STS" => format!("it reports that it is not healthy (status {status})"),
-        "L7TOUT" => "it does not answer requests".to_owned(),
+        "L7STS" => {
+            tr!("it reports that it is not healthy (status {status})", "它报告自己不健康（状态码 {status}）")
+        }
+        "L7TOUT" => tr!("it does not answer requests", "不响应请求"),
         // `SOCKERR` with `SSL fatal error` means that etcd rejects the client's certificate.
         _ if text.contains("SSL") => format!("TLS fails: {text}"),
-        _ => format!("its answer is invalid ({check})"),
+        _ => tr!("its answer is invalid ({check})", "响应无效（{check}）"),
     }
 }
 
@@ -66,7 +69,7 @@ fn reason(check: &str, status: &str, text: &str) -> String {
 pub fn read(output: &str, facts: &mut HostFacts) {
     let members = members(output);
     let members = if members.is_empty() {
-        Observed::Unknown("the proxy does not answer".to_owned())
+        Observed::Unknown(tr!("the proxy does not answer", "代理没有响应"))
     } else {
         Observed::Known(members)
     };
@@ -80,7 +83,7 @@ pub fn is_ready(_: &Procedure, output: &str) -> Condition {
         return Condition::Holds;
     }
     if members.is_empty() {
-        return Condition::Differs("the proxy has not checked etcd yet".to_owned());
+        return Condition::Differs(tr!("the proxy has not checked etcd yet", "代理还没有检查 etcd"));
     }
     let reasons: Vec<String> =
         members.iter().filter_map(|(name, why)| Some(format!("{name}: {}", why.as_ref()?))).collect();
@@ -93,7 +96,7 @@ pub(super) fn is_used(asked: &Procedure, output: &str) -> Condition {
     match servers(output).remove(name) {
         Some(CheckedServer { why: None, is_up: true }) => Condition::Holds,
         Some(CheckedServer { why: Some(why), .. }) => Condition::Differs(format!("{name}: {why}")),
-        _ => Condition::Differs(format!("the proxy still checks {name}")),
+        _ => Condition::Differs(tr!("the proxy still checks {name}", "代理仍在检查 {name}")),
     }
 }
 

@@ -9,6 +9,7 @@ use crate::facts::model::{Active, HostFacts, Observed};
 use crate::inventory::model::ExternalEtcd;
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -30,7 +31,7 @@ pub(super) const STAGE: &str = "etcd-proxy";
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
     let mut job = if builder.inventory.uses_etcd_proxy() {
-        builder.stage(STAGE, "Proxy to etcd");
+        builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
         builder.job(CREATE, STAGE, host)
     } else if why_default_bridge(builder.inventory, builder.observed.host(host)?).is_none() {
         builder.job("kuboard.network", Service::Kuboard.stage(), host)
@@ -44,7 +45,7 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
             ("bridge", BRIDGE.to_owned()),
             ("subnet", network().to_string()),
             ("gateway", ETCD_PROXY_ADDRESS.to_string()),
-            (TITLE, "create the Docker network of the replica".to_owned()),
+            (TITLE, tr!("create the Docker network of the replica", "创建副本的 Docker 网络")),
         ];
         let procedure = Procedure::new(CREATE, include_str!("network.sh"), args);
         let resource = ResourceId::new("network", NETWORK);
@@ -84,7 +85,13 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             Err(error) => return builder.find(Finding::defect(None, "etcd.template", &error)),
         };
         let mut job = builder.job(PROXY_INSTALL_JOB, STAGE, host);
-        job.packages(&["haproxy"], "Kuboard cannot use TLS, so it needs a proxy to etcd");
+        job.packages(
+            &["haproxy"],
+            choose(
+                "Kuboard cannot use TLS, so it needs a proxy to etcd",
+                "Kuboard 不支持 TLS，需要通过代理访问 etcd",
+            ),
+        );
         job.user(USER, FOLDER);
         job.directory(FOLDER, 0o755, "root:root");
         let installed = job.done();
@@ -94,7 +101,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         job.after(&members_ready);
         configure(&mut job, &files);
         if run(&mut job, is_new) || !job.host().is_some_and(reaches_etcd) {
-            let reason = Reason::Needed("Kuboard stores its data there".to_owned());
+            let reason = Reason::Needed(tr!("Kuboard stores its data there", "Kuboard 把数据存在那里"));
             job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
         }
         let started = job.done();
@@ -109,7 +116,10 @@ fn configure(job: &mut JobBuilder<'_, '_>, files: &[FileWanted]) {
     }
     if !files::uses_tls(job.inventory()) {
         for path in files::CERTIFICATES {
-            job.no_file(path, "the inventory has no certificates for etcd");
+            job.no_file(
+                path,
+                choose("the inventory has no certificates for etcd", "清单中没有用于 etcd 的证书"),
+            );
         }
     }
     job.enabled(UNIT);
@@ -130,12 +140,12 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
     let (reason, risk) = match state.filter(|state| state.active == Active::Active) {
         Some(state) if state.running == wanted && !network_is_new => return false,
         Some(state) if !network_is_new && can_reload(observed, &state.running) => {
-            let reason = Reason::Needed("so that it uses its new files".to_owned());
+            let reason = Reason::Needed(tr!("so that it uses its new files", "使新文件生效"));
             job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, limits::UNIT);
             return true;
         }
-        Some(_) => (Reason::Needed("so that it uses its new settings".to_owned()), Risk::Restart),
-        None => (Reason::Needed("it does not run".to_owned()), Risk::None),
+        Some(_) => (Reason::Needed(tr!("so that it uses its new settings", "使新设置生效")), Risk::Restart),
+        None => (Reason::Needed(tr!("it does not run", "没有运行")), Risk::None),
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::UNIT);
     true
@@ -159,9 +169,14 @@ fn keys(
     let id = SecretId::new(SecretId::ETCD_CLIENT_KEY);
     let hosts = Service::EtcdProxy.hosts(inventory);
     if !builder.observed.supplied.contains_key(&id) && builder.holders(&id, hosts, false).is_empty() {
-        let message =
-            "The private key for the external etcd is neither on this machine nor on a Kuboard host.";
-        let hint = "set etcd.external.tls.key to a file or an environment variable on this machine";
+        let message = choose(
+            "The private key for the external etcd is neither on this machine nor on a Kuboard host.",
+            "本机和 Kuboard 主机上都没有用于外部 etcd 的私钥。",
+        );
+        let hint = choose(
+            "set etcd.external.tls.key to a file or an environment variable on this machine",
+            "把 etcd.external.tls.key 设为本机的文件或环境变量",
+        );
         builder.find(Finding::cluster(Severity::Blocked, "etcd.external-key-missing", message).hint(hint));
         return None;
     }
@@ -171,12 +186,16 @@ fn keys(
 /// What it means to share an etcd.
 fn sharing(etcd: &ExternalEtcd) -> Finding {
     let members: Vec<String> = etcd.endpoints.iter().map(ToString::to_string).collect();
-    let message = format!(
+    let message = tr!(
         "Kuboard stores its data in an etcd that kuboard-ha does not manage ({}). If Kubernetes uses it too, anyone who controls Kuboard \
          controls that Kubernetes, and both share its size limit, its failures and its backups.",
+        "Kuboard 把数据存在不由 kuboard-ha 管理的 etcd（{}）中。如果 Kubernetes 也使用它，控制了 Kuboard 的人就能控制该 Kubernetes，而且两者共用它的容量上限、故障和备份。",
         members.join(", ")
     );
-    let hint = "back up this etcd yourself: kuboard-ha saves only the objects of Kuboard";
+    let hint = choose(
+        "back up this etcd yourself: kuboard-ha saves only the objects of Kuboard",
+        "请自行备份这个 etcd：kuboard-ha 只保存 Kuboard 的对象",
+    );
     Finding::cluster(Severity::Note, "etcd.external", message).hint(hint)
 }
 
@@ -184,7 +203,7 @@ fn sharing(etcd: &ExternalEtcd) -> Finding {
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     let files = STAMP.map(str::to_owned);
     let role = Role {
-        name: "the proxy to etcd",
+        name: choose("the proxy to etcd", "etcd 代理"),
         stage: STAGE,
         units: &[UNIT],
         container: None,

@@ -5,6 +5,7 @@ use super::health;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::ports::ETCD_PROXY_HEALTH_PORT;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{Procedure, Reader, TITLE};
@@ -36,7 +37,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 /// The wait until the proxy reaches a healthy etcd member.
 pub fn ready() -> Procedure {
     let mut wait = procedure(READY).read_by(Reader { read: health::is_ready, change: None });
-    wait.args.insert(TITLE, "etcd is healthy".to_owned());
+    wait.args.insert(TITLE, tr!("etcd is healthy", "etcd 健康"));
     wait
 }
 
@@ -45,7 +46,7 @@ pub(super) fn uses(inventory: &Inventory, member: &HostName, has_tls: bool) -> P
     let name = member_name(&(inventory.address(member), inventory.etcd.client_port).into());
     let mut wait = procedure("etcd-proxy.uses").read_by(Reader { read: health::is_used, change: None });
     wait.args.insert("server", if has_tls { name } else { name + PLAIN });
-    wait.args.insert(TITLE, format!("the proxy uses the member on {member}"));
+    wait.args.insert(TITLE, tr!("the proxy uses the member on {member}", "代理使用 {member} 上的成员"));
     wait
 }
 

@@ -4,6 +4,7 @@ use super::files::{self, CONFIGURATION};
 use super::plan::{STAGE, run};
 use super::requests::uses;
 use crate::facts::model::HostFacts;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
@@ -34,7 +35,7 @@ fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
 pub(crate) fn reconfigure(builder: &mut PlanBuilder<'_>, tries_plain: bool, after: &[JobId]) -> Vec<JobId> {
     let mut last = after.to_vec();
     for host in hosts(builder) {
-        builder.stage(STAGE, "Proxy to etcd");
+        builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
         let configuration = files::configuration(builder.inventory, tries_plain);
         let mut job = builder.job("etcd-proxy.schemes", STAGE, &host);
         job.after(&last);
@@ -60,7 +61,10 @@ pub(crate) fn await_member(
         let probe = uses(builder.inventory, member, has_tls);
         let mut job = builder.job(&format!("etcd-proxy.uses-{member}"), STAGE, &host);
         job.after(after);
-        let reason = Reason::Needed("the replica needs it while the next member restarts".to_owned());
+        let reason = Reason::Needed(tr!(
+            "the replica needs it while the next member restarts",
+            "下一个成员重启期间，副本需要它"
+        ));
         job.wait(ResourceId::new("etcd", member), probe, reason, limits::QUICK);
         last.push(job.done());
     }

@@ -5,6 +5,7 @@
 
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::language::{choose, tr};
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, JobId, Severity};
@@ -28,7 +29,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !is_pending(builder) {
         return;
     }
-    builder.stage(STAGE, "Adoption");
+    builder.stage(STAGE, choose("Adoption", "接管"));
     for service in [Service::Etcd, Service::Questdb, Service::Kuboard] {
         builder.stage(service.stage(), service.title());
     }
@@ -68,8 +69,14 @@ fn finish(builder: &mut PlanBuilder<'_>) {
     let members = &builder.inventory.etcd.hosts;
     let all_observed = members.iter().all(|host| builder.observed.host(host).is_some());
     if *builder.goal == Goal::Adopt && all_observed && !etcd::is_set_up(builder) {
-        let message = "There is nothing to take over: no host has an etcd from Kuboard's manual.";
-        let hint = "check etcd.hosts. To build a new cluster:\n  kuboard-ha up";
+        let message = choose(
+            "There is nothing to take over: no host has an etcd from Kuboard's manual.",
+            "没有可接管的内容：所有主机上都没有按 Kuboard 手册部署的 etcd。",
+        );
+        let hint = choose(
+            "check etcd.hosts. To build a new cluster:\n  kuboard-ha up",
+            "请检查 etcd.hosts。要部署新集群：\n  kuboard-ha up",
+        );
         builder.find(Finding::cluster(Severity::Blocked, "etcd.nothing-to-adopt", message).hint(hint));
         builder.end_part(Rest::CheckedNow);
     }
@@ -96,19 +103,23 @@ fn announcement(members: &[HostName], audit_log: Option<&HostName>, replicas: &[
     let names = |hosts: &[HostName]| hosts.iter().map(HostName::as_str).collect::<Vec<_>>().join(", ");
     let mut found = Vec::new();
     if !members.is_empty() {
-        found.push(format!("etcd on {}", names(members)));
+        found.push(tr!("etcd on {}", "{} 上的 etcd", names(members)));
     }
-    found.extend(audit_log.map(|host| format!("QuestDB on {host}")));
+    found.extend(audit_log.map(|host| tr!("QuestDB on {host}", "{host} 上的 QuestDB")));
     if !replicas.is_empty() {
-        found.push(format!("Kuboard on {}", names(replicas)));
+        found.push(tr!("Kuboard on {}", "{} 上的 Kuboard", names(replicas)));
     }
-    let mut message = format!(
+    let mut message = tr!(
         "kuboard-ha takes over {}, with all data. First it takes a backup and keeps every old file. Then the services restart one after \
          another.",
+        "kuboard-ha 将连同全部数据接管 {}。它会先备份，并保留每个旧文件，然后逐个重启服务。",
         found.join("; ")
     );
     if !replicas.is_empty() {
-        message.push_str(" Everyone must log in again, because the SSO secret of the manual is replaced.");
+        message.push_str(choose(
+            " Everyone must log in again, because the SSO secret of the manual is replaced.",
+            "手册中的 SSO 密钥会被替换，所有人都需要重新登录。",
+        ));
     }
     Finding::cluster(Severity::Warning, "etcd.adoption", message)
 }

@@ -5,6 +5,7 @@
 
 use crate::codes::ETCD_TLS_WAITS;
 use crate::inventory::EtcdTls;
+use crate::language::{choose, tr};
 use crate::plan::builder::{Milestone, PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, Job, JobId, Plan, Severity, Step, UnitChange};
 use crate::plan::way_out::WayOut;
@@ -46,9 +47,11 @@ fn change(builder: &mut PlanBuilder<'_>) -> Option<Vec<JobId>> {
         let finding = waiting(inventory.etcd.tls, &why);
         // This run cannot bring a host back. In the middle of a change, it must still be able to repair the others.
         match switch::common_mode(builder).filter(|_| !builder.observed.without.is_empty()) {
-            Some(mode) => builder.find(
-                finding.hint(format!("until all hosts are back, {}", WayOut::set("etcd.tls", mode.word()))),
-            ),
+            Some(mode) => builder.find(finding.hint(tr!(
+                "until all hosts are back, {}",
+                "在所有主机恢复之前，{}",
+                WayOut::set("etcd.tls", mode.word())
+            ))),
             None => builder.find_obstacle(finding),
         }
         return None;
@@ -93,26 +96,41 @@ pub(crate) fn only_renews(plan: &Plan, job: &Job, step: &Step) -> bool {
 /// Why a replica would lose its connection to etcd.
 fn replica_obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
     builder.inventory.kuboard.hosts.iter().find_map(|host| match builder.facts.host(host) {
-        None => Some(format!("{host} is unreachable, and its replica must follow")),
+        None => Some(tr!(
+            "{host} is unreachable, and its replica must follow",
+            "{host} 无法连接，而它的副本必须一起变更"
+        )),
         Some(observed)
             if builder.inventory.uses_etcd_proxy() && !kuboard::has_moved(builder.inventory, observed) =>
         {
-            Some(format!("the replica on {host} does not use the proxy to etcd yet"))
+            Some(tr!(
+                "the replica on {host} does not use the proxy to etcd yet",
+                "{host} 上的副本还没有使用 etcd 代理"
+            ))
         }
         Some(_) => None,
     })
 }
 
 fn waiting(wanted: EtcdTls, why: &str) -> Finding {
-    let message = format!("etcd cannot change to `etcd.tls: {}` now: {why}.", wanted.word());
-    let hint =
-        "`kuboard-ha status` shows what is wrong. Repair it and run up again, or put the old value back";
+    let message = tr!(
+        "etcd cannot change to `etcd.tls: {}` now: {why}.",
+        "etcd 现在不能改为 `etcd.tls: {}`：{why}。",
+        wanted.word()
+    );
+    let hint = choose(
+        "`kuboard-ha status` shows what is wrong. Repair it and run up again, or put the old value back",
+        "`kuboard-ha status` 会显示问题。修复后再次执行 `up`，或者改回原来的值",
+    );
     Finding::cluster(Severity::Blocked, ETCD_TLS_WAITS, message).hint(hint)
 }
 
 fn other_clients(need_tls: bool) -> Finding {
-    let need = if need_tls { "https and a certificate" } else { "http" };
-    let message = format!("After this run, the machines in `etcd.clients` must connect with {need}.");
+    let need = if need_tls { choose("https and a certificate", "https 和证书") } else { "http" };
+    let message = tr!(
+        "After this run, the machines in `etcd.clients` must connect with {need}.",
+        "本次运行之后，`etcd.clients` 中的机器必须改用 {need} 连接。"
+    );
     Finding::cluster(Severity::Warning, "etcd.tls-clients", message)
-        .hint("see `kuboard-ha explain etcd.tls-clients`")
+        .hint(choose("see `kuboard-ha explain etcd.tls-clients`", "见 `kuboard-ha explain etcd.tls-clients`"))
 }

@@ -1,11 +1,12 @@
 //! Kuboard's table in a QuestDB that accepts logins.
 
-use super::{Fault, Remedy, STEP};
+use super::{Fault, Remedy, STEP, Subject};
 use crate::diagnosis::plain;
 use crate::event::Cause;
 use crate::facts::health::TableFault;
 use crate::facts::{Facts, Observed};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::services::common::usage::hosts_that_served;
 use crate::services::questdb::{TABLE, USER, probe};
 use crate::shell::{Procedure, TITLE};
@@ -14,7 +15,7 @@ use crate::shell::{Procedure, TITLE};
 pub(super) fn test(inventory: &Inventory, name: &'static str) -> Option<Procedure> {
     let mut test = probe(inventory, name, include_str!("table.sh"))?;
     test.args.extend(
-        [("table", TABLE), ("owner", USER), (TITLE, "the audit table works")]
+        [("table", TABLE), ("owner", USER), (TITLE, choose("the audit table works", "审计表可用"))]
             .map(|(name, value)| (name, value.to_owned())),
     );
     Some(test)
@@ -33,36 +34,50 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     let path = format!("{data_dir}/db/{TABLE}");
     let (state, hint, remedy) = match found {
         TableFault::Missing => (
-            "does not exist".to_owned(),
-            "Kuboard creates it when it starts, so `kuboard-ha up` restarts one replica. If that does not help, read its log:\n  docker logs kuboard".to_owned(),
+            tr!("does not exist", "不存在"),
+            tr!(
+                "Kuboard creates it when it starts, so `kuboard-ha up` restarts one replica. If that does not help, read its log:\n  docker logs kuboard",
+                "Kuboard 启动时会创建它，所以 `kuboard-ha up` 会重启一个副本。如果无效，请查看它的日志：\n  docker logs kuboard"
+            ),
             Remedy::Warn,
         ),
         TableFault::Damaged(error) => (
-            format!("is damaged ({})", plain(error)),
-            format!(
+            tr!("is damaged ({})", "已损坏（{}）", plain(error)),
+            tr!(
                 "if old folders were deleted, set questdb.retention so that it covers them. Otherwise restore it (`kuboard-ha explain questdb.audit-table`). Or set it aside on the host, then run `kuboard-ha up`:\n  \
-                 systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
+                 systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)",
+                "如果删除过旧的目录，请设置能覆盖它们的 questdb.retention。否则请恢复它（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
             ),
             Remedy::Confirm(test(inventory, STEP)?),
         ),
         TableFault::NotWritable => (
-            format!("is not writable for the user {USER}"),
-            format!("run this on the host:\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}"),
+            tr!("is not writable for the user {USER}", "对用户 {USER} 不可写"),
+            tr!(
+                "run this on the host:\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}",
+                "在主机上执行：\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}"
+            ),
             Remedy::Confirm(test(inventory, STEP)?),
         ),
         TableFault::Unknown => (
-            "did not answer a query within 3 s".to_owned(),
-            "if this lasts, read the log on the host:\n  journalctl -u questdb -n 50 --no-pager".to_owned(),
+            tr!("did not answer a query within 3 s", "在 3 秒内没有返回查询结果"),
+            tr!(
+                "if this lasts, read the log on the host:\n  journalctl -u questdb -n 50 --no-pager",
+                "如果持续如此，请在主机上查看日志：\n  journalctl -u questdb -n 50 --no-pager"
+            ),
             Remedy::Warn,
         ),
     };
     Some(Fault {
         host: host.clone(),
         breaks: Some((Service::Questdb, host.clone())),
-        reason: format!("the table {TABLE} {state}"),
+        subject: Subject::Host,
+        reason: tr!("the table {TABLE} {state}", "表 {TABLE} {state}"),
         cause: Cause::new(
             "questdb.audit-table",
-            format!("Kuboard's table {TABLE} {state}. Actions of users may not be recorded."),
+            tr!(
+                "Kuboard's table {TABLE} {state}. Actions of users may not be recorded.",
+                "Kuboard 的表 {TABLE} {state}。用户的操作可能没有被记录。"
+            ),
             hint,
         ),
         remedy,

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{Fault, Remedy};
+use super::{Fault, Remedy, Subject};
 use crate::event::Cause;
 use crate::facts::Facts;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::services::load_balancer;
 
@@ -21,15 +22,20 @@ pub(super) fn faults(facts: &Facts) -> Vec<Fault> {
 
 fn fault(replica: HostName, balancers: &str) -> Fault {
     Fault {
-        reason: format!("the Kuboard replica on {replica} is drained"),
+        reason: tr!("the Kuboard replica on {replica} is drained", "{replica} 上的 Kuboard 副本已被摘除流量"),
         host: replica,
         breaks: None,
+        subject: Subject::Host,
         cause: Cause::new(
             "balancer.drained",
-            format!(
-                "`up` or `exec --rolling` has drained this replica: it gets no new requests from {balancers}."
+            tr!(
+                "`up` or `exec --rolling` has drained this replica: it gets no new requests from {balancers}.",
+                "`up` 或 `exec --rolling` 摘除了这个副本的流量：{balancers} 不再把新请求发给它。"
             ),
-            "if that run has ended, `kuboard-ha up` ends the drain. It does not repeat the command of `exec`",
+            choose(
+                "if that run has ended, `kuboard-ha up` ends the drain. It does not repeat the command of `exec`",
+                "如果那次运行已结束，`kuboard-ha up` 会恢复流量。它不会重复执行 `exec` 的命令",
+            ),
         ),
         remedy: Remedy::Warn,
     }

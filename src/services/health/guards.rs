@@ -1,7 +1,7 @@
 //! The guards that act in a failover: the check of each balancer, and the watch of each replica. Users notice none of these faults until
 //! the next one comes.
 
-use super::{Fault, Remedy};
+use super::{Fault, Remedy, Subject};
 use crate::event::Cause;
 use crate::facts::health::BalancerVerdict;
 use crate::facts::{Facts, HostFacts};
@@ -30,7 +30,7 @@ pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
 }
 
 fn warning(host: &HostName, reason: String, cause: Cause) -> Fault {
-    Fault { host: host.clone(), breaks: None, reason, cause, remedy: Remedy::Warn }
+    Fault { host: host.clone(), breaks: None, subject: Subject::Host, reason, cause, remedy: Remedy::Warn }
 }
 
 fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault> {

@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 
-use super::{Fault, Remedy, STEP};
+use super::{Fault, Remedy, STEP, Subject};
 use crate::event::Cause;
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::services::load_balancer;
 use crate::shell::{Procedure, TITLE};
@@ -23,8 +23,10 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
     Some(Fault {
         host: holder.clone(),
         breaks: None,
-        reason: format!(
+        subject: Subject::Host,
+        reason: tr!(
             "the balancer on {holder} holds {}, but {other} gets no answer there",
+            "{holder} 上的负载均衡持有 {}，但 {other} 访问该地址没有响应",
             wanted.address
         ),
         cause: load_balancer::no_answer(wanted.address),
@@ -42,6 +44,7 @@ pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     Some(Fault {
         host: host.clone(),
         breaks: None,
+        subject: Subject::Host,
         reason: tr!(
             "a foreign machine ({hardware}) also answers for {address}",
             "一台外部机器（{hardware}）也在应答 {address}"
@@ -119,11 +122,21 @@ fn cut_off(host: &HostName, port: u16) -> Fault {
     Fault {
         host: host.clone(),
         breaks: None,
-        reason: format!("etcd member {host} is cut off from its peers on port {port}"),
+        subject: Subject::Host,
+        reason: tr!(
+            "etcd member {host} is cut off from its peers on port {port}",
+            "etcd 成员 {host} 与其他成员之间的 {port} 端口不通"
+        ),
         cause: Cause::new(
             "etcd.peers-unreachable",
-            "This member runs, but is cut off from the others, which have quorum without it.",
-            format!("allow TCP port {port} to and from {host}. The member then returns by itself"),
+            choose(
+                "This member runs, but is cut off from the others, which have quorum without it.",
+                "这个成员在运行，但与其他成员不通；其他成员没有它也有 quorum。",
+            ),
+            tr!(
+                "allow TCP port {port} to and from {host}. The member then returns by itself",
+                "双向放行 {host} 的 TCP 端口 {port}。之后成员会自行恢复"
+            ),
         ),
         remedy: Remedy::Warn,
     }
@@ -133,19 +146,28 @@ fn unreachable_peer(host: &HostName, peer: &HostName, socket: SocketAddr) -> Fau
     let args = [
         ("address", socket.ip().to_string()),
         ("port", socket.port().to_string()),
-        (TITLE, format!("the member on {peer} is reachable")),
+        (TITLE, tr!("the member on {peer} is reachable", "能连接 {peer} 上的成员")),
     ];
     let test = "tcp_soon \"$address\" \"$port\" || fail \"no connection to $address:$port\"";
     Fault {
         host: host.clone(),
         breaks: None,
-        reason: format!("etcd member {host} cannot connect to the member {peer}"),
+        subject: Subject::Socket(socket),
+        reason: tr!(
+            "etcd member {host} cannot connect to the member {peer}",
+            "etcd 成员 {host} 无法连接成员 {peer}"
+        ),
         cause: Cause::new(
             "etcd.peers-unreachable",
-            format!(
-                "The member on {peer} is healthy, but this host cannot connect to its peer port ({socket})."
+            tr!(
+                "The member on {peer} is healthy, but this host cannot connect to its peer port ({socket}).",
+                "{peer} 上的成员是健康的，但这台主机无法连接它的 peer 端口（{socket}）。"
             ),
-            format!("allow TCP port {} between all etcd hosts", socket.port()),
+            tr!(
+                "allow TCP port {} between all etcd hosts",
+                "在所有 etcd 主机之间放行 TCP 端口 {}",
+                socket.port()
+            ),
         ),
         remedy: Remedy::Confirm(Procedure::new(STEP, test, args)),
     }

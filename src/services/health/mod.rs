@@ -10,10 +10,13 @@ mod probe;
 mod public_password;
 mod replica;
 
+use std::net::SocketAddr;
+
 use crate::event::Cause;
 use crate::facts::Facts;
 use crate::facts::health::HealthFacts;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Reason, Risk, Severity, Step};
@@ -37,21 +40,33 @@ pub(crate) struct Fault {
     pub breaks: Option<(Service, HostName)>,
     /// What is wrong. Unless it breaks a service, it names the service and the host.
     pub reason: String,
+    subject: Subject,
     cause: Cause,
     remedy: Remedy,
+}
+
+/// Distinguishes faults of one host that have the same code.
+#[derive(PartialEq, Eq)]
+enum Subject {
+    Host,
+    Unit(String),
+    Socket(SocketAddr),
+    Network(Harm),
 }
 
 impl Fault {
     /// Whether it is the same fault. Details of the reason may change between two observations.
     fn is_like(&self, other: &Self) -> bool {
-        let [own, others] = [self, other].map(|fault| fault.reason.split(" (").next());
-        self.host == other.host && self.breaks == other.breaks && own == others
+        (&self.host, &self.breaks, &self.cause.code, &self.subject)
+            == (&other.host, &other.breaks, &other.cause.code, &other.subject)
     }
 
     /// The reason, with the service and the host.
     pub fn summary(&self) -> String {
         match &self.breaks {
-            Some((service, host)) => format!("{} on {host}: {}", service.title(), self.reason),
+            Some((service, host)) => {
+                tr!("{} on {host}: {}", "{host} 上的 {}：{}", service.title(), self.reason)
+            }
             None => self.reason.clone(),
         }
     }
@@ -93,7 +108,14 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     let fault = |problem: Problem| {
         let remedy =
             if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
-        Fault { host: problem.host, breaks: None, reason: problem.reason, cause: problem.cause, remedy }
+        Fault {
+            host: problem.host,
+            breaks: None,
+            subject: Subject::Network(problem.harm),
+            reason: problem.reason,
+            cause: problem.cause,
+            remedy,
+        }
     };
     problems.into_iter().map(fault).chain(observed).collect()
 }
@@ -152,7 +174,7 @@ fn remedy(builder: &mut PlanBuilder<'_>, faults: Vec<Fault>, is_idle: bool) {
             Remedy::Confirm(wait) if is_idle => Action::Await(cause.explains(wait)),
             _ => continue,
         };
-        builder.stage(STAGE, "Health");
+        builder.stage(STAGE, choose("Health", "健康检查"));
         let mut job = builder.job(&format!("health.{}", number + 1), STAGE, &host);
         job.step(resource, action, Reason::Differs(reason), Risk::None, limits::CHECK);
         job.done();
@@ -193,15 +215,19 @@ fn frozen(facts: &Facts) -> Vec<Fault> {
     for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
         for (name, processes) in &observed.health.frozen {
             let processes = processes.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
-            let args = [("processes", processes), (TITLE, format!("let {name} continue"))];
+            let args = [("processes", processes), (TITLE, tr!("let {name} continue", "让 {name} 继续运行"))];
             faults.push(Fault {
                 host: host.clone(),
                 breaks: None,
-                reason: format!("{name} on {host} is frozen"),
+                subject: Subject::Unit(name.clone()),
+                reason: tr!("{name} on {host} is frozen", "{host} 上的 {name} 进程被冻结"),
                 cause: Cause::new(
                     "unit.frozen",
-                    format!("A signal has stopped processes of {name}, so they do no work."),
-                    "`kuboard-ha up` lets them continue",
+                    tr!(
+                        "A signal has stopped processes of {name}, so they do no work.",
+                        "{name} 的进程被信号暂停了，没有在工作。"
+                    ),
+                    choose("`kuboard-ha up` lets them continue", "`kuboard-ha up` 会让它们继续运行"),
                 ),
                 remedy: Remedy::Repair(Procedure::new(STEP, "kill -CONT $processes || true", args)),
             });

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::language::choose;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
@@ -52,10 +53,13 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
         .filter_map(|host| facts.host(host))
         .any(|observed| observed.capabilities.kuboard.has_public_password)
     {
-        let message = "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.";
+        let message = choose(
+            "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.",
+            "用户 admin 使用的是 Kuboard 手册中的密码。能访问 Kuboard 的人都能控制所有已导入的集群。",
+        );
         builder.find(
             Finding::cluster(Severity::Warning, "kuboard.public-password", message)
-                .hint("log in as admin, and change the password"),
+                .hint(choose("log in as admin, and change the password", "以 admin 登录并修改密码")),
         );
     }
 }

@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 
-use super::{Fault, Remedy, STEP};
+use super::{Fault, Remedy, STEP, Subject};
 use crate::event::Cause;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, QUESTDB_PORT};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::services::{etcd_proxy, kuboard, load_balancer};
 use crate::shell::{Procedure, TITLE};
@@ -80,7 +81,7 @@ fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &H
     let cut: Vec<_> = targets(inventory, host).filter(|target| target.is_cut_from(observed)).collect();
     if health.lacks_docker_rules && cut.iter().any(|target| target.is_open_to(observed) == Some(true)) {
         // Without the rules, a container that `up` stops could not start again.
-        let reason = "Docker's firewall rules are missing".to_owned();
+        let reason = tr!("Docker's firewall rules are missing", "Docker 的防火墙规则不见了");
         return vec![broken(host, reason, kuboard::missing_rules(), Remedy::Block)];
     }
     if !kuboard::runs(observed) {
@@ -100,43 +101,65 @@ fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &H
 }
 
 fn broken(host: &HostName, reason: String, cause: Cause, remedy: Remedy) -> Fault {
-    Fault { host: host.clone(), breaks: Some((Service::Kuboard, host.clone())), reason, cause, remedy }
+    Fault {
+        host: host.clone(),
+        breaks: Some((Service::Kuboard, host.clone())),
+        subject: Subject::Host,
+        reason,
+        cause,
+        remedy,
+    }
 }
 
 fn no_forwarding(host: &HostName) -> Fault {
     let cause = Cause::new(
         "docker.ip-forward",
-        "net.ipv4.ip_forward is 0, so the replica is cut off from all other machines.",
-        "`kuboard-ha up` sets it to 1, as Docker does at its start. Remove the setting that turns it off:\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+        choose(
+            "net.ipv4.ip_forward is 0, so the replica is cut off from all other machines.",
+            "net.ipv4.ip_forward 的值为 0，副本与其他所有机器都不通。",
+        ),
+        choose(
+            "`kuboard-ha up` sets it to 1, as Docker does at its start. Remove the setting that turns it off:\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+            "`kuboard-ha up` 会把它设为 1，与 Docker 启动时一样。请删除关闭它的那项设置：\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+        ),
     );
-    let args = [(TITLE, "set net.ipv4.ip_forward to 1".to_owned())];
+    let args = [(TITLE, tr!("set net.ipv4.ip_forward to 1", "把 net.ipv4.ip_forward 设为 1"))];
     let repair = Procedure::new(STEP, "echo 1 >/proc/sys/net/ipv4/ip_forward", args);
-    broken(host, "net.ipv4.ip_forward is 0".to_owned(), cause, Remedy::Repair(repair))
+    broken(
+        host,
+        tr!("net.ipv4.ip_forward is 0", "net.ipv4.ip_forward 的值为 0"),
+        cause,
+        Remedy::Repair(repair),
+    )
 }
 
 fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) -> Fault {
-    let (socket, name) = (target.socket, format!("{} on {}", target.service.title(), target.host));
+    let (socket, name) =
+        (target.socket, tr!("{} on {}", "{1} 上的 {0}", target.service.title(), target.host));
     let hint = if target.is_open_to(observed) == Some(false) {
-        format!(
+        tr!(
             "{host} itself cannot connect either. Open port {} on {} for the Kuboard hosts",
+            "{host} 自己也无法连接。请在 {1} 上对 Kuboard 主机开放端口 {0}",
             socket.port(),
             target.host
         )
     } else {
-        "check the network of the container, and the firewall of its host:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S".to_owned()
+        choose("check the network of the container, and the firewall of its host:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S", "检查容器的网络和所在主机的防火墙：\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S").to_owned()
     };
-    let message = format!(
-        "The container of the replica cannot connect to {name} ({socket}), which answers on its own host."
+    let message = tr!(
+        "The container of the replica cannot connect to {name} ({socket}), which answers on its own host.",
+        "副本的容器无法连接 {name}（{socket}），而后者在自己的主机上有响应。"
     );
     let args = [
         ("container", kuboard::CONTAINER.to_owned()),
         ("address", socket.ip().to_string()),
         ("port", socket.port().to_string()),
-        (TITLE, format!("the replica reaches {name}")),
+        (TITLE, tr!("the replica reaches {name}", "副本能连接 {name}")),
     ];
     let wait = Procedure::new(STEP, include_str!("from_container.sh"), args);
     let cause = Cause::new("kuboard.unreachable-neighbour", message, hint);
-    broken(host, format!("it cannot connect to {name}"), cause, Remedy::Confirm(wait))
+    let reason = tr!("it cannot connect to {name}", "无法连接 {name}");
+    Fault { subject: Subject::Socket(socket), ..broken(host, reason, cause, Remedy::Confirm(wait)) }
 }
 
 /// The members that answer on their own hosts, but neither the proxy nor the host of a replica.
@@ -169,11 +192,21 @@ fn untested(host: &HostName) -> Fault {
     Fault {
         host: host.clone(),
         breaks: None,
-        reason: format!("it is unknown whether the Kuboard replica on {host} reaches etcd and QuestDB"),
+        subject: Subject::Host,
+        reason: tr!(
+            "it is unknown whether the Kuboard replica on {host} reaches etcd and QuestDB",
+            "无法确定 {host} 上的 Kuboard 副本能否连接 etcd 和 QuestDB"
+        ),
         cause: Cause::new(
             "kuboard.untested",
-            "The connections of the replica could not be tested from inside its container.",
-            "nsenter, from util-linux, must work on the host:\n  nsenter -n -t \"$(docker inspect -f '{{.State.Pid}}' kuboard)\" true",
+            choose(
+                "The connections of the replica could not be tested from inside its container.",
+                "无法从容器内部测试副本的连接。",
+            ),
+            choose(
+                "nsenter, from util-linux, must work on the host:\n  nsenter -n -t \"$(docker inspect -f '{{.State.Pid}}' kuboard)\" true",
+                "主机上的 nsenter（来自 util-linux）必须可用：\n  nsenter -n -t \"$(docker inspect -f '{{.State.Pid}}' kuboard)\" true",
+            ),
         ),
         remedy: Remedy::Warn,
     }
@@ -186,14 +219,19 @@ fn unused(inventory: &Inventory, facts: &Facts, replica: &HostName) -> Vec<Fault
         let socket = SocketAddr::new(inventory.address(replica), inventory.kuboard.http_port);
         let cause = Cause::new(
             "balancer.replica-unused",
-            format!(
-                "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host."
+            tr!(
+                "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host.",
+                "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"
             ),
-            format!(
-                "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy"
+            tr!(
+                "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy",
+                "对负载均衡开放 {socket}。如果副本是被手工禁用的，在主机上执行：\n  systemctl reload haproxy"
             ),
         );
-        let reason = format!("HAProxy on {balancer} does not use it ({why})");
+        let reason = tr!(
+            "HAProxy on {balancer} does not use it ({why})",
+            "{balancer} 上的 HAProxy 没有使用它（{why}）"
+        );
         let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, inventory, replica));
         Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
     };

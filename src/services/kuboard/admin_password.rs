@@ -2,6 +2,7 @@
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Severity};
 use crate::secret::Secret;
@@ -25,12 +26,21 @@ pub(crate) fn check_admin_password(
         && hosts_that_served(inventory, facts).is_empty()
         && !etcd::is_in_use(inventory, facts);
     let severity = if is_changed && is_new { Severity::Blocked } else { Severity::Warning };
-    let message = "kuboard.admin_password may not work for a login. Kuboard's image passes it through a shell, which changes spaces, \
-                   backslashes and file patterns.";
+    let message = choose(
+        "kuboard.admin_password may not work for a login. Kuboard's image passes it through a shell, which changes spaces, \
+                   backslashes and file patterns.",
+        "kuboard.admin_password 可能无法用于登录。Kuboard 的镜像经由 shell 传递它，空格、反斜杠和通配符会被改变。",
+    );
     let hint = if is_new {
-        "choose a password without spaces, backslashes, `*`, `?` and `[`"
+        choose(
+            "choose a password without spaces, backslashes, `*`, `?` and `[`",
+            "请选择不含空格、反斜杠、`*`、`?` 和 `[` 的密码",
+        )
     } else {
-        "if you can log in, remove kuboard.admin_password from the inventory. Otherwise:\n  kuboard-ha explain kuboard.admin-password"
+        choose(
+            "if you can log in, remove kuboard.admin_password from the inventory. Otherwise:\n  kuboard-ha explain kuboard.admin-password",
+            "如果能登录，把 kuboard.admin_password 从清单中删除。否则见：\n  kuboard-ha explain kuboard.admin-password",
+        )
     };
     Some(Finding::cluster(severity, "kuboard.admin-password", message).hint(hint))
 }

@@ -7,6 +7,7 @@ use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::adoption::ADOPTED;
 use crate::plan::builder::PlanBuilder;
@@ -46,9 +47,13 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
         }
         found.push(host.clone());
         if builder.inventory.uses_etcd_proxy() {
-            let message = "`up --adopt` cannot turn on `etcd.tls: all` while it takes over the replicas.";
-            let hint = format!(
+            let message = choose(
+                "`up --adopt` cannot turn on `etcd.tls: all` while it takes over the replicas.",
+                "`up --adopt` 在接管副本的同时不能开启 `etcd.tls: all`。",
+            );
+            let hint = tr!(
                 "adopt first, and turn TLS on afterwards. For now, {}",
+                "请先接管，之后再开启 TLS。现在请{}",
                 WayOut::set("etcd.tls", "none")
             );
             builder.find(Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint));
@@ -60,11 +65,17 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
         }
         let why = match replica {
             Some(replica) => refusal(builder.inventory, replica),
-            None => Some("Docker did not print its settings".to_owned()),
+            None => Some(tr!("Docker did not print its settings", "Docker 没有输出它的设置")),
         };
         if let Some(why) = why {
-            let message = format!("`up --adopt` cannot take over the container {CONTAINER}: {why}.");
-            let hint = "agents and users depend on these settings, so the inventory must match them:\n  docker inspect kuboard";
+            let message = tr!(
+                "`up --adopt` cannot take over the container {CONTAINER}: {why}.",
+                "`up --adopt` 无法接管容器 {CONTAINER}：{why}。"
+            );
+            let hint = choose(
+                "agents and users depend on these settings, so the inventory must match them:\n  docker inspect kuboard",
+                "agent 和用户依赖这些设置，所以清单必须与它们一致：\n  docker inspect kuboard",
+            );
             builder.find(Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint));
         }
     }
@@ -73,10 +84,15 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
 
 /// Reports an old container that publishes its agent port for UDP. Kuboard offered this protocol for imports before v3.1.2.0.
 pub(crate) fn udp_agents(host: &HostName) -> Finding {
-    let message = "The present Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters that were imported \
-                   before Kuboard v3.1.2.0 may use UDP and lose their connection.";
-    let hint =
-        "if you have such a cluster, import it again on Kuboard's web page. Later imports need nothing";
+    let message = choose(
+        "The present Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters that were imported \
+                   before Kuboard v3.1.2.0 may use UDP and lose their connection.",
+        "现有的 Kuboard 也通过 UDP 接受 agent，而新副本只接受 TCP。在 Kuboard v3.1.2.0 之前导入的集群可能使用 UDP，会因此断开。",
+    );
+    let hint = choose(
+        "if you have such a cluster, import it again on Kuboard's web page. Later imports need nothing",
+        "如果有这样的集群，请在 Kuboard 的页面上重新导入。之后导入的集群不受影响",
+    );
     Finding::on(host, Severity::Warning, "kubernetes.udp-agents", message).hint(hint)
 }
 
@@ -86,15 +102,17 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
     let value = |name: &str| replica.environment.get(name).map_or("", String::as_str);
     let endpoint = value("KUBOARD_ENDPOINT");
     if endpoint != kuboard.url {
-        return Some(format!(
+        return Some(tr!(
             "its KUBOARD_ENDPOINT is {endpoint}, but the inventory results in {}. Set kuboard.url to {endpoint}",
+            "它的 KUBOARD_ENDPOINT 是 {endpoint}，而按清单应为 {}。请把 kuboard.url 设为 {endpoint}",
             kuboard.url
         ));
     }
     let port = value("KUBOARD_AGENT_SERVER_TCP_PORT");
     if !port.is_empty() && port != kuboard.agent_port.to_string() {
-        return Some(format!(
+        return Some(tr!(
             "its port for agents is {port}, but kuboard.agent_port is {}",
+            "它的 agent 端口是 {port}，而 kuboard.agent_port 是 {}",
             kuboard.agent_port
         ));
     }
@@ -104,8 +122,9 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
     ] {
         let found: BTreeSet<&str> = value(name).split(',').map(str::trim).collect();
         if found != wanted.iter().map(String::as_str).collect() {
-            return Some(format!(
+            return Some(tr!(
                 "its {name} is {}, but the inventory results in {}",
+                "它的 {name} 是 {}，而按清单应为 {}",
                 value(name),
                 wanted.join(",")
             ));
@@ -118,14 +137,23 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
             || kuboard.env.contains_key(*name)
     };
     if let Some(name) = replica.environment.keys().find(|name| !is_known(name)) {
-        return Some(format!("it has the setting {name}. Add it to kuboard.env"));
+        return Some(tr!(
+            "it has the setting {name}. Add it to kuboard.env",
+            "它有设置 {name}，请加入 kuboard.env"
+        ));
     }
     for (name, found) in &replica.environment {
         if matches!(kuboard.env.get(name), Some(EnvValue::Text(wanted)) if wanted != found) {
-            return Some(format!("its {name} has another value than in kuboard.env"));
+            return Some(tr!(
+                "its {name} has another value than in kuboard.env",
+                "它的 {name} 与 kuboard.env 中的值不同"
+            ));
         }
     }
-    replica.agent_key.is_none().then(|| "its agent key is not 32 letters and digits".to_owned())
+    replica
+        .agent_key
+        .is_none()
+        .then(|| tr!("its agent key is not 32 letters and digits", "它的 agent 密钥不是 32 个字母或数字"))
 }
 
 /// Adds the job that makes a running container one of kuboard-ha, with its agent key.
@@ -143,13 +171,14 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
         ("key", SecretId::AGENT_KEY.to_owned()),
         (
             TITLE,
-            format!(
-                "take over the container {CONTAINER} with its agent key, and keep its settings in {copy}"
+            tr!(
+                "take over the container {CONTAINER} with its agent key, and keep its settings in {copy}",
+                "连同 agent 密钥接管容器 {CONTAINER}，并把它的设置保存到 {copy}"
             ),
         ),
     ];
     let adopt = Procedure::new(ADOPT, concat!(include_str!("manual_key.sh"), include_str!("adopt.sh")), args);
-    let reason = Reason::Needed("a user created it".to_owned());
+    let reason = Reason::Needed(tr!("a user created it", "它是手工创建的"));
     job.call(ResourceId::new("container", CONTAINER), adopt, reason, Risk::Replace, limits::UNIT);
     if has_key_file {
         job.record(&file_entry(&key_file), ADOPTED);
@@ -170,8 +199,14 @@ pub fn public_key(builder: &mut PlanBuilder<'_>) {
     if !hosts.clone().any(is_public) {
         return;
     }
-    let message = "The agents of imported clusters use the key of Kuboard's image, which is public. Anyone who reaches the agent port can \
-                   pose as a cluster.";
-    let hint = "replace it at a time when you can apply the YAML of the agents again:\n  kuboard-ha up --rotate-secrets=agent-key";
+    let message = choose(
+        "The agents of imported clusters use the key of Kuboard's image, which is public. Anyone who reaches the agent port can \
+                   pose as a cluster.",
+        "已导入集群的 agent 使用的是 Kuboard 镜像中公开的密钥。能访问 agent 端口的人都能冒充集群。",
+    );
+    let hint = choose(
+        "replace it at a time when you can apply the YAML of the agents again:\n  kuboard-ha up --rotate-secrets=agent-key",
+        "在方便重新应用 agent 的 YAML 时更换它：\n  kuboard-ha up --rotate-secrets=agent-key",
+    );
     builder.find(Finding::cluster(Severity::Warning, "kuboard.public-agent-key", message).hint(hint));
 }

@@ -5,14 +5,17 @@ use std::collections::BTreeSet;
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
+use crate::language::{Text, choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::services::kuboard::content::agent_endpoints;
 use crate::services::kuboard::names::ENV_FILE;
 
 /// What to do if agents cannot connect any more.
-pub const AGENTS: &str =
-    "for each of them that uses an agent, apply the agent's YAML from Kuboard's page of the cluster again";
+pub(super) const AGENTS: Text = Text(
+    "for each of them that uses an agent, apply the agent's YAML from Kuboard's page of the cluster again",
+    "对其中使用 agent 的每个集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
+);
 
 /// The names of the clusters that were imported into Kuboard.
 pub fn imported_clusters<'a>(builder: &PlanBuilder<'a>) -> BTreeSet<&'a str> {
@@ -33,8 +36,9 @@ pub fn lost_agents(builder: &mut PlanBuilder<'_>, before: &BTreeSet<String>) {
     if clusters.is_empty() || *before == agent_addresses(builder.inventory) {
         return;
     }
-    let message = format!(
-        "Kuboard has other addresses than in the backup, so agents cannot connect to it. Imported clusters: {clusters}."
+    let message = tr!(
+        "Kuboard has other addresses than in the backup, so agents cannot connect to it. Imported clusters: {clusters}.",
+        "Kuboard 的地址与备份中的不同，agent 无法连接它。已导入的集群：{clusters}。"
     );
     let hint = commands(builder);
     builder.find(Finding::cluster(Severity::Warning, "backup.agents", message).hint(hint));
@@ -50,18 +54,23 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
     let endpoints = endpoints.filter(|endpoints| *endpoints != agent_endpoints(inventory).join(","));
     let clusters = Vec::from_iter(clusters_with_agents(builder)).join(", ");
     if (url.is_some() || endpoints.is_some()) && !clusters.is_empty() {
-        let message = format!(
+        let message = tr!(
             "The addresses change to which agents of imported clusters connect. Agents keep the old ones until you apply their YAML again. \
-             Clusters that may have agents: {clusters}."
+             Clusters that may have agents: {clusters}.",
+            "已导入集群的 agent 所连接的地址将改变。重新应用 agent 的 YAML 之前，它们仍使用旧地址。可能有 agent 的集群：{clusters}。"
         );
         let hint = commands(builder);
         builder.find(Finding::cluster(Severity::Warning, "kubernetes.agents", message).hint(hint));
     } else if let Some(url) = url {
-        let message = format!(
+        let message = tr!(
             "kuboard.url changes from {url} to {}. Agents of clusters that are already imported still use the old one.",
+            "kuboard.url 将从 {url} 改为 {}。已导入集群的 agent 仍使用旧地址。",
             inventory.kuboard.url
         );
-        let hint = "import these clusters again after `kuboard-ha up`, or keep the old kuboard.url";
+        let hint = choose(
+            "import these clusters again after `kuboard-ha up`, or keep the old kuboard.url",
+            "在 `kuboard-ha up` 之后重新应用这些集群中 agent 的 YAML，或者保留原来的 kuboard.url",
+        );
         builder.find(Finding::cluster(Severity::Warning, "kuboard.url-changed", message).hint(hint));
     }
 }
@@ -89,8 +98,9 @@ fn clusters_with_agents<'a>(builder: &PlanBuilder<'a>) -> BTreeSet<&'a str> {
 }
 
 fn commands(builder: &PlanBuilder<'_>) -> String {
-    format!(
+    tr!(
         "after `kuboard-ha up`, run this in each cluster with agents. Kuboard's page of the cluster shows its TOKEN:{}",
+        "在 `kuboard-ha up` 之后，在每个有 agent 的集群中执行下面的命令。TOKEN 见 Kuboard 的集群页面：{}",
         install_commands(builder)
     )
 }

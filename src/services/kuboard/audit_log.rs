@@ -4,6 +4,7 @@
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::language::{Text, choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -16,7 +17,10 @@ const CODE: &str = "kuboard.audit-log-down";
 const NO_TABLE: &str = "kuboard no-audit-table";
 const TABLE: &str = "kuboard.audit-table";
 /// What to do if the host of the audit log stays down.
-pub const ALTERNATIVES: &str = "set kuboard.audit: disabled or change questdb.host";
+pub(super) const ALTERNATIVES: Text = Text(
+    "set kuboard.audit: disabled or change questdb.host",
+    "设置 kuboard.audit: disabled，或者修改 questdb.host",
+);
 
 /// The host of the audit log, `None` if it is disabled.
 fn log_host(inventory: &Inventory) -> Option<&HostName> {
@@ -35,8 +39,9 @@ pub fn unreachable<'i>(builder: &PlanBuilder<'i>, host: &HostName) -> Option<&'i
 
 /// Reports that the replica on `host` starts without the audit log.
 pub fn report_started(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
-    let message = format!(
-        "The replica on {host} starts while QuestDB on {log} is unreachable. It records nothing, and it may not serve."
+    let message = tr!(
+        "The replica on {host} starts while QuestDB on {log} is unreachable. It records nothing, and it may not serve.",
+        "{host} 上的副本启动时，{log} 上的 QuestDB 无法连接。副本不会记录审计日志，也可能无法提供服务。"
     );
     builder.find(Finding::on(host, Severity::Warning, CODE, message).hint(hint(log)));
 }
@@ -44,23 +49,28 @@ pub fn report_started(builder: &mut PlanBuilder<'_>, host: &HostName, log: &Host
 /// Blocks a plan that stops the replica on `host` while the audit log is unreachable.
 pub fn check_stop(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let Some(log) = unreachable(builder, host) else { return };
-    let message = format!(
-        "The replica on {host} may not start again without the audit log, and QuestDB on {log} is unreachable."
+    let message = tr!(
+        "The replica on {host} may not start again without the audit log, and QuestDB on {log} is unreachable.",
+        "没有审计日志时，{host} 上的副本可能无法再启动，而 {log} 上的 QuestDB 无法连接。"
     );
     builder.find(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
 }
 
 /// Reports that the working replica on `host` is not replaced.
 pub fn report_not_replaced(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
-    let message = format!(
+    let message = tr!(
         "The replica on {host} differs from the inventory, but it is not replaced: a new container may not start without the \
-         audit log, and QuestDB on {log} is unreachable."
+         audit log, and QuestDB on {log} is unreachable.",
+        "{host} 上的副本与清单不一致，但不会被替换：没有审计日志时新容器可能无法启动，而 {log} 上的 QuestDB 无法连接。"
     );
     builder.find_obstacle(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
 }
 
 fn hint(log: &HostName) -> String {
-    format!("start {log} again, then run `kuboard-ha up`. If it stays down, {ALTERNATIVES}")
+    tr!(
+        "start {log} again, then run `kuboard-ha up`. If it stays down, {ALTERNATIVES}",
+        "重新启动 {log}，再执行 `kuboard-ha up`。如果它无法恢复，请{ALTERNATIVES}"
+    )
 }
 
 /// Adds a precondition to a job that replaces a working replica: the audit log accepts connections.
@@ -72,7 +82,7 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
         "tcp_open \"$address\" \"$port\" || fail \"QuestDB accepts no connection on $address:$port\"",
         [("address", inventory.address(log).to_string()), ("port", QUESTDB_PORT.to_string())],
     );
-    job.guard("the audit log accepts connections", test);
+    job.guard(choose("the audit log accepts connections", "审计日志接受连接"), test);
 }
 
 /// Whether a replica must start after QuestDB, because QuestDB has no table of Kuboard.
@@ -95,12 +105,12 @@ pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
         let args = [
             ("data_dir", questdb.data_dir.clone()),
             ("entry", NO_TABLE.to_owned()),
-            (TITLE, "check that Kuboard creates its audit table".to_owned()),
+            (TITLE, tr!("check that Kuboard creates its audit table", "确认 Kuboard 创建了审计表")),
         ];
         let check = Procedure::new(TABLE, include_str!("audit_table.sh"), args);
         job.call(ResourceId::new("questdb", "table"), check, Reason::Missing, Risk::None, limits::UNIT);
     } else if exists {
-        job.forget(NO_TABLE, Reason::Needed("the table exists".to_owned()));
+        job.forget(NO_TABLE, Reason::Needed(tr!("the table exists", "表已存在")));
     }
     job.done();
 }

@@ -8,6 +8,7 @@ use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::language::{choose, tr};
 use crate::services::common::names::is_importing;
 use crate::services::common::names::{NETWORK, PROXY_BRIDGE};
 use crate::services::common::units;
@@ -36,16 +37,20 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
     {
         return Some(Cause::new(
             "docker.setting",
-            format!("Docker rejects its configuration: {}.", plain(line)),
-            "correct /etc/docker/daemon.json on the host, then check it:\n  dockerd --validate --config-file /etc/docker/daemon.json",
+            tr!("Docker rejects its configuration: {}.", "Docker 拒绝了它的配置：{}。", plain(line)),
+            choose(
+                "correct /etc/docker/daemon.json on the host, then check it:\n  dockerd --validate --config-file /etc/docker/daemon.json",
+                "更正主机上的 /etc/docker/daemon.json，再检查：\n  dockerd --validate --config-file /etc/docker/daemon.json",
+            ),
         ));
     }
     if evidence.says(&["cannot connect to the docker daemon"]) {
         return Some(Cause::new(
             "docker.not-running",
-            "Docker is not running.",
-            format!(
+            choose("Docker is not running.", "Docker 没有运行。"),
+            tr!(
                 "start it on the host and read why it stopped:\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
+                "在主机上启动它，并查看它停止的原因：\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
                 units::DOCKER.name
             ),
         ));
@@ -67,10 +72,11 @@ fn deleted_files(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let line = evidence.output.iter().find(is_lost)?;
     Some(Cause::new(
         "docker.damaged",
-        format!("Files of Docker were deleted: {}.", plain(line)),
-        format!(
+        tr!("Files of Docker were deleted: {}.", "Docker 的文件被删除了：{}。", plain(line)),
+        tr!(
             "run this on the host, then `kuboard-ha up`. It restarts all containers there:\n  systemctl restart docker; docker rm -f {CONTAINER}\n  \
              docker rmi -f {}\n  docker network rm {NETWORK} || ip link delete {PROXY_BRIDGE}",
+            "先在主机上执行下面的命令（会重启那里的所有容器），再执行 `kuboard-ha up`：\n  systemctl restart docker; docker rm -f {CONTAINER}\n  docker rmi -f {}\n  docker network rm {NETWORK} || ip link delete {PROXY_BRIDGE}",
             local_image(&inventory.kuboard.image)
         ),
     ))
@@ -80,8 +86,14 @@ fn deleted_files(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
 pub(crate) fn missing_rules() -> Cause {
     Cause::new(
         "docker.firewall",
-        "Docker's firewall rules are missing. Reloading a firewall removes them.",
-        "restart Docker, which creates them again:\n  systemctl restart docker",
+        choose(
+            "Docker's firewall rules are missing. Reloading a firewall removes them.",
+            "Docker 的防火墙规则不见了。重新加载防火墙会删除它们。",
+        ),
+        choose(
+            "restart Docker, which creates them again:\n  systemctl restart docker",
+            "重启 Docker，它会重新创建规则：\n  systemctl restart docker",
+        ),
     )
 }
 
@@ -102,18 +114,29 @@ fn container(evidence: &Evidence) -> Option<Cause> {
             Some(text) => docker::too_old(&text),
             None => Cause::new(
                 "docker.seccomp",
-                "The host's seccomp is too old: it blocks system calls that the image needs to create threads.",
-                "upgrade libseccomp2 to 2.4.4 or later and Docker to 20.10.10 or later, then:\n  systemctl restart docker",
+                choose(
+                    "The host's seccomp is too old: it blocks system calls that the image needs to create threads.",
+                    "主机的 seccomp 太旧：它阻止了镜像创建线程所需的系统调用。",
+                ),
+                choose(
+                    "upgrade libseccomp2 to 2.4.4 or later and Docker to 20.10.10 or later, then:\n  systemctl restart docker",
+                    "把 libseccomp2 升级到 2.4.4 或更高版本，把 Docker 升级到 20.10.10 或更高版本，然后执行：\n  systemctl restart docker",
+                ),
             ),
         });
     }
     let line = evidence.line(&["is already in use by container"])?;
     Some(Cause::new(
         "kuboard.foreign-container",
-        format!("Another container already has the name {CONTAINER}: {}.", plain(line)),
-        format!(
+        tr!(
+            "Another container already has the name {CONTAINER}: {}.",
+            "已有另一个容器名为 {CONTAINER}：{}。",
+            plain(line)
+        ),
+        tr!(
             "if it is no longer needed, run this on the host, then `kuboard-ha up`:\n  docker stop {CONTAINER} && docker \
-             rename {CONTAINER} {CONTAINER}-old"
+             rename {CONTAINER} {CONTAINER}-old",
+            "如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old"
         ),
     ))
 }
@@ -127,10 +150,11 @@ fn proxy(evidence: &Evidence) -> Option<Cause> {
         log(evidence).iter().rev().find(|line| line.contains("proxyconnect") && is_for_neighbour(line))?;
     Some(Cause::new(
         "kuboard.proxy",
-        format!("The replica asks a proxy for etcd: {}.", plain(line)),
-        format!(
+        tr!("The replica asks a proxy for etcd: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
+        tr!(
             "if kuboard.env has a proxy, add the addresses of etcd to NO_PROXY there. Otherwise remove the container on the host, \
-             then run `kuboard-ha up`:\n  docker rm -f {CONTAINER}"
+             then run `kuboard-ha up`:\n  docker rm -f {CONTAINER}",
+            "如果 kuboard.env 中有代理，把 etcd 的地址加入其中的 NO_PROXY。否则在主机上删除容器，再执行 `kuboard-ha up`：\n  docker rm -f {CONTAINER}"
         ),
     ))
 }
@@ -144,8 +168,14 @@ fn import_file(evidence: &Evidence) -> Option<Cause> {
     }
     Some(Cause::new(
         "kubernetes.import-crash",
-        "The replica does not start with the import file of its new clusters. It gets a new container without the file.",
-        "import these clusters on Kuboard's web page. More about this:\n  kuboard-ha explain kubernetes.import-crash",
+        choose(
+            "The replica does not start with the import file of its new clusters. It gets a new container without the file.",
+            "副本带着新集群的导入文件无法启动。将为它创建不带该文件的新容器。",
+        ),
+        choose(
+            "import these clusters on Kuboard's web page. More about this:\n  kuboard-ha explain kubernetes.import-crash",
+            "请在 Kuboard 的页面上导入这些集群。详情见：\n  kuboard-ha explain kubernetes.import-crash",
+        ),
     ))
 }
 
@@ -164,8 +194,8 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
     server_loops(evidence).then(|| {
         Cause::new(
             "kuboard.crash-loop",
-            format!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory."),
-            format!("read its log, and stop it until you have fixed the cause:\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
+            tr!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory.", "Kuboard 的服务进程每次启动都崩溃{why}。容器仍在运行，每次尝试都会泄漏内存。"),
+            tr!("read its log, and stop it until you have fixed the cause:\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
         )
     })
 }
@@ -174,8 +204,12 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
 fn no_etcd(evidence: &Evidence) -> Option<Cause> {
     let mut last_start = log(evidence).iter().rev().take_while(|line| !line.contains(SERVER_ENDED));
     let line = last_start.find(|line| line.contains("failed to initialize server"))?;
-    let message = format!("Kuboard gets no answer from etcd: {}.", plain(line));
-    let hint = "see whether etcd is healthy and whether the container reaches it:\n  kuboard-ha status";
+    let message =
+        tr!("Kuboard gets no answer from etcd: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
+    let hint = choose(
+        "see whether etcd is healthy and whether the container reaches it:\n  kuboard-ha status",
+        "查看 etcd 是否健康，以及容器能否连接它：\n  kuboard-ha status",
+    );
     Some(Cause::new(NO_ETCD, message, hint).temporary())
 }
 
@@ -183,9 +217,13 @@ fn no_etcd(evidence: &Evidence) -> Option<Cause> {
 pub(super) fn not_serving() -> Cause {
     Cause::new(
         "kuboard.not-serving",
-        "The replica does not serve users, and its host shows no known cause.",
-        format!(
-            "read its log, remove the container, then run `kuboard-ha up`:\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
+        choose(
+            "The replica does not serve users, and its host shows no known cause.",
+            "副本没有为用户提供服务，主机上也没有发现已知的原因。",
+        ),
+        tr!(
+            "read its log, remove the container, then run `kuboard-ha up`:\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}",
+            "查看它的日志，删除容器，再执行 `kuboard-ha up`：\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
         ),
     )
 }
@@ -201,18 +239,25 @@ fn unreachable_services(evidence: &Evidence) -> Option<Cause> {
         .iter()
         .map(|reached| format!("{} ({}:{})", reached.host, reached.address, reached.port))
         .collect();
-    let mut hint = format!(
+    let mut hint = tr!(
         "on {}, check that the service runs and no firewall blocks TCP port {}",
-        first.host, first.port
+        "在 {} 上确认服务在运行，且没有防火墙阻止 TCP 端口 {}",
+        first.host,
+        first.port
     );
     if let Some(log) = closed.iter().find(|reached| reached.port == QUESTDB_PORT) {
-        hint = format!("{hint}\nif {} stays down, {}", log.host, audit_log::ALTERNATIVES);
+        hint = tr!(
+            "{hint}\nif {} stays down, {}",
+            "{hint}\n如果 {} 无法恢复，请{}",
+            log.host,
+            audit_log::ALTERNATIVES
+        );
     }
     Some(Cause {
         waits_for: closed.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(
             "kuboard.unreachable-neighbour",
-            format!("This host cannot connect to {}.", names.join(", ")),
+            tr!("This host cannot connect to {}.", "这台主机无法连接 {}。", names.join(", ")),
             hint,
         )
         .temporary()

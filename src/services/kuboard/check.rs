@@ -29,13 +29,15 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
     if found.config.is_some() || is_adopted {
         return;
     }
-    let message = format!(
+    let message = tr!(
         "kuboard-ha did not create the container {CONTAINER} (image {}) and does not replace it: it may be in use.",
+        "容器 {CONTAINER}（镜像 {}）不是 kuboard-ha 创建的，它可能正在使用，所以不会被替换。",
         found.image
     );
-    let hint = format!(
+    let hint = tr!(
         "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {host}\nif it is no longer needed, run this on the \
-         host, then `kuboard-ha up`:\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
+         host, then `kuboard-ha up`:\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
+        "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
     );
     builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-container", message).hint(hint));
 }
@@ -62,14 +64,17 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         found.entry(observed.system.arch).or_default().entry(content).or_default().push(host.as_str());
     }
     for ids in found.into_values().filter(|ids| ids.len() > 1) {
-        let places: Vec<String> = ids.values().map(|hosts| format!("one on {}", hosts.join(", "))).collect();
-        let message = format!(
+        let places: Vec<String> =
+            ids.values().map(|hosts| tr!("one on {}", "一种在 {}", hosts.join(", "))).collect();
+        let message = tr!(
             "The hosts have different images for {image}: {}. Its tag was moved between two pulls, so the replicas may differ.",
+            "各主机上的 {image} 不是同一个镜像：{}。它的标签在两次拉取之间变过，所以各副本可能不同。",
             places.join("; ")
         );
-        let hint = format!(
+        let hint = tr!(
             "pin one of them in the inventory (kuboard.image: NAME:TAG@sha256:DIGEST). To see the digest of a host:\n  docker \
-             image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}"
+             image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}",
+            "在清单中固定其中一个（kuboard.image: NAME:TAG@sha256:DIGEST）。查看主机上的摘要：\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}"
         );
         builder.find(Finding::cluster(Severity::Warning, "kuboard.image-differs", message).hint(hint));
     }
@@ -135,17 +140,20 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
     }
     let secrets = format!("{}/secrets", manual::state(builder.inventory));
     let id = SecretId::AGENT_KEY;
-    let message = format!(
-        "{path} contains a key that kuboard-ha did not create. Agents of imported clusters may use it."
+    let message = tr!(
+        "{path} contains a key that kuboard-ha did not create. Agents of imported clusters may use it.",
+        "{path} 中的密钥不是 kuboard-ha 创建的。已导入集群的 agent 可能在使用它。"
     );
     let hint = if observed.secrets.contains_key(&SecretId::new(id)) {
-        format!(
-            "this cluster has its own key. Move the other one away on the host, then run `kuboard-ha up`:\n  mv -n {path} {path}.unused"
+        tr!(
+            "this cluster has its own key. Move the other one away on the host, then run `kuboard-ha up`:\n  mv -n {path} {path}.unused",
+            "这个集群有自己的密钥。请在主机上移走另一个，再执行 `kuboard-ha up`：\n  mv -n {path} {path}.unused"
         )
     } else {
-        format!(
+        tr!(
             "to use it for all replicas, run this on the host, then `kuboard-ha up`:\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < \
-         {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}"
+         {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}",
+            "要让所有副本都使用它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}"
         )
     };
     builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-agent-key", message).hint(hint));
@@ -172,20 +180,27 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         .etcd
         .iter()
         .filter(|(member, open)| !**open && answers(member) && listens(member, inventory.etcd.client_port))
-        .map(|(member, _)| format!("etcd on {member} ({})", inventory.etcd.client_port))
+        .map(|(member, _)| {
+            tr!("etcd on {member} ({})", "{member} 上的 etcd（{}）", inventory.etcd.client_port)
+        })
         .collect();
     let questdb = inventory.audit_log().filter(|_| kuboard.questdb == Some(false));
     if let Some(questdb) = questdb.filter(|questdb| listens(&questdb.host, QUESTDB_PORT)) {
-        blocked.push(format!("QuestDB on {} ({QUESTDB_PORT})", questdb.host));
+        blocked.push(tr!(
+            "QuestDB on {} ({QUESTDB_PORT})",
+            "{} 上的 QuestDB（{QUESTDB_PORT}）",
+            questdb.host
+        ));
     }
     if blocked.is_empty() {
         return;
     }
-    let message = format!(
+    let message = tr!(
         "This host cannot connect to {}. The ports are open there, so a firewall blocks the connection.",
+        "这台主机无法连接 {}。那里的端口是开放的，所以是防火墙阻止了连接。",
         blocked.join(", ")
     );
-    let hint = "open these ports for the Kuboard hosts";
+    let hint = choose("open these ports for the Kuboard hosts", "请对 Kuboard 主机开放这些端口");
     builder.find(Finding::on(host, Severity::Warning, "kuboard.unreachable-neighbour", message).hint(hint));
 }
 
@@ -200,8 +215,14 @@ pub fn ignored_admin_password(
     if !builder.holders(id, hosts, true).iter().any(|(_, print)| *print != given) {
         return None;
     }
-    let message = "kuboard.admin_password has changed and is ignored: it only sets the first password of a new Kuboard.";
-    let hint = "change the password in Kuboard, and remove kuboard.admin_password from the inventory";
+    let message = choose(
+        "kuboard.admin_password has changed and is ignored: it only sets the first password of a new Kuboard.",
+        "kuboard.admin_password 有变化，但会被忽略：它只用于设置新 Kuboard 的初始密码。",
+    );
+    let hint = choose(
+        "change the password in Kuboard, and remove kuboard.admin_password from the inventory",
+        "请在 Kuboard 中修改密码，并把 kuboard.admin_password 从清单中删除",
+    );
     builder.find(Finding::cluster(Severity::Warning, "kuboard.late-admin-password", message).hint(hint));
     builder.facts.supplied.remove(id)
 }
@@ -243,27 +264,37 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
     let rotates = |id: &str| builder.goal.rotates(&SecretId::new(id)).is_some();
     let mut findings = Vec::new();
     if rotates(SecretId::SSO_SECRET) {
-        let message = "Everyone must log in again after this run, because the SSO secret is replaced.";
+        let message = choose(
+            "Everyone must log in again after this run, because the SSO secret is replaced.",
+            "SSO 密钥会被替换，本次运行之后所有人都需要重新登录。",
+        );
         findings.push(Finding::cluster(Severity::Warning, "secret.rotation", message));
     }
     if rotates(SecretId::QUESTDB_PASSWORD)
         && builder.inventory.questdb.as_ref().is_some_and(|questdb| questdb.password.is_some())
     {
-        let message = "The inventory sets the password of QuestDB, so it is not replaced.";
-        let hint = "change the value of questdb.password, then run up";
+        let message = choose(
+            "The inventory sets the password of QuestDB, so it is not replaced.",
+            "QuestDB 的密码由清单指定，所以不会被替换。",
+        );
+        let hint = choose(
+            "change the value of questdb.password, then run up",
+            "修改 questdb.password 的值，再执行 `up`",
+        );
         findings.push(Finding::cluster(Severity::Warning, "secret.rotation", message).hint(hint));
     }
     if rotates(SecretId::AGENT_KEY) {
         let clusters = imported_clusters(builder);
         let names = if builder.inventory.external_etcd.is_some() {
-            "see Kuboard's first page".to_owned()
+            tr!("see Kuboard's first page", "见 Kuboard 的首页")
         } else if clusters.is_empty() {
-            "none is imported".to_owned()
+            tr!("none is imported", "没有")
         } else {
             Vec::from_iter(clusters).join(", ")
         };
-        let message = format!(
-            "Clusters that Kuboard reaches through an agent lose their connection. Imported clusters: {names}."
+        let message = tr!(
+            "Clusters that Kuboard reaches through an agent lose their connection. Imported clusters: {names}.",
+            "Kuboard 通过 agent 访问的集群会断开。已导入的集群：{names}。"
         );
         findings.push(Finding::cluster(Severity::Warning, "secret.agent-key-rotation", message).hint(AGENTS));
     }

@@ -10,7 +10,7 @@ use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
 use crate::inventory::sources::CN_IMAGE;
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
@@ -27,8 +27,14 @@ pub(super) const IMAGE_JOB: &str = "kuboard.image";
 pub(super) fn too_old(text: &str) -> Cause {
     Cause::new(
         "docker.too-old",
-        format!("Docker {text} is too old. Kuboard's image needs 20.10.10 or later."),
-        "upgrade Docker on the host (docs.docker.com/engine/install), then run `kuboard-ha up`",
+        tr!(
+            "Docker {text} is too old. Kuboard's image needs 20.10.10 or later.",
+            "Docker {text} 太旧。Kuboard 的镜像需要 20.10.10 或更高版本。"
+        ),
+        choose(
+            "upgrade Docker on the host (docs.docker.com/engine/install), then run `kuboard-ha up`",
+            "升级主机上的 Docker（docs.docker.com/engine/install），再执行 `kuboard-ha up`",
+        ),
     )
 }
 
@@ -43,7 +49,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
     let is_ours = docker_archive::is_used(builder.inventory, observed);
     let finding = match &observed.docker {
         Observed::Unknown(why) => {
-            let message = format!("Cannot read the state of Docker: {why}.");
+            let message = tr!("Cannot read the state of Docker: {why}.", "无法读取 Docker 的状态：{why}。");
             Some(
                 Finding::on(host, Severity::Unknown, "docker.unseen", message)
                     .hint(choose(
@@ -53,9 +59,14 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
             )
         }
         Observed::Known(None) if builder.inventory.kuboard.docker == Packages::Present => {
-            let message =
-                "Docker is not installed, and kuboard.docker: present forbids installing it.".to_owned();
-            let hint = "set kuboard.docker: install, or install Docker 20.10.10 or later on the host";
+            let message = tr!(
+                "Docker is not installed, and kuboard.docker: present forbids installing it.",
+                "Docker 没有安装，而 kuboard.docker: present 禁止安装它。"
+            );
+            let hint = choose(
+                "set kuboard.docker: install, or install Docker 20.10.10 or later on the host",
+                "设置 kuboard.docker: install，或者在主机上安装 Docker 20.10.10 或更高版本",
+            );
             Some(Finding::on(host, Severity::Blocked, "docker.missing", message).hint(hint))
         }
         Observed::Known(None) => missing_module(host, observed),
@@ -74,18 +85,26 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
     let unit = observed.units.get(DOCKER_UNIT).and_then(Option::as_ref);
     match unit.map(|unit| unit.active) {
         Some(Active::Active) => {
-            let message = format!("{DOCKER_UNIT} is active, but Docker does not answer.");
-            let hint = format!("read its log on the host:\n  journalctl -u {DOCKER_UNIT} -n 50 --no-pager");
+            let message = tr!(
+                "{DOCKER_UNIT} is active, but Docker does not answer.",
+                "{DOCKER_UNIT} 在运行，但 Docker 没有响应。"
+            );
+            let hint = tr!(
+                "read its log on the host:\n  journalctl -u {DOCKER_UNIT} -n 50 --no-pager",
+                "在主机上查看它的日志：\n  journalctl -u {DOCKER_UNIT} -n 50 --no-pager"
+            );
             Some(Finding::on(host, Severity::Unknown, "docker.silent", message).hint(hint))
         }
         _ if is_ours => None,
         None => {
-            let message = format!(
-                "The host has a docker command but no {DOCKER_UNIT}, so containers would not start at boot."
+            let message = tr!(
+                "The host has a docker command but no {DOCKER_UNIT}, so containers would not start at boot.",
+                "主机上有 docker 命令，但没有 {DOCKER_UNIT}，所以容器不会在开机时启动。"
             );
-            let hint = format!(
+            let hint = tr!(
                 "if nothing else needs it, remove the package with that command, such as podman-docker. `kuboard-ha up` then \
                  installs Docker:\n  {}",
+                "如果没有其他用途，请删除提供该命令的软件包（例如 podman-docker）。之后 `kuboard-ha up` 会安装 Docker：\n  {}",
                 observed.system.remove_command("docker")
             );
             Some(Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint))
@@ -95,9 +114,10 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
 }
 
 fn outdated(host: &HostName, system: &System, version: &str) -> Option<Finding> {
-    let hint = format!(
+    let hint = tr!(
         "upgrade Docker on the host (docs.docker.com/engine/install). If no other container needs it, you can remove it \
          instead, and `kuboard-ha up` installs a newer one:\n  {}",
+        "升级主机上的 Docker（docs.docker.com/engine/install）。如果没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  {}",
         system.remove_command("docker")
     );
     is_too_old(version).then(|| Finding::of(Some(host), Severity::Blocked, too_old(version)).hint(hint))
@@ -116,9 +136,13 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
         // Debian has all modules in the package of the kernel, which is usually installed.
         "--reinstall \"linux-image-$(uname -r)\""
     };
-    let message = format!("The kernel lacks the module {module}, without which Docker does not start.");
+    let message = tr!(
+        "The kernel lacks the module {module}, without which Docker does not start.",
+        "内核缺少模块 {module}，没有它 Docker 无法启动。"
+    );
     let install = system.install_command(packages);
-    let hint = format!("install the modules of the running kernel:\n  {install}");
+    let hint =
+        tr!("install the modules of the running kernel:\n  {install}", "安装当前内核的模块：\n  {install}");
     Some(Finding::on(host, Severity::Blocked, "docker.kernel-module", message).hint(hint))
 }
 
@@ -130,7 +154,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
     if uses_archive {
         docker_archive::install(&mut job);
     } else if job.host().is_some_and(|host| host.docker == Observed::Known(None)) {
-        job.packages(&[DOCKER_PACKAGE], "Kuboard runs in a container");
+        job.packages(&[DOCKER_PACKAGE], choose("Kuboard runs in a container", "Kuboard 在容器中运行"));
     }
     let running = job.host().and_then(|host| host.docker.known()?.as_ref()?.version.as_ref()).is_some();
     let unit = job.host().and_then(|host| host.units.get(DOCKER_UNIT)).and_then(Option::as_ref);
@@ -140,7 +164,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
         job.enabled(DOCKER_UNIT);
     }
     if !running {
-        let reason = Reason::Needed("Kuboard runs in a container".to_owned());
+        let reason = Reason::Needed(tr!("Kuboard runs in a container", "Kuboard 在容器中运行"));
         // Without the link to its client, a running Docker looks stopped. A stamp would then hide that it runs old programs.
         let stamp = if uses_archive && !is_active { &docker_archive::STAMP[..] } else { &[] };
         job.unit(DOCKER_UNIT, UnitChange::Start, stamp, reason, Risk::None, limits::START);
@@ -189,7 +213,10 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
             ImageSource::Load { artifact }
         }
         Some(Err(error)) => {
-            let message = format!("{error}. kuboard-ha does not load an image that it cannot verify.");
+            let message = tr!(
+                "{error}. kuboard-ha does not load an image that it cannot verify.",
+                "{error}。kuboard-ha 不会加载无法校验的镜像。"
+            );
             job.find(Severity::Blocked, KUBOARD_NO_DIGEST, message, error.hint);
             return job.done();
         }
@@ -242,14 +269,20 @@ pub fn was_stopped(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
 
 /// Why a plan creates things that may exist already; its guard checks them first.
 pub fn unknown_state() -> Reason {
-    Reason::Needed("unknown while Docker is stopped".to_owned())
+    Reason::Needed(tr!("unknown while Docker is stopped", "Docker 停止时无法得知"))
 }
 
 /// Adds a precondition to a job that was planned while Docker was stopped: what the plan assumed must be true.
 pub fn guard(job: &mut JobBuilder<'_, '_>) {
     let test =
         Procedure::new("kuboard.engine", include_str!("engine.sh"), [("container", CONTAINER.to_owned())]);
-    job.guard("Docker 20.10.10 or later runs and has no container named kuboard", test);
+    job.guard(
+        choose(
+            "Docker 20.10.10 or later runs and has no container named kuboard",
+            "Docker 20.10.10 或更高版本在运行，且没有名为 kuboard 的容器",
+        ),
+        test,
+    );
 }
 
 #[cfg(test)]

@@ -138,7 +138,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     let artifact = match wanted_artifact(job.inventory(), observed, arch) {
         Ok(artifact) => artifact,
         Err(error) => {
-            let message = format!("Cannot install Docker: {error}.");
+            let message = tr!("Cannot install Docker: {error}.", "无法安装 Docker：{error}。");
             return job.find(Severity::Blocked, "docker.no-digest", message, error.hint);
         }
     };
@@ -156,17 +156,21 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     }
     let version = ProgramVersion::parse(&artifact.version);
     if version < Some(OLDEST_SAFE) {
-        let message =
-            format!("Docker {} has known security holes, which {OLDEST_SAFE} closes.", artifact.version);
-        let hint = format!(
-            "set kuboard.docker_archive.version to {DOCKER_VERSION}. `up` then restarts all containers on this host"
+        let message = tr!(
+            "Docker {} has known security holes, which {OLDEST_SAFE} closes.",
+            "Docker {} 有已知的安全漏洞，{OLDEST_SAFE} 已修复它们。",
+            artifact.version
+        );
+        let hint = tr!(
+            "set kuboard.docker_archive.version to {DOCKER_VERSION}. `up` then restarts all containers on this host",
+            "把 kuboard.docker_archive.version 设为 {DOCKER_VERSION}。之后 `up` 会重启这台主机上的所有容器"
         );
         job.find(Severity::Warning, "docker.unmaintained", message, hint);
     }
     if has_new_root {
         job.record(DOCKER_ROOT, DEFAULT_ROOT);
     }
-    job.packages(&["iptables"], "Docker publishes ports with it");
+    job.packages(&["iptables"], choose("Docker publishes ports with it", "Docker 用它发布端口"));
     let directory = directory(&artifact);
     if !job.is_installed(&directory) {
         job.stage_artifact(&artifact);
@@ -214,7 +218,7 @@ pub(super) fn is_outdated(inventory: &Inventory, observed: &HostFacts) -> bool {
 pub(super) fn restart(job: &mut JobBuilder<'_, '_>, risk: Risk) -> bool {
     let is_needed = job.host().is_some_and(|observed| is_outdated(job.inventory(), observed));
     if is_needed {
-        let reason = Reason::Needed("so that it uses its new programs".to_owned());
+        let reason = Reason::Needed(tr!("so that it uses its new programs", "使新程序生效"));
         job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::READY);
     }
     is_needed

@@ -6,6 +6,7 @@ use crate::event::Cause;
 use crate::facts::model::HostFacts;
 use crate::facts::probe::docker_settings::{DAEMON_FILE, DockerSettings};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::access::container_networks;
@@ -81,21 +82,28 @@ fn ignored(
     settings: &DockerSettings,
 ) -> Vec<Finding> {
     let mut notes = Vec::new();
-    let options: Vec<String> =
-        overrides(observed).into_iter().map(|(key, option)| format!("{option} (for {key})")).collect();
+    let options: Vec<String> = overrides(observed)
+        .into_iter()
+        .map(|(key, option)| tr!("{option} (for {key})", "{option}（对应 {key}）"))
+        .collect();
     if !options.is_empty() {
-        let message = format!(
+        let message = tr!(
             "A new container of the replica overrides Docker's settings with {}.",
+            "副本的新容器会用 {} 覆盖 Docker 的设置。",
             options.join(", ")
         );
         notes.push(Finding::on(host, Severity::Note, IGNORED, message));
     }
     let has_own_proxy = inventory.kuboard.env.keys().any(|name| name.to_uppercase().ends_with("_PROXY"));
     if let Some(file) = settings.client_proxy.as_ref().filter(|_| !has_own_proxy) {
-        let message = format!(
-            "A new container of the replica does not get the proxy of {file}, because it connects to etcd directly."
+        let message = tr!(
+            "A new container of the replica does not get the proxy of {file}, because it connects to etcd directly.",
+            "副本直接连接 etcd，所以它的新容器不会使用 {file} 中的代理。"
         );
-        let hint = "if Kuboard needs a proxy, set HTTPS_PROXY in kuboard.env, and NO_PROXY with the addresses of etcd";
+        let hint = choose(
+            "if Kuboard needs a proxy, set HTTPS_PROXY in kuboard.env, and NO_PROXY with the addresses of etcd",
+            "如果 Kuboard 需要代理，请在 kuboard.env 中设置 HTTPS_PROXY，并把 etcd 的地址写入 NO_PROXY",
+        );
         notes.push(Finding::on(host, Severity::Note, IGNORED, message).hint(hint));
     }
     notes
@@ -114,13 +122,21 @@ impl DockerSetup<'_> {
 
     fn syntax_error(&self) -> Option<Cause> {
         let (file, error) = (self.file(), self.settings.syntax_error.as_ref()?);
-        let message = format!("Docker cannot start, because {file} is not valid JSON: {error}.");
-        Some(Cause::new("docker.setting", message, format!("correct it on the host:\n  vi {}", quote(file))))
+        let message = tr!(
+            "Docker cannot start, because {file} is not valid JSON: {error}.",
+            "Docker 无法启动，因为 {file} 不是有效的 JSON：{error}。"
+        );
+        Some(Cause::new(
+            "docker.setting",
+            message,
+            tr!("correct it on the host:\n  vi {}", "在主机上更正它：\n  vi {}", quote(file)),
+        ))
     }
 
     fn no_bridge(&self) -> Cause {
-        let message = format!(
+        let message = tr!(
             "Docker runs with bridge: none ({}), so the replica has no network.",
+            "Docker 以 bridge: none 运行（{}），所以副本没有网络。",
             self.source("bridge")
         );
         Cause::new(NETWORK, message, self.reset("bridge", "\"none\"", "\"\""))
@@ -131,7 +147,10 @@ impl DockerSetup<'_> {
             r#""ipv6": true, "fixed-cidr-v6": "fd00:17::/64", "ip6tables": true, "experimental": true"#;
         Cause::new(
             NETWORK,
-            "Docker's bridge has no IPv6, so the replica cannot reach the hosts.",
+            choose(
+                "Docker's bridge has no IPv6, so the replica cannot reach the hosts.",
+                "Docker 的网桥没有 IPv6，所以副本无法连接各主机。",
+            ),
             add_settings(self.observed, keys),
         )
     }
@@ -142,9 +161,10 @@ impl DockerSetup<'_> {
             .into_iter()
             .find(|key| self.settings.value(key) == Some("false"))
             .filter(|key| uses_bridge || *key == "iptables")?;
-        let message = format!(
+        let message = tr!(
             "Docker runs with {key}: false ({}). The replica reaches other hosts only while a rule of yours masquerades its \
              address.",
+            "Docker 以 {key}: false 运行（{}）。只有你自己的规则为副本做地址伪装时，它才能连接其他主机。",
             self.source(key)
         );
         Some(Cause::new(NETWORK, message, self.reset(key, "false", "true")))
@@ -152,8 +172,7 @@ impl DockerSetup<'_> {
 
     fn no_forwarding(&self) -> Option<Cause> {
         (self.settings.value("ip-forward") == Some("false") && self.settings.lacks_forwarding).then(|| {
-            let message = format!(
-                "Docker runs with ip-forward: false ({}) and net.ipv4.ip_forward is 0, so the replica cannot reach other hosts.",
+            let message = tr!("Docker runs with ip-forward: false ({}) and net.ipv4.ip_forward is 0, so the replica cannot reach other hosts.", "Docker 以 ip-forward: false 运行（{}），且 net.ipv4.ip_forward 的值为 0，所以副本无法连接其他主机。",
                 self.source("ip-forward")
             );
             Cause::new(NETWORK, message, self.reset("ip-forward", "false", "true"))
@@ -161,20 +180,26 @@ impl DockerSetup<'_> {
     }
 
     fn source(&self, key: &str) -> &str {
-        if self.settings.flags.contains(key) { "a flag of dockerd" } else { self.file() }
+        if self.settings.flags.contains(key) {
+            choose("a flag of dockerd", "dockerd 的参数")
+        } else {
+            self.file()
+        }
     }
 
     /// The commands that give a setting its default value.
     fn reset(&self, key: &str, old: &str, new: &str) -> String {
         if self.settings.flags.contains(key) {
-            return format!(
+            return tr!(
                 "remove the flag --{key} on the host. Find it in the unit or its EnvironmentFile:\n  systemctl cat docker\nthen \
-                 restart Docker and its containers:\n  systemctl daemon-reload && systemctl restart docker"
+                 restart Docker and its containers:\n  systemctl daemon-reload && systemctl restart docker",
+                "在主机上去掉参数 --{key}。它在单元或其 EnvironmentFile 中：\n  systemctl cat docker\n再重启 Docker 及其容器：\n  systemctl daemon-reload && systemctl restart docker"
             );
         }
-        format!(
+        tr!(
             "change it on the host, which restarts Docker and its containers:\n  sed -i 's/\"{key}\" *: *{old}/\"{key}\": {new}/' {} && \
              systemctl try-restart docker",
+            "在主机上修改它（会重启 Docker 及其容器）：\n  sed -i 's/\"{key}\" *: *{old}/\"{key}\": {new}/' {} && systemctl try-restart docker",
             quote(self.file())
         )
     }
@@ -183,15 +208,22 @@ impl DockerSetup<'_> {
 /// The commands that add settings.
 pub(super) fn add_settings(observed: &HostFacts, keys: &str) -> String {
     let restart = if observed.runs(DOCKER_UNIT) {
-        "\nthen restart Docker and its containers:\n  systemctl restart docker"
+        choose(
+            "\nthen restart Docker and its containers:\n  systemctl restart docker",
+            "\n再重启 Docker 及其容器：\n  systemctl restart docker",
+        )
     } else {
         ""
     };
 
     match observed.capabilities.docker_settings.as_ref().and_then(|settings| settings.file.as_ref()) {
-        Some(file) => format!("set these keys in {file} on the host:\n  {keys}{restart}"),
-        None => format!(
-            "run this on the host:\n  mkdir -p /etc/docker && echo '{{ {keys} }}' >{DAEMON_FILE}{restart}"
+        Some(file) => tr!(
+            "set these keys in {file} on the host:\n  {keys}{restart}",
+            "在主机的 {file} 中设置这些键：\n  {keys}{restart}"
+        ),
+        None => tr!(
+            "run this on the host:\n  mkdir -p /etc/docker && echo '{{ {keys} }}' >{DAEMON_FILE}{restart}",
+            "在主机上执行：\n  mkdir -p /etc/docker && echo '{{ {keys} }}' >{DAEMON_FILE}{restart}"
         ),
     }
 }

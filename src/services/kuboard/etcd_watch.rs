@@ -6,6 +6,7 @@ use minijinja::context;
 use crate::facts::model::{Active, Observed};
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -95,14 +96,17 @@ fn start(job: &mut JobBuilder<'_, '_>) {
     let state = observed.units.get(UNIT).and_then(Option::as_ref);
     let (change, why) = match state.filter(|state| state.active == Active::Active) {
         Some(state) if state.running == wanted => return,
-        Some(_) => (UnitChange::Restart, "so that it uses its new settings"),
-        None => (UnitChange::Start, "Kuboard does not notice a silent etcd member"),
+        Some(_) => (UnitChange::Restart, choose("so that it uses its new settings", "使新设置生效")),
+        None => (
+            UnitChange::Start,
+            choose("Kuboard does not notice a silent etcd member", "Kuboard 察觉不到没有响应的 etcd 成员"),
+        ),
     };
     job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
-    let why = "the replica has only one address of etcd";
+    let why = choose("the replica has only one address of etcd", "副本只有一个 etcd 地址");
     if job.host().is_some_and(|observed| observed.own_text(UNIT_FILE).is_some()) {
         job.unit(
             UNIT,

@@ -1,13 +1,13 @@
 //! Replicas to which agents are not connected. The agents of a cluster must connect to every replica.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use crate::facts::Facts;
 use crate::facts::model::Observed;
 use crate::facts::service::ConnectedAgents;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -50,11 +50,11 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
             without.push(name.as_str());
         } else if !missing.is_empty() {
             let hosts: Vec<String> = missing.iter().map(IpAddr::to_string).collect();
-            let _ = write!(
-                partly,
+            partly.push_str(&tr!(
                 " The agents on {} are connected to another replica, but not to {name}.",
-                hosts.join(" and ")
-            );
+                "{} 上的 agent 连接了其他副本，但没有连接 {name}。",
+                hosts.join(choose(" and ", "、"))
+            ));
         } else {
             continue;
         }
@@ -65,15 +65,22 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
     }
     let mut message = String::new();
     if !without.is_empty() {
-        let _ =
-            write!(message, " No agent of an imported cluster is connected to {}.", without.join(" and "));
+        message.push_str(&tr!(
+            " No agent of an imported cluster is connected to {}.",
+            "没有已导入集群的 agent 连接到 {}。",
+            without.join(choose(" and ", "、"))
+        ));
     }
     message += &partly;
-    message += " A replica cannot reach a cluster if no agent of the cluster is connected to it.";
+    message += choose(
+        " A replica cannot reach a cluster if no agent of the cluster is connected to it.",
+        "如果某个集群没有 agent 连接到副本，该副本就无法访问这个集群。",
+    );
     let tests: String = affected.iter().map(|endpoint| format!("\n  curl http://{endpoint}")).collect();
-    let hint = format!(
+    let hint = tr!(
         "run this on a node of each cluster with agents. If it does not end with \"Empty reply from server\", open the port for the \
          cluster:{tests}\nif the port is open, run this in the cluster. Kuboard's page of the cluster shows its TOKEN:{}",
+        "在每个有 agent 的集群的一个节点上执行下面的命令。如果结果不是 \"Empty reply from server\"，请对该集群开放端口：{tests}\n如果端口是开放的，请在集群中执行下面的命令。TOKEN 见 Kuboard 的集群页面：{}",
         install_commands(builder)
     );
     builder.find(Finding::cluster(Severity::Warning, MISSING, message.trim_start()).hint(hint));

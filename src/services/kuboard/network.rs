@@ -4,6 +4,7 @@ use super::plan::STAGE;
 use crate::facts::HostFacts;
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk};
@@ -45,7 +46,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
         ("targets", targets.join(" ")),
         ("entry", REPLICA_NETWORK.to_owned()),
         ("refused", REFUSED.to_owned()),
-        (TITLE, "test the connections from the new network of the replica".to_owned()),
+        (TITLE, tr!("test the connections from the new network of the replica", "从副本的新网络测试连接")),
     ];
     let procedure = Procedure::new(
         "kuboard.test-network",
@@ -55,7 +56,10 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
 
     let mut job = builder.job(procedure.name, STAGE, host);
     job.after([&created]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
-    let reason = Reason::Needed("a firewall may admit only Docker's default bridge".to_owned());
+    let reason = Reason::Needed(tr!(
+        "a firewall may admit only Docker's default bridge",
+        "防火墙可能只放行 Docker 的默认网桥"
+    ));
     job.call(ResourceId::new("kuboard", "network"), procedure, reason, Risk::None, limits::START);
     let tested = job.done();
 
@@ -65,7 +69,13 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
         [("entry", REPLICA_NETWORK.to_owned())],
     );
     let mut job = builder.job(passed.name, STAGE, host);
-    job.after([&tested]).guard("the new network of the replica reaches etcd and QuestDB", passed);
+    job.after([&tested]).guard(
+        choose(
+            "the new network of the replica reaches etcd and QuestDB",
+            "副本的新网络能连接 etcd 和 QuestDB",
+        ),
+        passed,
+    );
     job.record(REPLICA_NETWORK, "works");
     job.done()
 }

@@ -6,6 +6,7 @@ use super::engine_settings::{NETWORK, add_settings};
 use super::names::SERVED;
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::{HostName, Network};
 use crate::services::access::networks::{default_bridge, why_default_bridge};
@@ -24,13 +25,21 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
     let has_served = observed.manifest.contains_key(SERVED);
     let is_client = observed.capabilities.network.ssh_client.map(Network::from) == Some(*hidden);
     let blocks = is_client || !has_served && (!exists || inventory.hosts.contains_key(&HostName::new(*name)));
-    let (has, cannot) = if exists { ("has", "cannot") } else { ("would get", "could no longer") };
-    let message = format!(
-        "Docker's bridge {has} the network {bridge}, which contains {name} ({hidden}). This host {cannot} reach that address."
+    let (has, cannot) = if exists {
+        (choose("has", "使用"), choose("cannot", "无法"))
+    } else {
+        (choose("would get", "将使用"), choose("could no longer", "将无法"))
+    };
+    let message = tr!(
+        "Docker's bridge {has} the network {bridge}, which contains {name} ({hidden}). This host {cannot} reach that address.",
+        "Docker 的网桥{has}网段 {bridge}，其中包含 {name}（{hidden}）。这台主机{cannot}访问该地址。"
     );
 
     let hint = if Some(bridge) == own {
-        "the replica needs this network. Use an address outside it".to_owned()
+        tr!(
+            "the replica needs this network. Use an address outside it",
+            "副本需要这个网段。请使用该网段之外的地址"
+        )
     } else {
         add_settings(observed, &format!("\"bip\": \"{}/24\"", free_gateway(observed, &needed)))
     };
@@ -58,7 +67,7 @@ fn needed<'i>(inventory: &'i Inventory, facts: &Facts, observed: &HostFacts) -> 
         .ssh_client
         .map(Network::from)
         .filter(|client| !is_container_of(observed, client));
-    client.map(|client| ("the SSH client", client)).into_iter().chain(named).collect()
+    client.map(|client| (choose("the SSH client", "SSH 客户端"), client)).into_iter().chain(named).collect()
 }
 
 /// The first address of a /24 network that overlaps nothing known.

@@ -11,7 +11,7 @@ use crate::secret::Fingerprint;
 /// Reads the output of `probe.sh`. A missing line means that the probe timed out before it.
 pub fn read(output: &str, facts: &mut HostFacts) {
     let kuboard = facts.kuboard.get_or_insert_default();
-    let timed_out = || Observed::Unknown(NO_ANSWER.to_owned());
+    let timed_out = || Observed::Unknown(NO_ANSWER.to_string());
     (kuboard.web, kuboard.agent) = (timed_out(), timed_out());
     for line in output.lines() {
         match line.split_whitespace().collect::<Vec<_>>().as_slice() {

@@ -2,6 +2,7 @@
 
 use crate::facts::model::{HostFacts, System};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -107,7 +108,8 @@ pub fn deploy(
     if first && !working && !is_external {
         let mut job = builder.job("kuboard.keys", STAGE, host);
         after_etcd(job.after([&started]));
-        let reason = Reason::Needed("a second new replica would write them too".to_owned());
+        let reason =
+            Reason::Needed(tr!("a second new replica would write them too", "否则第二个新副本也会写入它们"));
         job.wait(
             ResourceId::new("kuboard", "keys"),
             keys(inventory, host, &shared.members),
@@ -168,7 +170,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
         if job.inventory().audit_log().is_some_and(|questdb| job.facts().host(&questdb.host).is_none()) {
             probe.args.insert("questdb", String::new());
         }
-        let reason = Reason::Needed("it must answer and accept logins".to_owned());
+        let reason = Reason::Needed(tr!("it must answer and accept logins", "它必须有响应并接受登录"));
         // After an outage of etcd, gRPC waits for up to 2 min before it connects again.
         let recovers =
             job.host().is_some_and(|observed| has_passed_check(observed) && reaches_etcd(observed));
@@ -183,7 +185,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
     resolver::record(job);
     job.forget(
         &Service::Kuboard.adopted(),
-        Reason::Needed("the container of the user is replaced".to_owned()),
+        Reason::Needed(tr!("the container of the user is replaced", "手工创建的容器已被替换")),
     );
 }
 
@@ -197,8 +199,12 @@ fn start_container(
 ) -> bool {
     let inventory = job.inventory();
     let host = job.host_name().clone();
-    let table = creates_table
-        .then(|| Reason::Needed("the audit table is missing, and a start creates it".to_owned()));
+    let table = creates_table.then(|| {
+        Reason::Needed(tr!(
+            "the audit table is missing, and a start creates it",
+            "审计表不存在，启动时会创建它"
+        ))
+    });
     let Some(reason) = job.host().and_then(|observed| difference(inventory, &host, observed)).or(table)
     else {
         return false;
@@ -295,33 +301,36 @@ fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> O
         return Some(Reason::Missing);
     };
     if found.config.is_none() && check::is_adopted(observed) {
-        return Some(Reason::Differs("a user created it by hand".to_owned()));
+        return Some(Reason::Differs(tr!("a user created it by hand", "它是手工创建的")));
     }
     let label = found.config.as_deref()?;
     let env = ContentKey::observed(recorded_key(ENV_FILE, observed).unwrap_or("absent"));
     if found.image != wanted.image {
-        return Some(Reason::Differs(format!("image {} -> {}", found.image, wanted.image)));
+        return Some(Reason::Differs(tr!("image {} -> {}", "镜像 {} -> {}", found.image, wanted.image)));
     }
     let works_without_overrides = is_in_use(inventory, observed)
         && label == without_overrides(inventory, host, Some(observed)).label(&env);
     if label != wanted.label(&env) && !works_without_overrides {
         let what = if label.starts_with(&format!("{}-", wanted.digest())) {
-            "its environment"
+            choose("its environment", "环境变量")
         } else if network::moves(inventory, observed) {
-            "its network"
+            choose("its network", "网络")
         } else if resolver::differs(observed) {
-            "its names from /etc/hosts"
+            choose("its names from /etc/hosts", "来自 /etc/hosts 的名称")
         } else {
-            "its options"
+            choose("its options", "选项")
         };
-        return Some(Reason::Differs(format!("{what} changed")));
+        return Some(Reason::Differs(tr!("{what} changed", "{what}有变化")));
     }
     if is_importing(observed) && !is_in_use(inventory, observed) {
-        return Some(Reason::Differs("it does not work since it got an import file".to_owned()));
+        return Some(Reason::Differs(tr!(
+            "it does not work since it got an import file",
+            "它得到导入文件后就无法工作"
+        )));
     }
     (!found.running).then(|| match found.exit_code {
-        Some(code) => Reason::Differs(format!("it does not run (exit code {code})")),
-        None => Reason::Differs("it does not run".to_owned()),
+        Some(code) => Reason::Differs(tr!("it does not run (exit code {code})", "没有运行（退出码 {code}）")),
+        None => Reason::Differs(tr!("it does not run", "没有运行")),
     })
 }
 
@@ -334,9 +343,10 @@ pub fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> 
     let mut job = builder.job("kuboard.stop", STAGE, host);
     job.after(after);
     if runs {
-        let args = [("container", CONTAINER.to_owned()), (TITLE, "stop the replica".to_owned())];
+        let args = [("container", CONTAINER.to_owned()), (TITLE, tr!("stop the replica", "停止副本"))];
         let text = "docker stop -t 1 \"$container\" >/dev/null";
-        let reason = Reason::Needed("it must not write while its data is replaced".to_owned());
+        let reason =
+            Reason::Needed(tr!("it must not write while its data is replaced", "替换数据期间它不能写入"));
         let resource = ResourceId::new("container", CONTAINER);
         job.call(resource, Procedure::new(STOP, text, args), reason, Risk::Restart, limits::START);
     }

@@ -5,6 +5,7 @@ use crate::facts::requests::{DockerRequest, FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 use crate::secret::SecretId;
@@ -69,7 +70,7 @@ pub fn ready(inventory: &Inventory, host: &HostName, members: &[HostName], servi
     let mut args = arguments(inventory, host, members);
     let several = inventory.kuboard.hosts.len() > 1;
     args.insert("steady", if serving && several { BALANCER_DELAY } else { 0 }.to_string());
-    args.insert(TITLE, "this replica works".to_owned());
+    args.insert(TITLE, tr!("this replica works", "这个副本可用"));
     let text = concat!(include_str!("waiting.sh"), include_str!("login.sh"), include_str!("ready.sh"));
     not_serving().explains(Procedure { name: READY, text, args, reader: None })
 }
@@ -80,7 +81,7 @@ pub(crate) fn reconnected(inventory: &Inventory, member: &HostName) -> Procedure
         ("container", CONTAINER.to_owned()),
         ("address", inventory.address(member).to_string()),
         ("port", inventory.etcd.client_port.to_string()),
-        (TITLE, format!("the replica uses etcd on {member}")),
+        (TITLE, tr!("the replica uses etcd on {member}", "副本使用 {member} 上的 etcd")),
     ];
     Procedure::new("kuboard.reconnected", include_str!("reconnected.sh"), args)
 }
@@ -89,7 +90,7 @@ pub(crate) fn reconnected(inventory: &Inventory, member: &HostName) -> Procedure
 pub fn keys(inventory: &Inventory, host: &HostName, members: &[HostName]) -> Procedure {
     let mut args = arguments(inventory, host, members);
     args.retain(|name, _| ["etcd", "login"].contains(name));
-    args.insert(TITLE, "Kuboard has written its first keys to etcd".to_owned());
+    args.insert(TITLE, tr!("Kuboard has written its first keys to etcd", "Kuboard 已把初始数据写入 etcd"));
     not_serving().explains(Procedure {
         name: "kuboard.keys",
         text: concat!(include_str!("waiting.sh"), include_str!("keys.sh")),

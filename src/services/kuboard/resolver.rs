@@ -266,7 +266,10 @@ pub(super) fn differs(observed: &HostFacts) -> bool {
 pub(super) fn record(job: &mut JobBuilder<'_, '_>) {
     let entries = job.host().map(entries).unwrap_or_default();
     if entries.is_empty() {
-        job.forget(PASSED, Reason::Needed("/etc/hosts no longer has these names".to_owned()));
+        job.forget(
+            PASSED,
+            Reason::Needed(tr!("/etc/hosts no longer has these names", "/etc/hosts 中已没有这些名称")),
+        );
     } else {
         job.record(PASSED, &entries.join(" "));
     }

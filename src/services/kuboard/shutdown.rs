@@ -7,6 +7,7 @@ use crate::facts::manifest::{DOCKER_ROOT, file_entry};
 use crate::facts::model::{ContainerFact, Docker, HostFacts, Observed};
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, UnitChange};
@@ -43,7 +44,8 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
         engine(observed).is_none() && matches!(observed.units.get(DOCKER_UNIT), Some(Some(_)))
     };
     if job.host().is_some_and(is_stopped) {
-        let reason = Reason::Needed("its next start would start the replica too".to_owned());
+        let reason =
+            Reason::Needed(tr!("its next start would start the replica too", "否则它下次启动时也会启动副本"));
         job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, limits::READY);
     }
 }
@@ -56,9 +58,9 @@ pub(crate) fn shut_down(job: &mut JobBuilder<'_, '_>, was_stopped: bool) {
         return;
     }
     start_docker(job);
-    let args = [("container", CONTAINER.to_owned()), (TITLE, "stop the replica".to_owned())];
+    let args = [("container", CONTAINER.to_owned()), (TITLE, tr!("stop the replica", "停止副本"))];
     let procedure = Procedure::new(STOP, include_str!("shut_down.sh"), args);
-    let reason = Reason::Needed("it writes to etcd and QuestDB".to_owned());
+    let reason = Reason::Needed(tr!("it writes to etcd and QuestDB", "它会写入 etcd 和 QuestDB"));
     job.call(ResourceId::new("container", CONTAINER), procedure, reason, Risk::Replace, limits::READY);
 }
 
@@ -75,7 +77,7 @@ pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
             ("container", CONTAINER.to_owned()),
             ("network", etcd_proxy::NETWORK.to_owned()),
             ("bridge", etcd_proxy::BRIDGE.to_owned()),
-            (TITLE, "remove the replica and its image".to_owned()),
+            (TITLE, tr!("remove the replica and its image", "删除副本及其镜像")),
         ];
         let procedure = Procedure::new(REMOVE, include_str!("remove.sh"), args);
         job.call(ResourceId::new("container", CONTAINER), procedure, reason(), Risk::Replace, limits::READY);
@@ -87,7 +89,7 @@ pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
 }
 
 fn reason() -> Reason {
-    Reason::Needed("kuboard-ha installed it".to_owned())
+    Reason::Needed(tr!("kuboard-ha installed it", "它是 kuboard-ha 安装的"))
 }
 
 /// Whether the Docker from the archive stays, because other containers use it.
@@ -113,17 +115,25 @@ pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
     }
     let is_unused =
         Procedure::new("kuboard.no-containers", r#"found=$(docker ps -aq) && [ -z "$found" ]"#, []);
-    job.guard("Docker has no other containers", is_unused);
+    job.guard(choose("Docker has no other containers", "Docker 没有其他容器"), is_unused);
     let root = job.host().and_then(|observed| observed.manifest.get(DOCKER_ROOT));
     let data = root
-        .map(|root| format!(", and its files in {root} unless you have images or volumes"))
+        .map(|root| {
+            tr!(
+                ", and its files in {root} unless you have images or volumes",
+                "；如果你没有镜像或数据卷，也删除它在 {root} 中的文件"
+            )
+        })
         .unwrap_or_default();
     let args = [
         ("units", format!("{DOCKER_UNIT} {CONTAINERD_UNIT}")),
         ("unit_file", UNIT_FILE.to_owned()),
         ("client", CLIENT.to_owned()),
         ("entry", DOCKER_ROOT.to_owned()),
-        (TITLE, format!("remove the Docker that kuboard-ha installed{data}")),
+        (
+            TITLE,
+            tr!("remove the Docker that kuboard-ha installed{data}", "删除 kuboard-ha 安装的 Docker{data}"),
+        ),
     ];
     let procedure = Procedure::new(REMOVE_DOCKER, include_str!("remove_docker.sh"), args);
     job.call(ResourceId::new("unit", DOCKER_UNIT), procedure, reason(), Risk::Replace, limits::READY);

@@ -5,12 +5,16 @@ use crate::facts::service::KuboardFacts;
 use crate::facts::{HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT};
+use crate::language::tr;
 use crate::plan::availability::{Breakage, State};
 
 pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> State {
     let Some(kuboard) = &observed.kuboard else { return State::Unknown(None) };
     if serves_on_other_ports(inventory, observed) {
-        return State::Unknown(Some("it still uses other ports than those in the inventory".to_owned()));
+        return State::Unknown(Some(tr!(
+            "it still uses other ports than those in the inventory",
+            "使用的端口仍与清单不同"
+        )));
     }
 
     match (&kuboard.web, &kuboard.agent) {

@@ -5,6 +5,7 @@
 
 use super::state::{has_passed_check, state};
 use crate::inventory::Service;
+use crate::language::choose;
 use crate::plan::availability::{Breakage, Serves, ServiceState, State};
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Risk, Severity};
@@ -105,8 +106,13 @@ pub(crate) fn drain(builder: &mut PlanBuilder<'_>, host: &HostName, request: &st
 }
 
 fn last_replica(host: &HostName) -> Finding {
-    let message =
-        "This run restarts the last replica that works. Users may be unable to log in until it is back.";
-    let hint = "repair another replica first: `kuboard-ha status` shows what is wrong. To accept the outage, confirm the plan";
+    let message = choose(
+        "This run restarts the last replica that works. Users may be unable to log in until it is back.",
+        "本次运行会重启最后一个可用的副本。在它恢复之前，用户可能无法登录。",
+    );
+    let hint = choose(
+        "repair another replica first: `kuboard-ha status` shows what is wrong. To accept the outage, confirm the plan",
+        "请先修复另一个副本：`kuboard-ha status` 会显示问题。如果可以接受中断，请确认计划",
+    );
     Finding::on(host, Severity::Warning, "kuboard.last-replica", message).hint(hint)
 }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -84,13 +85,11 @@ fn on_other_hosts(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Fin
     others
         .filter_map(|host| {
             let held = builder.observed.host(host)?.addresses.iter().find(|held| held.ip == address)?;
-            let message = format!(
-                "This host is not a balancer, but it has the floating address {address} on {}. Two machines would answer for it.",
+            let message = tr!("This host is not a balancer, but it has the floating address {address} on {}. Two machines would answer for it.", "这台主机不是负载均衡，但它的 {} 上有浮动 IP {address}。会有两台机器响应这个地址。",
                 held.interface
             );
-            let hint = format!(
-                "choose another load_balancer.address, or remove the address from the host and its network configuration:\n  ip \
-                 addr del {address}/{} dev {}",
+            let hint = tr!("choose another load_balancer.address, or remove the address from the host and its network configuration:\n  ip \
+                 addr del {address}/{} dev {}", "另选 load_balancer.address，或者从主机及其网络配置中删除该地址：\n  ip addr del {address}/{} dev {}",
                 held.prefix, held.interface
             );
             Some(Finding::on(host, Severity::Blocked, "vip.elsewhere", message).hint(hint))
@@ -105,13 +104,11 @@ fn configured_manually(facts: &Facts, balancer: &LoadBalancer) -> Vec<Finding> {
         .into_iter()
         .filter(|host| facts.host(host).is_some_and(|observed| !is_ours(observed)))
         .map(|host| {
-            let message = format!(
-                "This host has the floating address {address}, but kuboard-ha has not set up Keepalived here. An address that \
-                 is configured manually cannot move."
+            let message = tr!("This host has the floating address {address}, but kuboard-ha has not set up Keepalived here. An address that \
+                 is configured manually cannot move.", "这台主机有浮动 IP {address}，但 kuboard-ha 没有在这里部署 Keepalived。手工配置的地址无法漂移。"
             );
-            let hint = format!(
-                "remove the address from the interface and the host's network configuration. To see the interface:\n  ip -o addr \
-                 show to {address}"
+            let hint = tr!("remove the address from the interface and the host's network configuration. To see the interface:\n  ip -o addr \
+                 show to {address}", "从网卡和主机的网络配置中删除该地址。查看网卡：\n  ip -o addr show to {address}"
             );
             Finding::on(&host, Severity::Blocked, "vip.by-hand", message).hint(hint)
         })
@@ -135,12 +132,14 @@ fn taken(inventory: &Inventory, facts: &Facts, balancer: &LoadBalancer) -> Optio
         let neighbour = balancer_facts.neighbour.as_ref();
         let stranger = neighbour.filter(|neighbour| !is_own_hardware(facts, neighbour));
         match (stranger, balancer_facts.answers.known()) {
-            (Some(neighbour), _) => {
-                Some((host, format!("the machine with the hardware address {neighbour}")))
-            }
-            (None, Some(true)) => {
-                Some((host, format!("a server on port {}", Public::of(inventory, balancer).port)))
-            }
+            (Some(neighbour), _) => Some((
+                host,
+                tr!("the machine with the hardware address {neighbour}", "硬件地址为 {neighbour} 的机器"),
+            )),
+            (None, Some(true)) => Some((
+                host,
+                tr!("a server on port {}", "端口 {} 上的服务器", Public::of(inventory, balancer).port),
+            )),
             _ => None,
         }
     })?;
@@ -170,13 +169,17 @@ fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
     if observed().any(is_ours) || !observed().any(|observed| observed.capabilities.balancer.has_proxy_arp) {
         return None;
     }
-    let message = format!(
+    let message = tr!(
         "The network answers ARP requests for {} itself, as clouds do. It is unknown whether the address is free, and the network \
          may not deliver it to the balancers.",
+        "网络自己应答了对 {} 的 ARP 请求，云平台通常如此。无法确定该地址是否空闲，网络也可能不把它的流量送到负载均衡。",
         balancer.address
     );
-    let hint = "in a cloud, reserve the address for the balancer hosts (HaVip), or use the provider's load balancer:\n  kuboard-ha \
-                explain vip.proxy-arp";
+    let hint = choose(
+        "in a cloud, reserve the address for the balancer hosts (HaVip), or use the provider's load balancer:\n  kuboard-ha \
+                explain vip.proxy-arp",
+        "在云上，请为负载均衡主机预留该地址（HaVip），或者使用云厂商的负载均衡：\n  kuboard-ha explain vip.proxy-arp",
+    );
     Some(Finding::cluster(Severity::Warning, "vip.proxy-arp", message).hint(hint))
 }
 
@@ -196,14 +199,17 @@ fn two_holders(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
         return None;
     }
     let names: Vec<&str> = holders.iter().map(HostName::as_str).collect();
-    let message = format!(
+    let message = tr!(
         "{} hold {}, so connections reach one or the other by chance. Keepalived's adverts (IP protocol 112) do not pass between \
          them, or one of them was paused a moment ago.",
-        names.join(" and "),
+        "{} 都持有 {}，连接会随机到达其中一台。Keepalived 的通告（IP 协议 112）在它们之间不通，或者其中一台刚才暂停过。",
+        names.join(choose(" and ", "、")),
         balancer.address
     );
-    let hint =
-        "allow IP protocol 112 between the balancers. The commands: `kuboard-ha explain vip.two-holders`";
+    let hint = choose(
+        "allow IP protocol 112 between the balancers. The commands: `kuboard-ha explain vip.two-holders`",
+        "在负载均衡之间放行 IP 协议 112。命令见 `kuboard-ha explain vip.two-holders`",
+    );
     Some(Finding::cluster(Severity::Warning, "vip.two-holders", message).hint(hint))
 }
 
@@ -213,31 +219,41 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
     let wanted = builder.inventory.host(host)?;
     let address = balancer.address;
     if address.is_ipv4() != wanted.address.is_ipv4() {
-        let message = format!(
+        let message = tr!(
             "The floating address {address} and this host's address {} must both be IPv4 or both IPv6.",
+            "浮动 IP {address} 和这台主机的地址 {} 必须同为 IPv4 或同为 IPv6。",
             wanted.address
         );
-        let hint = "change load_balancer.address or the address of the host";
+        let hint = choose(
+            "change load_balancer.address or the address of the host",
+            "修改 load_balancer.address 或主机的地址",
+        );
         return Some(Finding::on(host, Severity::Blocked, "vip.family", message).hint(hint));
     }
     let Some(place) = place::place(observed, wanted, address) else {
-        let message = format!(
+        let message = tr!(
             "No interface of this host has the address {} from the inventory, so the floating address has no interface either.",
+            "这台主机的网卡上都没有清单中的地址 {}，所以也无法确定浮动 IP 的网卡。",
             wanted.address
         );
-        let hint = format!("correct hosts.{host}.address. To see the host's addresses: ip -o addr");
+        let hint = tr!(
+            "correct hosts.{host}.address. To see the host's addresses: ip -o addr",
+            "更正 hosts.{host}.address。查看主机的地址：ip -o addr"
+        );
         return Some(Finding::on(host, Severity::Blocked, "vip.no-interface", message).hint(hint));
     };
     if place.inside {
         return None;
     }
-    let message = format!(
+    let message = tr!(
         "The floating address {address} is not in a network of {}. Other machines cannot connect to it unless a router forwards \
          it.",
+        "浮动 IP {address} 不在 {} 的网段内。除非有路由器转发，其他机器无法连接它。",
         place.device
     );
-    let hint = format!(
+    let hint = tr!(
         "choose an address in the same network, or set hosts.{host}.interface. The host has: {}",
+        "选择同一网段的地址，或者设置 hosts.{host}.interface。主机现有：{}",
         networks(observed, address)
     );
     Some(Finding::on(host, Severity::Warning, "vip.other-network", message).hint(hint))

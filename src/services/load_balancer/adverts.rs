@@ -7,6 +7,7 @@ use crate::facts::model::Observed;
 use crate::facts::service::Advert;
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -50,36 +51,40 @@ fn conflict(
     let addresses = addresses.join(", ");
     if advert.router_id == own {
         let free = (own..=u8::MAX).chain(1..own).find(|id| *id != own && !ids.contains(id))?;
-        let message = format!(
+        let message = tr!(
             "The Keepalived at {from} already uses virtual router id {own} on this network, for {addresses}. With the same id, \
-             one of the two floating addresses would not work."
+             one of the two floating addresses would not work.",
+            "{from} 上的 Keepalived 已在这个网络中为 {addresses} 使用虚拟路由 ID {own}。ID 相同时，两个浮动 IP 中会有一个不可用。"
         );
-        let hint = format!(
+        let hint = tr!(
             "set load_balancer.virtual_router_id: {free} in the inventory. If the other Keepalived is not needed, stop it on \
-             {from}:\n  systemctl disable --now keepalived"
+             {from}:\n  systemctl disable --now keepalived",
+            "在清单中设置 load_balancer.virtual_router_id: {free}。如果不需要另一个 Keepalived，在 {from} 上停止它：\n  systemctl disable --now keepalived"
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.router-id-taken", message).hint(hint));
     }
     advert.addresses.contains(&balancer.address).then(|| {
-        let message = format!(
-            "The Keepalived at {from} already uses the floating address {} (virtual router id {}).",
+        let message = tr!("The Keepalived at {from} already uses the floating address {} (virtual router id {}).", "{from} 上的 Keepalived 已在使用浮动 IP {}（虚拟路由 ID {}）。",
             balancer.address, advert.router_id
         );
-        let hint = format!(
-            "choose another load_balancer.address. If the other Keepalived is not needed, stop it on {from}:\n  systemctl \
-             disable --now keepalived"
+        let hint = tr!("choose another load_balancer.address. If the other Keepalived is not needed, stop it on {from}:\n  systemctl \
+             disable --now keepalived", "另选 load_balancer.address。如果不需要另一个 Keepalived，在 {from} 上停止它：\n  systemctl disable --now keepalived"
         );
         Finding::on(host, Severity::Blocked, "vip.taken", message).hint(hint)
     })
 }
 
 fn not_checked(balancer: &LoadBalancer, host: &HostName) -> Finding {
-    let message = format!(
+    let message = tr!(
         "Cannot check whether another Keepalived on this network uses virtual router id {}. That needs an IPv4 address, and \
          perl or python3 that answers in time.",
+        "无法检查这个网络中是否有其他 Keepalived 使用虚拟路由 ID {}。检查需要 IPv4 地址，以及能及时响应的 perl 或 python3。",
         balancer.virtual_router_id
     );
-    let hint = "run this on the host for some seconds:\n  tcpdump -ni any ip proto 112 or ip6 proto 112";
+    let hint = choose(
+        "run this on the host for some seconds:\n  tcpdump -ni any ip proto 112 or ip6 proto 112",
+        "在主机上执行几秒钟：\n  tcpdump -ni any ip proto 112 or ip6 proto 112",
+    );
     Finding::on(host, Severity::Note, "vip.router-id-unseen", message).hint(hint)
 }
 

@@ -13,12 +13,14 @@ use crate::language::{choose, tr};
 pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
     Cause::new(
         "vip.taken",
-        format!(
-            "The floating address {address} is already in use: {evidence} answers there (checked from {host})."
+        tr!(
+            "The floating address {address} is already in use: {evidence} answers there (checked from {host}).",
+            "浮动 IP {address} 已被占用：{evidence}在该地址上有响应（从 {host} 检查）。"
         ),
-        format!(
+        tr!(
             "choose a free load_balancer.address. If you have just freed this one, run this on the balancers:\n  ip neigh flush to \
-             {address}"
+             {address}",
+            "请选择空闲的 load_balancer.address。如果这个地址刚刚释放，在负载均衡主机上执行：\n  ip neigh flush to {address}"
         ),
     )
 }
@@ -27,9 +29,15 @@ pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
 pub(crate) fn no_answer(address: IpAddr) -> Cause {
     Cause::new(
         "vip.no-answer",
-        format!("The floating address {address} does not answer on every balancer host."),
-        "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another \
+        tr!(
+            "The floating address {address} does not answer on every balancer host.",
+            "并非每台负载均衡主机访问浮动 IP {address} 都有响应。"
+        ),
+        choose(
+            "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another \
          balancer has no such firewall, pass the address on:\n  systemctl stop keepalived",
+            "用 `kuboard-ha status` 找到持有者，并检查那里的防火墙：\n  iptables -S INPUT; nft list ruleset\n如果另一台负载均衡没有这样的防火墙，可以把地址交给它：\n  systemctl stop keepalived",
+        ),
     )
 }
 
@@ -114,12 +122,22 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     if evidence.says(&["non-existent interface specified"]) {
         return Some(Cause::new(
             "vip.no-interface",
-            "The interface in Keepalived's configuration does not exist on this host.",
-            "correct hosts.NAME.interface. To see the interfaces of the host: ip -o addr",
+            choose(
+                "The interface in Keepalived's configuration does not exist on this host.",
+                "Keepalived 配置中的网卡在这台主机上不存在。",
+            ),
+            choose(
+                "correct hosts.NAME.interface. To see the interfaces of the host: ip -o addr",
+                "更正 hosts.NAME.interface。查看主机的网卡：ip -o addr",
+            ),
         ));
     }
     if evidence.says(&["duplicate address detected", "dadfailed"]) {
-        return Some(taken(balancer.address, "another machine", "this host"));
+        return Some(taken(
+            balancer.address,
+            choose("another machine", "另一台机器"),
+            choose("this host", "这台主机"),
+        ));
     }
     let mut foreign_adverts = vec![
         "received an invalid",
@@ -137,9 +155,16 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         let id = balancer.virtual_router_id;
         return Some(Cause::new(
             "vip.router-id-taken",
-            format!("Another Keepalived on this network also uses virtual router id {id}: {}.", plain(line)),
-            "set load_balancer.virtual_router_id to an unused number from 1 to 255. To see the ids in use:\n  tcpdump -ni any proto \
+            tr!(
+                "Another Keepalived on this network also uses virtual router id {id}: {}.",
+                "这个网络中的另一个 Keepalived 也在使用虚拟路由 ID {id}：{}。",
+                plain(line)
+            ),
+            choose(
+                "set load_balancer.virtual_router_id to an unused number from 1 to 255. To see the ids in use:\n  tcpdump -ni any proto \
              112",
+                "把 load_balancer.virtual_router_id 设为 1 到 255 之间未使用的数字。查看已用的 ID：\n  tcpdump -ni any proto 112",
+            ),
         ));
     }
     let line =
@@ -148,15 +173,24 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         evidence.observed.system.selinux.as_ref().filter(|mode| *mode == "Enforcing")?;
         (
             "selinux.haproxy",
-            "SELinux does not allow HAProxy to use its port",
-            "allow it on the host:\n  setsebool -P haproxy_connect_any 1",
+            choose("SELinux does not allow HAProxy to use its port", "SELinux 不允许 HAProxy 使用它的端口"),
+            choose(
+                "allow it on the host:\n  setsebool -P haproxy_connect_any 1",
+                "在主机上允许它：\n  setsebool -P haproxy_connect_any 1",
+            ),
         )
     } else {
         line.contains(&format!("[{}:", balancer.address)).then_some(())?;
         (
             "vip.not-bindable",
-            "HAProxy cannot bind the floating address while another host holds it",
-            "run `kuboard-ha up`, which sets the kernel setting ip_nonlocal_bind again",
+            choose(
+                "HAProxy cannot bind the floating address while another host holds it",
+                "浮动 IP 由其他主机持有时，HAProxy 无法绑定它",
+            ),
+            choose(
+                "run `kuboard-ha up`, which sets the kernel setting ip_nonlocal_bind again",
+                "执行 `kuboard-ha up`，它会重新设置内核参数 ip_nonlocal_bind",
+            ),
         )
     };
     Some(Cause::new(code, format!("{what}: {}.", plain(line)), hint))

@@ -17,6 +17,7 @@ use crate::event::day;
 use crate::facts::Facts;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::inventory::{Inventory, WebUrl};
+use crate::language::{Text, choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::secret::Secret;
 use crate::shell::quote;
@@ -33,7 +34,10 @@ const CHAIN: &str = "balancer.certificate-chain";
 pub const NOTICE: Duration = Duration::from_secs(30 * DAY);
 const DAY: u64 = 24 * 60 * 60;
 
-const REFUSED: &str = "Browsers warn about it, and programs that check certificates refuse it.";
+const REFUSED: Text = Text(
+    "Browsers warn about it, and programs that check certificates refuse it.",
+    "浏览器会发出警告，校验证书的程序会拒绝它。",
+);
 
 /// Whether a finding comes from [`check_certificate`].
 pub fn is_about_certificate(finding: &Finding) -> bool {
@@ -58,11 +62,16 @@ pub fn check_certificate(
     let chain = match read(&tls.certificate_pem) {
         Ok(chain) => chain,
         Err(why) => {
-            let message = format!(
+            let message = tr!(
                 "Cannot read the certificates in {}: {why}. HAProxy may refuse them.",
+                "无法读取 {} 中的证书：{why}。HAProxy 可能拒绝它们。",
                 file.display()
             );
-            let hint = format!("check whether openssl can read them:\n  {}", list(file));
+            let hint = tr!(
+                "check whether openssl can read them:\n  {}",
+                "检查 openssl 能否读取它们：\n  {}",
+                list(file)
+            );
             return vec![Finding::cluster(Severity::Warning, CHAIN, message).hint(hint)];
         }
     };
@@ -109,13 +118,15 @@ fn wrong_key(server: &Certificate, key: &Secret<String>, file: &Path) -> Option<
     if public_key(key)? == certified {
         return None;
     }
-    let message = format!(
+    let message = tr!(
         "The private key of load_balancer.tls does not belong to the first certificate in {}. HAProxy cannot use this pair.",
+        "load_balancer.tls 的私钥与 {} 中的第一张证书不匹配。HAProxy 无法使用这一对。",
         file.display()
     );
-    let hint = format!(
+    let hint = tr!(
         "set load_balancer.tls.key to the key of this certificate. If the file starts with another certificate, move the server's \
          to the top:\n  {}",
+        "把 load_balancer.tls.key 设为这张证书的私钥。如果文件以其他证书开头，把服务器证书移到最前面：\n  {}",
         list(file)
     );
     Some(Finding::cluster(Severity::Blocked, KEY, message).hint(hint))
@@ -151,25 +162,42 @@ fn wrong_date(chain: &[Certificate], now: Duration, deployed: bool, file: &Path)
     let start = server.tbs_certificate().validity().not_before.to_unix_duration();
     let severity = if deployed { Severity::Warning } else { Severity::Blocked };
     let what = if first == server {
-        format!("The certificate in {}", file.display())
+        tr!("The certificate in {}", "{} 中的证书", file.display())
     } else {
-        format!("The certificate of the issuer {} in {}", first.tbs_certificate().subject(), file.display())
+        tr!(
+            "The certificate of the issuer {} in {}",
+            "{1} 中签发者 {0} 的证书",
+            first.tbs_certificate().subject(),
+            file.display()
+        )
     };
-    let renew =
-        format!("put a renewed certificate and its chain into {}, then run `kuboard-ha up`", file.display());
+    let renew = tr!(
+        "put a renewed certificate and its chain into {}, then run `kuboard-ha up`",
+        "把续期后的证书及其证书链写入 {}，再执行 `kuboard-ha up`",
+        file.display()
+    );
     if now < start {
-        let message =
-            format!("The certificate in {} is not valid before {}. {REFUSED}", file.display(), day(start));
-        let hint = "wait until that day. If it has passed, correct the clock of this machine";
+        let message = tr!(
+            "The certificate in {} is not valid before {}. {REFUSED}",
+            "{} 中的证书在 {} 之前无效。{REFUSED}",
+            file.display(),
+            day(start)
+        );
+        let hint = choose(
+            "wait until that day. If it has passed, correct the clock of this machine",
+            "请等到那一天。如果已经过了，请校正本机的时钟",
+        );
         return Some(Finding::cluster(severity, DATE, message).hint(hint));
     }
     let Some(left) = end(first).checked_sub(now) else {
-        let message = format!("{what} expired on {}. {REFUSED}", day(end(first)));
+        let message =
+            tr!("{what} expired on {}. {REFUSED}", "{what}已于 {} 过期。{REFUSED}", day(end(first)));
         return Some(Finding::cluster(severity, DATE, message).hint(renew));
     };
     (left < NOTICE).then(|| {
-        let message = format!(
+        let message = tr!(
             "{what} expires on {}; days left: {}. After that, browsers warn about it.",
+            "{what}将于 {} 过期，还剩 {} 天。之后浏览器会发出警告。",
             day(end(first)),
             left.as_secs() / DAY
         );
@@ -183,12 +211,16 @@ fn wrong_name(server: &Certificate, url: &str, file: &Path) -> Option<Finding> {
     if names.iter().any(|name| covers(name, host)) {
         return None;
     }
-    let named = if names.is_empty() { "no name".to_owned() } else { names.join(", ") };
-    let message = format!(
+    let named = if names.is_empty() { tr!("no name", "（没有名称）") } else { names.join(", ") };
+    let message = tr!(
         "The certificate in {} is not valid for {host}, the host of kuboard.url. It is valid for {named}. {REFUSED}",
+        "{} 中的证书对 kuboard.url 的主机 {host} 无效。它适用于 {named}。{REFUSED}",
         file.display()
     );
-    let hint = format!("get a certificate with {host} in its names (subjectAltName)");
+    let hint = tr!(
+        "get a certificate with {host} in its names (subjectAltName)",
+        "请申请名称（subjectAltName）中含有 {host} 的证书"
+    );
     Some(Finding::cluster(Severity::Warning, NAME, message).hint(hint))
 }
 
@@ -230,16 +262,18 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
         None => *index == 0 && is_from_public_authority(certificate),
     };
     let (index, certificate) = chain.iter().enumerate().find(lacks_issuer)?;
-    let message = format!(
+    let message = tr!(
         "Certificate {} in {} is not followed by the certificate of its issuer, {}. Clients that do not know this issuer reject \
          the connection.",
+        "{1} 中第 {0} 张证书之后不是其签发者 {2} 的证书。不认识该签发者的客户端会拒绝连接。",
         index + 1,
         file.display(),
         certificate.tbs_certificate().issuer()
     );
-    let hint = format!(
+    let hint = tr!(
         "put the server's certificate first, followed by the certificate of each issuer. Many authorities offer this file as \
          fullchain.pem. To see the order:\n  {}",
+        "把服务器证书放在最前面，后面依次是各级签发者的证书。许多 CA 以 fullchain.pem 提供这个文件。查看顺序：\n  {}",
         list(file)
     );
     Some(Finding::cluster(Severity::Warning, CHAIN, message).hint(hint))

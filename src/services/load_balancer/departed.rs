@@ -8,6 +8,7 @@ use crate::facts::manifest::file_entry;
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::plan::retire::Role;
@@ -39,7 +40,7 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[Jo
     // The last file has the entry that marks a former balancer, so an interrupted job is repeated.
     let files = [CERTIFICATE, SYSCTL, HAPROXY_CFG, KEEPALIVED_CONF].map(str::to_owned);
     let role = Role {
-        name: "the load balancer",
+        name: choose("the load balancer", "负载均衡"),
         stage: "balancer",
         units: &[KEEPALIVED, HAPROXY],
         container: None,
@@ -69,24 +70,32 @@ pub(super) fn peers(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<F
 /// The finding for a former balancer, which the Keepalived configuration of `sources` contains.
 fn former_peer(balancer: &LoadBalancer, peer: IpAddr, sources: &[&HostName], alive: bool) -> Finding {
     let names: Vec<&str> = sources.iter().map(|host| host.as_str()).collect();
-    let names = names.join(" and ");
+    let names = names.join(choose(" and ", "、"));
     let address = balancer.address;
-    let history = format!("The machine at {peer} was a balancer and is no longer in the inventory");
+    let history = tr!(
+        "The machine at {peer} was a balancer and is no longer in the inventory",
+        "{peer} 上的机器曾是负载均衡，现在已不在清单中"
+    );
     if !alive {
-        let message =
-            format!("{history}. It is off. If it starts again, its Keepalived also takes {address}.");
-        let hint = format!(
-            "before it joins this network again, run on {peer}:\n  systemctl disable keepalived haproxy"
+        let message = tr!(
+            "{history}. It is off. If it starts again, its Keepalived also takes {address}.",
+            "{history}。它已关机。如果再次开机，它的 Keepalived 也会占用 {address}。"
+        );
+        let hint = tr!(
+            "before it joins this network again, run on {peer}:\n  systemctl disable keepalived haproxy",
+            "在它重新接入这个网络之前，在 {peer} 上执行：\n  systemctl disable keepalived haproxy"
         );
         return Finding::cluster(Severity::Warning, "balancer.gone", message).hint(hint);
     }
-    let message = format!(
+    let message = tr!(
         "{history}, but it is still on the network. Once the other balancers stop sending it adverts, its Keepalived also takes \
-         {address}, and two machines answer."
+         {address}, and two machines answer.",
+        "{history}，但仍在网络中。其他负载均衡不再向它发送通告后，它的 Keepalived 也会占用 {address}，届时会有两台机器响应。"
     );
-    let hint = format!(
+    let hint = tr!(
         "stop Keepalived on {peer}, remove it from the peers on {names}, then run `kuboard-ha up`:\n  systemctl disable --now \
-         keepalived haproxy\n  sed -i '/^ *{peer}$/d' {KEEPALIVED_CONF}"
+         keepalived haproxy\n  sed -i '/^ *{peer}$/d' {KEEPALIVED_CONF}",
+        "停止 {peer} 上的 Keepalived，在 {names} 上把它从 peer 列表中删除，再执行 `kuboard-ha up`：\n  systemctl disable --now keepalived haproxy\n  sed -i '/^ *{peer}$/d' {KEEPALIVED_CONF}"
     );
     Finding::cluster(Severity::Blocked, "balancer.gone", message).hint(hint)
 }
@@ -102,16 +111,18 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
         }
     }
     let has_certificate = builder.inventory.uses_etcd_proxy();
-    let certificate = if has_certificate { " Its certificate from etcd's CA stays valid." } else { "" };
+    let certificate = if has_certificate {
+        choose(" Its certificate from etcd's CA stays valid.", "etcd 的 CA 为它签发的证书仍然有效。")
+    } else {
+        ""
+    };
     found
         .into_iter()
         .map(|(name, ip)| {
-            let message = format!(
-                "{name} ({ip}) had a replica of Kuboard and is no longer in the inventory. The replica may still run and use this \
-                 cluster's secrets and etcd.{certificate}"
+            let message = tr!("{name} ({ip}) had a replica of Kuboard and is no longer in the inventory. The replica may still run and use this \
+                 cluster's secrets and etcd.{certificate}", "{name}（{ip}）曾有 Kuboard 副本，现在已不在清单中。该副本可能仍在运行，并使用本集群的密钥和 etcd。{certificate}"
             );
-            let hint = format!(
-                "to remove the replica and the secrets, run on {name}:\n{}",
+            let hint = tr!("to remove the replica and the secrets, run on {name}:\n{}", "要删除副本和密钥，在 {name} 上执行：\n{}",
                 removal_command(builder.inventory)
             );
             Finding::cluster(Severity::Warning, "kuboard.gone", message).hint(hint)

@@ -9,6 +9,7 @@ use crate::facts::health::BalancerVerdict;
 use crate::facts::manifest::DRAINED;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
@@ -58,7 +59,7 @@ impl Drain<'_> {
     pub fn begin(&self, builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobId> {
         let mut jobs = Vec::new();
         for balancer in Self::balancers(builder) {
-            builder.stage(STAGE, "Load balancer");
+            builder.stage(STAGE, choose("Load balancer", "负载均衡"));
             let mut job = builder.job(&format!("{DRAIN}{}", self.suffix), STAGE, &balancer);
             job.after(after);
             if !knows_all_replicas(&job) {
@@ -81,7 +82,7 @@ impl Drain<'_> {
         let mut jobs = Vec::new();
         for balancer in Self::balancers(builder) {
             let mut job = builder.job(&format!("{END}{}", self.suffix), STAGE, &balancer);
-            end(job.after([works]), self.replica, Reason::Needed("the replica works".to_owned()));
+            end(job.after([works]), self.replica, Reason::Needed(tr!("the replica works", "副本可用")));
             jobs.push(job.done());
         }
         jobs
@@ -116,11 +117,11 @@ impl Drain<'_> {
             ("is_optional", self.request.is_none().to_string()),
             ("needs_spare", self.needs_spare.to_string()),
             ("abandon", ending(replica, false).script()),
-            (TITLE, format!("drain the replica on {replica}")),
+            (TITLE, tr!("drain the replica on {replica}", "摘除 {replica} 上副本的流量")),
         ];
         let procedure =
             Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
-        let reason = Reason::Needed("the others get its requests".to_owned());
+        let reason = Reason::Needed(tr!("the others get its requests", "请求改由其他副本处理"));
         job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * limits::UNIT);
     }
 }
@@ -141,7 +142,7 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
 pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
     for host in builder.inventory.hosts.keys() {
         for replica in builder.facts.host(host).map(drained).unwrap_or_default() {
-            builder.stage(STAGE, "Load balancer");
+            builder.stage(STAGE, choose("Load balancer", "负载均衡"));
             let mut job = builder.job(&format!("{END}.{replica}"), STAGE, host);
             // A HAProxy that does not answer is restarted first.
             job.after([&JobId::new(HAPROXY_JOB, host)]);
@@ -152,7 +153,10 @@ pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
 }
 
 fn left_behind(replica: &HostName) -> Reason {
-    Reason::Differs(format!("an earlier run has drained the replica on {replica}"))
+    Reason::Differs(tr!(
+        "an earlier run has drained the replica on {replica}",
+        "之前的一次运行摘除了 {replica} 上副本的流量"
+    ))
 }
 
 fn end(job: &mut JobBuilder<'_, '_>, replica: &HostName, reason: Reason) {
@@ -165,7 +169,7 @@ fn ending(replica: &HostName, at_once: bool) -> Procedure {
         ("replica", replica.to_string()),
         ("entry", format!("{DRAINED}{replica}")),
         ("at_once", at_once.to_string()),
-        (TITLE, format!("end the drain of {replica}")),
+        (TITLE, tr!("end the drain of {replica}", "恢复 {replica} 的流量")),
     ];
     Procedure::new(END, concat!(include_str!("admin.sh"), include_str!("end_drain.sh")), args)
 }
@@ -176,17 +180,17 @@ pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, 
     let inventory = builder.inventory;
     let balancer = inventory.load_balancer.as_ref().filter(|balancer| balancer.hosts.len() > 1);
     let Some(balancer) = balancer.filter(|_| holds_address(builder.observed, host)) else { return };
-    builder.stage(STAGE, "Load balancer");
+    builder.stage(STAGE, choose("Load balancer", "负载均衡"));
     let mut job = builder.job("balancer.hand-over", STAGE, host);
     job.after(after);
     let stamp = files::keepalived_stamp(inventory);
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
-    let reason = Reason::Needed("a standby takes the address".to_owned());
+    let reason = Reason::Needed(tr!("a standby takes the address", "由备用主机接管地址"));
     job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason.clone(), Risk::Restart, limits::UNIT);
     let args = [
         ("address", balancer.address.to_string()),
         ("hex", hex(balancer.address)),
-        (TITLE, format!("this host releases {}", balancer.address)),
+        (TITLE, tr!("this host releases {}", "这台主机已释放 {}", balancer.address)),
     ];
     let released = Procedure::new(ALONE, include_str!("alone.sh"), args);
     job.wait(ResourceId::new("vip", balancer.address), released, reason, limits::UNIT);
@@ -203,13 +207,14 @@ pub(crate) fn stands_by(inventory: &Inventory) -> Vec<Procedure> {
         let args = [
             ("health", HEALTH_PORT.to_string()),
             ("digest", String::new()),
-            (TITLE, "HAProxy answers".to_owned()),
+            (TITLE, tr!("HAProxy answers", "HAProxy 有响应")),
         ];
         probes.push(Procedure::new("balancer.runs", include_str!("live.sh"), args));
         units = format!("{HAPROXY} {KEEPALIVED}");
     }
     if inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.is_local()) {
-        let args = [("units", units), (TITLE, "Keepalived can take the address".to_owned())];
+        let args =
+            [("units", units), (TITLE, tr!("Keepalived can take the address", "Keepalived 能接管地址"))];
         probes.push(Procedure::new("balancer.stands-by", include_str!("stands_by.sh"), args));
     }
     probes
@@ -219,13 +224,13 @@ pub(crate) fn stands_by(inventory: &Inventory) -> Vec<Procedure> {
 pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let inventory = builder.inventory;
     let Some(wanted) = &inventory.load_balancer else { return };
-    builder.stage(STAGE, "Load balancer");
+    builder.stage(STAGE, choose("Load balancer", "负载均衡"));
     let mut resumed = Vec::new();
     for balancer in wanted.hosts.iter().filter(|_| inventory.kuboard.hosts.contains(host)) {
         let Some(observed) = builder.observed.host(balancer) else { continue };
         let mut job = builder.job("balancer.resume", STAGE, balancer);
         if haproxy_answers(observed) || balancer == host {
-            let reason = Reason::Needed("its checks must pass".to_owned());
+            let reason = Reason::Needed(tr!("its checks must pass", "它的健康检查必须通过"));
             job.wait(
                 ResourceId::new("drain", host),
                 uses_replica("balancer.uses-replica", inventory, host),
@@ -234,7 +239,7 @@ pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
             );
         }
         if drained(observed).contains(host) {
-            end(&mut job, host, Reason::Needed("the replica works".to_owned()));
+            end(&mut job, host, Reason::Needed(tr!("the replica works", "副本可用")));
         }
         resumed.push(job.done());
     }

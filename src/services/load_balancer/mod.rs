@@ -21,6 +21,7 @@ use crate::facts::model::{Facts, HostFacts, Observed};
 use crate::facts::service::BalancerFacts;
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Severity, Step, UnitChange};
 use crate::plan::retire::NAME as RETIRE;
@@ -72,7 +73,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     let before = builder.job_ids();
     for host in departed::former(builder.inventory, &builder.facts) {
-        builder.stage("balancer", "Load balancer");
+        builder.stage("balancer", choose("Load balancer", "负载均衡"));
         departed::retire(builder, &host, &before);
     }
 }
@@ -84,8 +85,9 @@ pub(crate) fn configured_units(observed: &HostFacts) -> impl Iterator<Item = &'s
 }
 
 fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding {
-    let message = format!(
+    let message = tr!(
         "kuboard-ha does not manage the load balancer at {}. It needs this configuration, for HAProxy or nginx.",
+        "{} 上的负载均衡不由 kuboard-ha 管理。它需要下面的 HAProxy 或 nginx 配置。",
         balancer.address
     );
     Finding::cluster(Severity::Note, "balancer.own", message).hint(external_configuration(inventory))

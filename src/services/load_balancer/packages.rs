@@ -4,6 +4,7 @@ use super::files::HAPROXY_CFG;
 use super::rollout::STAGE;
 use super::{HAPROXY, KEEPALIVED};
 use crate::inventory::model::{LoadBalancer, Packages};
+use crate::language::{choose, tr};
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Severity};
 use crate::resource::HostName;
@@ -23,9 +24,9 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
     if balancer.packages == Packages::Install {
         let names: Vec<&str> = needed.iter().map(|(name, _)| *name).collect();
         let why = match needed.as_slice() {
-            [("haproxy", _)] => "it distributes requests",
-            [_] => "it moves the address",
-            _ => "they distribute requests and move the address",
+            [("haproxy", _)] => choose("it distributes requests", "它分发请求"),
+            [_] => choose("it moves the address", "它负责地址漂移"),
+            _ => choose("they distribute requests and move the address", "它们负责分发请求和地址漂移"),
         };
         if job.packages(&names, why) {
             job.after(&replica);
@@ -44,10 +45,13 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         .collect();
     if let Some(observed) = job.host().filter(|_| !missing.is_empty()) {
         let names = missing.join(" ");
-        let message =
-            format!("Not installed: {names}. load_balancer.packages: present forbids installing packages.");
-        let hint = format!(
+        let message = tr!(
+            "Not installed: {names}. load_balancer.packages: present forbids installing packages.",
+            "没有安装：{names}。load_balancer.packages: present 禁止安装软件包。"
+        );
+        let hint = tr!(
             "set load_balancer.packages: install, or install them on the host:\n  {}",
+            "设置 load_balancer.packages: install，或者在主机上安装它们：\n  {}",
             observed.system.install_command(&names)
         );
         job.find(Severity::Blocked, "balancer.packages-missing", message, hint);

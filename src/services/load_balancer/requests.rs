@@ -9,6 +9,7 @@ use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::service::{Advert, BalancerFacts};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::names::VERDICT_FILES;
@@ -96,7 +97,7 @@ pub(crate) fn uses_replica(name: &'static str, inventory: &Inventory, replica: &
         ("port", inventory.kuboard.http_port.to_string()),
         ("health", HEALTH_PORT.to_string()),
         ("replica", replica.to_string()),
-        (TITLE, format!("HAProxy uses the replica on {replica}")),
+        (TITLE, tr!("HAProxy uses the replica on {replica}", "HAProxy 在使用 {replica} 上的副本")),
     ];
     Procedure::new(name, concat!(include_str!("servers.sh"), include_str!("uses_replica.sh")), args)
 }
@@ -142,7 +143,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("serves", value)) => {
                 let Some((port, answers)) = value.split_once(' ') else { continue };
                 let Ok(port) = port.parse() else { continue };
-                let why = (answers != "yes").then(|| "does not answer".to_owned());
+                let why = (answers != "yes").then(|| tr!("does not answer", "没有响应"));
                 observed.machines.entry(port).or_default().insert(SELF.to_owned(), why);
             }
             _ => {}
@@ -166,14 +167,16 @@ fn server<'r>(columns: &[&str], row: &'r str) -> Option<(&'r str, &'r str, Optio
     }
     let check = value("check_status").unwrap_or_default().trim_start_matches("* ");
     let why = match (check, value("check_code").unwrap_or_default()) {
-        _ if status.starts_with("MAINT") || status.starts_with("DRAIN") => "disabled by hand".to_owned(),
-        ("L4TOUT" | "L6TOUT" | "L7TOUT", _) => "timed out".to_owned(),
-        ("L7STS", code) if backend == "replicas" => format!("it answers {code}"),
-        ("L7OK", _) => "its checks have only just begun to pass".to_owned(),
-        ("L7STS", code) => format!("/readyz answers {code}"),
-        ("L4CON", _) => "connection refused or host down".to_owned(),
-        ("L6RSP", _) => "no TLS".to_owned(),
-        (other, _) => format!("check failed ({other})"),
+        _ if status.starts_with("MAINT") || status.starts_with("DRAIN") => {
+            tr!("disabled by hand", "被手工禁用")
+        }
+        ("L4TOUT" | "L6TOUT" | "L7TOUT", _) => tr!("timed out", "超时"),
+        ("L7STS", code) if backend == "replicas" => tr!("it answers {code}", "它返回 {code}"),
+        ("L7OK", _) => tr!("its checks have only just begun to pass", "它的健康检查刚开始通过"),
+        ("L7STS", code) => tr!("/readyz answers {code}", "/readyz 返回 {code}"),
+        ("L4CON", _) => tr!("connection refused or host down", "连接被拒绝，或者主机宕机"),
+        ("L6RSP", _) => tr!("no TLS", "没有 TLS"),
+        (other, _) => tr!("check failed ({other})", "检查失败（{other}）"),
     };
     let is_up = status.starts_with("UP") || status == "no check";
     Some((backend, name, (!is_up).then_some(why)))

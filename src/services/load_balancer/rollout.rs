@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::facts::model::{Active, Observed};
 use crate::inventory::model::LoadBalancer;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::effects::stamp_key;
@@ -30,7 +31,7 @@ pub(super) const STAGE: &str = "balancer";
 
 /// Adds the jobs for all reachable balancer hosts.
 pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
-    builder.stage(STAGE, "Load balancer");
+    builder.stage(STAGE, choose("Load balancer", "负载均衡"));
     let Some(keys) = keys(builder, balancer) else { return };
     let serving = address::serving(builder.observed, balancer);
     let mut hosts: Vec<HostName> =
@@ -92,8 +93,14 @@ fn keys(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<BTreeM
         builder.observed.host(host).is_some_and(|observed| observed.secrets.contains_key(&id))
     };
     if !builder.observed.supplied.contains_key(&id) && !balancer.hosts.iter().any(held) {
-        let message = "The private key of the balancer's certificate is neither on this machine nor on a balancer host.";
-        let hint = "set load_balancer.tls.key to a file or an environment variable on this machine";
+        let message = choose(
+            "The private key of the balancer's certificate is neither on this machine nor on a balancer host.",
+            "本机和负载均衡主机上都没有负载均衡证书的私钥。",
+        );
+        let hint = choose(
+            "set load_balancer.tls.key to a file or an environment variable on this machine",
+            "把 load_balancer.tls.key 设为本机的文件或环境变量",
+        );
         builder.find(Finding::cluster(Severity::Blocked, "balancer.tls-key-missing", message).hint(hint));
         return None;
     }
@@ -160,9 +167,9 @@ fn unused(job: &mut JobBuilder<'_, '_>, unit: &str, configuration: &str) {
     if job.host().and_then(|observed| observed.own_text(configuration)).is_none() {
         return;
     }
-    let reason = Reason::Needed("the inventory no longer needs it".to_owned());
+    let reason = Reason::Needed(tr!("the inventory no longer needs it", "清单不再需要它"));
     job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Restart, limits::UNIT);
-    job.no_file(configuration, "the inventory no longer needs it");
+    job.no_file(configuration, choose("the inventory no longer needs it", "清单不再需要它"));
 }
 
 fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), RenderError> {
@@ -178,7 +185,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         job.risk(Risk::Replace);
     }
     if wanted.balancer.tls.is_none() {
-        job.no_file(files::CERTIFICATE, "the inventory has no certificate");
+        job.no_file(files::CERTIFICATE, choose("the inventory has no certificate", "清单中没有证书"));
     }
     job.enabled(HAPROXY);
     let observed = job.host().and_then(|observed| observed.balancer.as_ref());
@@ -191,18 +198,30 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         && observed
             .is_some_and(|observed| observed.configuration.as_ref().is_some_and(|runs| *runs != digest));
     let repair = match live {
-        Some(false) => Some((UnitChange::Restart, "it runs but does not answer")),
-        Some(true) if earlier => {
-            Some((UnitChange::Reload, "its last reload failed, so it uses an earlier configuration"))
+        Some(false) => {
+            Some((UnitChange::Restart, choose("it runs but does not answer", "它在运行，但没有响应")))
         }
+        Some(true) if earlier => Some((
+            UnitChange::Reload,
+            choose(
+                "its last reload failed, so it uses an earlier configuration",
+                "它上次重新加载失败，仍在使用之前的配置",
+            ),
+        )),
         _ => None,
     };
     let changed = run(job, HAPROXY, &wanted.haproxy_stamp(), UnitChange::Reload, repair);
     if changed || live != Some(true) {
-        let args =
-            [("health", HEALTH_PORT.to_string()), ("digest", digest), (TITLE, "HAProxy answers".to_owned())];
+        let args = [
+            ("health", HEALTH_PORT.to_string()),
+            ("digest", digest),
+            (TITLE, tr!("HAProxy answers", "HAProxy 有响应")),
+        ];
         let probe = Procedure::new(LIVE, include_str!("live.sh"), args);
-        let reason = Reason::Needed("only a balancer that answers can hold the address".to_owned());
+        let reason = Reason::Needed(tr!(
+            "only a balancer that answers can hold the address",
+            "只有能响应的负载均衡才能持有地址"
+        ));
         job.wait(ResourceId::new("unit", HAPROXY), probe, reason, limits::QUICK);
     }
     Ok(())
@@ -242,12 +261,14 @@ fn run(
     let state = observed.units.get(unit).and_then(Option::as_ref);
     let (change, reason, risk) = match state {
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
-            Observed::Known(Some(running)) if *running != key => {
-                (change, Reason::Needed("so that it uses its new configuration".to_owned()), Risk::Restart)
-            }
+            Observed::Known(Some(running)) if *running != key => (
+                change,
+                Reason::Needed(tr!("so that it uses its new configuration", "使新配置生效")),
+                Risk::Restart,
+            ),
             Observed::Known(None) => (
                 UnitChange::Restart,
-                Reason::Needed("its running configuration is unknown".to_owned()),
+                Reason::Needed(tr!("its running configuration is unknown", "不知道它正在使用的配置")),
                 Risk::Restart,
             ),
             _ => match repair {
@@ -255,10 +276,12 @@ fn run(
                 None => return false,
             },
         },
-        Some(state) if state.active == Active::Failed => {
-            (UnitChange::Restart, Reason::Differs(format!("failed ({})", state.result)), Risk::None)
-        }
-        _ => (UnitChange::Restart, Reason::Differs("does not run".to_owned()), Risk::None),
+        Some(state) if state.active == Active::Failed => (
+            UnitChange::Restart,
+            Reason::Differs(tr!("failed ({})", "已失败（{}）", state.result)),
+            Risk::None,
+        ),
+        _ => (UnitChange::Restart, Reason::Differs(tr!("does not run", "没有运行")), Risk::None),
     };
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     job.unit(unit, change, &stamp, reason, risk, limits::UNIT);
@@ -278,10 +301,10 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
         let args = [
             ("address", balancer.address.to_string()),
             ("hex", hex(balancer.address)),
-            (TITLE, format!("this host releases {}", balancer.address)),
+            (TITLE, tr!("this host releases {}", "这台主机已释放 {}", balancer.address)),
         ];
         let probe = Procedure::new(ALONE, include_str!("alone.sh"), args);
-        let reason = Reason::Differs(format!("{} also holds it", holders[0]));
+        let reason = Reason::Differs(tr!("{} also holds it", "{} 也持有它", holders[0]));
         job.wait(ResourceId::new("vip", balancer.address), probe, reason, limits::QUICK);
         job.done();
     }
@@ -329,8 +352,11 @@ pub(super) fn await_answer(
     let tls = balancer.tls.as_ref().map(|_| TLS_PORT.to_string()).unwrap_or_default();
     let public = Public::of(job.inventory(), balancer);
     let (title, reason) = match public.kind {
-        "kuboard" => ("gets an answer from Kuboard at", "browsers and agents use this address"),
-        _ => ("can connect to", "clients use this address"),
+        "kuboard" => (
+            choose("gets an answer from Kuboard at", "能访问 Kuboard 的地址"),
+            choose("browsers and agents use this address", "浏览器和 agent 使用这个地址"),
+        ),
+        _ => (choose("can connect to", "能连接"), choose("clients use this address", "客户端使用这个地址")),
     };
     let args = [
         ("address", balancer.address.to_string()),
@@ -338,7 +364,7 @@ pub(super) fn await_answer(
         ("port", public.port.to_string()),
         ("tls_port", tls),
         ("refusal", refusal.to_owned()),
-        (TITLE, format!("this host {title} {}", balancer.address)),
+        (TITLE, tr!("this host {title} {}", "这台主机{title} {}", balancer.address)),
     ];
     let text = concat!(include_str!("at_address.sh"), include_str!("answers.sh"));
     let probe = super::causes::no_answer(balancer.address).explains(Procedure::new(ANSWERS, text, args));
@@ -353,7 +379,7 @@ fn restart_keepalived(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, ho
     if job.host().is_some_and(address::is_active) {
         let stamp = files::keepalived_stamp(job.inventory());
         let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
-        let reason = Reason::Differs(format!("no host holds {}", balancer.address));
+        let reason = Reason::Differs(tr!("no host holds {}", "没有主机持有 {}", balancer.address));
         job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason, Risk::None, limits::UNIT);
     }
     job.done()

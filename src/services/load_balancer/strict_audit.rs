@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_HEALTH_PORT;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Severity};
@@ -52,11 +53,13 @@ pub(super) fn find(builder: &mut PlanBuilder<'_>) {
         return;
     }
     let host = &questdb.host;
-    let message = format!(
-        "Users get error 503 until QuestDB on {host} works again, because kuboard.audit is `strict`."
+    let message = tr!(
+        "Users get error 503 until QuestDB on {host} works again, because kuboard.audit is `strict`.",
+        "因为 kuboard.audit 为 `strict`，在 {host} 上的 QuestDB 恢复之前，用户会看到 503 错误。"
     );
-    let hint = format!(
-        "start {host}. To serve users without an audit log, set kuboard.audit: enabled and run:\n  kuboard-ha up --without {host}"
+    let hint = tr!(
+        "start {host}. To serve users without an audit log, set kuboard.audit: enabled and run:\n  kuboard-ha up --without {host}",
+        "请启动 {host}。要在没有审计日志的情况下提供服务，设置 kuboard.audit: enabled 并执行：\n  kuboard-ha up --without {host}"
     );
     builder.find(Finding::cluster(Severity::Warning, "balancer.audit-log-down", message).hint(hint));
 }
@@ -82,10 +85,14 @@ pub(super) fn prepare(job: &mut JobBuilder<'_, '_>) {
         ("log", questdb.host.to_string()),
         ("address", address.to_string()),
         ("port", QUESTDB_HEALTH_PORT.to_string()),
-        (TITLE, "this host can connect to QuestDB's health page".to_owned()),
+        (
+            TITLE,
+            tr!("this host can connect to QuestDB's health page", "这台主机能连接 QuestDB 的健康检查页面"),
+        ),
     ];
     let probe = Procedure::new(HEALTH_PAGE, ACCEPTS, args);
-    let reason = Reason::Needed("without it, HAProxy refuses all requests".to_owned());
+    let reason =
+        Reason::Needed(tr!("without it, HAProxy refuses all requests", "否则 HAProxy 会拒绝所有请求"));
     job.wait(ResourceId::new("questdb", "health page"), probe, reason, limits::QUICK);
 }
 

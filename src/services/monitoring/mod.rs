@@ -8,6 +8,7 @@ mod prometheus;
 
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::{Inventory, Service};
+use crate::language::Text;
 use crate::resource::HostName;
 
 pub(crate) use files::{CONFIGURATION, HOME, UNIT, USER};
@@ -15,7 +16,7 @@ pub(crate) use plan::plan;
 pub(crate) use prometheus::{PROMETHEUS_HEADER, alert_rules, scrape_configuration};
 
 /// The name of the metrics proxy in messages.
-pub(crate) const PROXY: &str = "the metrics proxy";
+pub(crate) const PROXY: Text = Text("the metrics proxy", "指标代理");
 
 /// Adds what to observe. Without `monitoring`, the manifest shows whether a proxy is left.
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {

@@ -7,6 +7,7 @@ use super::files::{HOME, STAMP, UNIT, USER, files};
 use crate::facts::model::{Active, Observed};
 use crate::inventory::Service;
 use crate::inventory::model::Packages;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::effects::stamp_key;
@@ -21,7 +22,7 @@ const STAGE: &str = "monitoring";
 /// Adds the jobs that start the proxy on hosts with metrics, and remove it from the others.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
-    builder.stage(STAGE, "Monitoring");
+    builder.stage(STAGE, choose("Monitoring", "监控"));
     for host in inventory.hosts.keys() {
         match inventory.metrics_port(host) {
             Some(port) => start(builder, host, SocketAddr::new(inventory.address(host), port)),
@@ -37,7 +38,10 @@ fn install(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
         inventory.load_balancer.as_ref().is_some_and(|balancer| balancer.packages == Packages::Present);
     let mut job = builder.installation("monitoring.install", STAGE, host);
     if !(is_balancer && brings_own) {
-        job.packages(&["haproxy"], "it publishes the metrics to monitoring.from");
+        job.packages(
+            &["haproxy"],
+            choose("it publishes the metrics to monitoring.from", "它向 monitoring.from 发布指标"),
+        );
     }
     job.user(USER, HOME);
     job.done()
@@ -61,7 +65,7 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
     job.enabled(UNIT);
     job.reloaded_units(UNIT);
     if restart(&mut job) {
-        let reason = Reason::Needed("Prometheus reads the metrics there".to_owned());
+        let reason = Reason::Needed(tr!("Prometheus reads the metrics there", "Prometheus 从那里读取指标"));
         job.wait(ResourceId::new("monitoring", "proxy"), answers(listen), reason, limits::UNIT);
     }
     job.done();
@@ -75,8 +79,8 @@ fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
     let state = observed.units.get(UNIT).and_then(Option::as_ref);
     let (why, risk) = match state.filter(|state| state.active == Active::Active) {
         Some(state) if state.running == wanted => return false,
-        Some(_) => ("so that it uses its new settings", Risk::Restart),
-        None => ("it does not run", Risk::None),
+        Some(_) => (choose("so that it uses its new settings", "使新设置生效"), Risk::Restart),
+        None => (choose("it does not run", "没有运行"), Risk::None),
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Needed(why.to_owned()), risk, limits::UNIT);
     true
@@ -87,7 +91,7 @@ fn answers(listen: SocketAddr) -> Procedure {
         ("address", listen.ip().to_string()),
         ("port", listen.port().to_string()),
         ("unit", UNIT.to_owned()),
-        (TITLE, format!("{PROXY} answers")),
+        (TITLE, tr!("{PROXY} answers", "{PROXY}有响应")),
     ];
     Procedure::new("monitoring.live", include_str!("live.sh"), args)
 }
@@ -100,9 +104,12 @@ fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
     }
     let files = STAMP.map(str::to_owned);
     let role =
-        Role { name: PROXY, stage: STAGE, units: &[UNIT], container: None, files: &files, entry: None };
-    let procedure = role.procedure(format!("stop and remove {PROXY}"), &[]);
-    let reason = Reason::Needed("the inventory no longer publishes metrics of this host".to_owned());
+        Role { name: PROXY.get(), stage: STAGE, units: &[UNIT], container: None, files: &files, entry: None };
+    let procedure = role.procedure(tr!("stop and remove {PROXY}", "停止并删除{PROXY}"), &[]);
+    let reason = Reason::Needed(tr!(
+        "the inventory no longer publishes metrics of this host",
+        "清单不再发布这台主机的指标"
+    ));
     job.call(ResourceId::new("service", STAGE), procedure, reason, Risk::Restart, limits::UNIT);
     job.done();
 }

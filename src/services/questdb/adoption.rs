@@ -2,6 +2,7 @@
 //! Its data is copied and stays where it was.
 
 use crate::inventory::model::Questdb;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -29,17 +30,22 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
         _ => false,
     };
     let why = if found.data_dir == questdb.data_dir {
-        Some(
-            "questdb.data_dir is its own directory. Choose another one, because the data is copied"
-                .to_owned(),
-        )
+        Some(tr!(
+            "questdb.data_dir is its own directory. Choose another one, because the data is copied",
+            "questdb.data_dir 就是它自己的目录。数据需要复制，请另选目录"
+        ))
     } else {
-        is_newer.then(|| format!("a newer version than {} wrote its data", questdb.version))
+        is_newer.then(|| {
+            tr!("a newer version than {} wrote its data", "它的数据是比 {} 更新的版本写入的", questdb.version)
+        })
     };
     if let Some(why) = why {
-        let message =
-            format!("`up --adopt` cannot take over QuestDB with the data in {}: {why}.", found.data_dir);
-        let hint = "change the inventory, then run the command again";
+        let message = tr!(
+            "`up --adopt` cannot take over QuestDB with the data in {}: {why}.",
+            "`up --adopt` 无法接管数据位于 {} 的 QuestDB：{why}。",
+            found.data_dir
+        );
+        let hint = choose("change the inventory, then run the command again", "修改清单，再次执行命令");
         let finding = Finding::on(&questdb.host, Severity::Blocked, "questdb.cannot-adopt", message);
         builder.find(finding.hint(hint));
     }
@@ -67,15 +73,22 @@ pub(super) fn copy_data(job: &mut JobBuilder<'_, '_>, questdb: &Questdb) {
         ("owner", OWNER.to_owned()),
         (
             TITLE,
-            format!("stop the QuestDB of the user, and copy its data from {from} to {}", questdb.data_dir),
+            tr!(
+                "stop the QuestDB of the user, and copy its data from {from} to {}",
+                "停止手工安装的 QuestDB，并把它的数据从 {from} 复制到 {}",
+                questdb.data_dir
+            ),
         ),
     ];
     let copy = Procedure::new(COPY, concat!(include_str!("manual.sh"), include_str!("copy_data.sh")), args);
-    let reason = Reason::Needed("the data stays in its old place too".to_owned());
+    let reason = Reason::Needed(tr!("the data stays in its old place too", "原处的数据也会保留"));
     job.call(ResourceId::new("directory", &questdb.data_dir), copy, reason, Risk::Restart, limits::COPY);
 }
 
 /// Removes the record of the adoption after the start of the unit.
 pub(super) fn finish(job: &mut JobBuilder<'_, '_>) {
-    job.forget(&Service::Questdb.adopted(), Reason::Needed("its unit runs with the copied data".to_owned()));
+    job.forget(
+        &Service::Questdb.adopted(),
+        Reason::Needed(tr!("its unit runs with the copied data", "它的单元已使用复制的数据运行")),
+    );
 }

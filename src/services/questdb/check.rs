@@ -1,6 +1,7 @@
 //! Findings about QuestDB's host, except its data.
 
 use crate::inventory::model::{Questdb, QuestdbFlavour};
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::retire::Role;
@@ -16,7 +17,10 @@ pub fn release_for(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> Option<(
     match release(questdb, arch) {
         Ok(found) => Some(found),
         Err(error) => {
-            let message = format!("{error}. kuboard-ha does not install a release that it cannot verify.");
+            let message = tr!(
+                "{error}. kuboard-ha does not install a release that it cannot verify.",
+                "{error}。kuboard-ha 不会安装无法校验的发行版。"
+            );
             let finding = Finding::on(host, Severity::Blocked, "questdb.no-digest", message);
             builder.find(finding.hint(error.hint));
             None
@@ -35,10 +39,14 @@ pub fn java(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
     if questdb.flavour != QuestdbFlavour::NoJre {
         return;
     }
-    let message = format!("/usr/bin/java is Java {java}. QuestDB needs Java {JAVA_NEEDED} or later.");
+    let message = tr!(
+        "/usr/bin/java is Java {java}. QuestDB needs Java {JAVA_NEEDED} or later.",
+        "/usr/bin/java 是 Java {java}。QuestDB 需要 Java {JAVA_NEEDED} 或更高版本。"
+    );
     let install = (!installed).then(|| observed.system.install_command("java-11-openjdk-headless") + "\n  ");
-    let hint = format!(
+    let hint = tr!(
         "set questdb.flavour: rt, or choose a newer Java on the host:\n  {}update-alternatives --config java",
+        "设置 questdb.flavour: rt，或者在主机上选择较新的 Java：\n  {}update-alternatives --config java",
         install.unwrap_or_default()
     );
     builder.find(Finding::on(host, Severity::Blocked, "questdb.java-too-old", message).hint(hint));

@@ -6,6 +6,7 @@ use crate::facts::manifest::Setting;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::QuestdbFacts;
 use crate::inventory::model::Questdb;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
@@ -83,7 +84,7 @@ impl DataLocation<'_, '_> {
             .questdb
             .as_ref()
             .and_then(|facts| facts.data_owner.as_deref())
-            .unwrap_or("an unknown user")
+            .unwrap_or(choose("an unknown user", "未知用户"))
     }
 
     /// The command that moves the files of a QuestDB in the data directory to a directory inside it, which also works on a mount point.
@@ -100,15 +101,17 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         return None;
     }
     let (dir, format) = (at.dir(), at.observed.questdb.as_ref().and_then(|facts| facts.format.as_deref()));
-    let format = format.map(|format| format!(" (format {format})")).unwrap_or_default();
-    let message = format!(
+    let format = format.map(|format| tr!(" (format {format})", "（格式 {format}）")).unwrap_or_default();
+    let message = tr!(
         "{dir}/db contains a database of {}{format} that kuboard-ha did not create. QuestDB {} would change it, so it is not \
          started.",
+        "{dir}/db 中有属于 {} 的数据库{format}，不是 kuboard-ha 创建的。QuestDB {} 会修改它，所以不会启动。",
         at.owner(),
         at.questdb.version
     );
-    let hint = format!(
+    let hint = tr!(
         "to start with an empty audit log, run this on the host, then `kuboard-ha up`:\n  {}",
+        "要从空的审计日志开始，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
         at.set_aside()
     );
     Some((Severity::Blocked, "questdb.foreign-data", message, hint))
@@ -119,9 +122,13 @@ fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         return None;
     }
     let (dir, owner) = (at.dir(), at.owner());
-    let message = format!("{dir}/db belongs to {owner}, not to {OWNER}, so QuestDB cannot write to it.");
-    let hint = format!(
-        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  chown -R {OWNER} {dir}/db"
+    let message = tr!(
+        "{dir}/db belongs to {owner}, not to {OWNER}, so QuestDB cannot write to it.",
+        "{dir}/db 属于 {owner} 而不是 {OWNER}，所以 QuestDB 无法写入。"
+    );
+    let hint = tr!(
+        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  chown -R {OWNER} {dir}/db",
+        "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  chown -R {OWNER} {dir}/db"
     );
     Some((Severity::Blocked, "questdb.foreign-data", message, hint))
 }
@@ -144,22 +151,31 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     };
     if too_new {
         let by = by.unwrap_or_else(|| {
-            format!("a newer QuestDB (format {}, not {})", format.unwrap_or("?"), known.unwrap_or("?"))
+            tr!(
+                "a newer QuestDB (format {}, not {})",
+                "较新的 QuestDB（格式 {}，而不是 {}）",
+                format.unwrap_or("?"),
+                known.unwrap_or("?")
+            )
         });
-        let message = format!(
-            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data of newer versions and may damage it."
+        let message = tr!(
+            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data of newer versions and may damage it.",
+            "{dir}/db 是 {by} 写入的。QuestDB {wanted} 无法读取较新版本的数据，还可能损坏它。"
         );
-        let hint = "set questdb.version to the version that wrote it".to_owned();
+        let hint =
+            tr!("set questdb.version to the version that wrote it", "把 questdb.version 设为写入数据的版本");
         return Some((Severity::Blocked, "questdb.newer-data", message, hint));
     }
     let served = served.filter(|served| numbers(served) < numbers(wanted))?;
-    let message = format!(
+    let message = tr!(
         "QuestDB {wanted} may convert the audit log of version {served} at its first start. Version {served} cannot read it \
-         afterwards."
+         afterwards.",
+        "QuestDB {wanted} 首次启动时可能转换 {served} 版的审计日志。之后 {served} 版将无法读取它。"
     );
-    let hint = format!(
+    let hint = tr!(
         "to be able to go back, copy it first on the host:\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && \
-         systemctl start questdb"
+         systemctl start questdb",
+        "为了能够回滚，请先在主机上复制一份：\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && systemctl start questdb"
     );
     Some((Severity::Warning, "questdb.upgrade", message, hint))
 }
@@ -167,10 +183,13 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
 fn moved(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let dir = at.dir();
     let old = at.observed.manifest.get(SERVED).filter(|old| *old != dir && !at.has_data())?;
-    let message =
-        format!("The audit log is in {old}, but questdb.data_dir is {dir}, which contains no database.");
-    let hint = format!(
+    let message = tr!(
+        "The audit log is in {old}, but questdb.data_dir is {dir}, which contains no database.",
+        "审计日志在 {old} 中，而 questdb.data_dir 是 {dir}，其中没有数据库。"
+    );
+    let hint = tr!(
         "{}\nor move the data on the host, then run `kuboard-ha up`:\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
+        "{}\n或者在主机上移动数据，再执行 `kuboard-ha up`：\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
         WayOut::set("questdb.data_dir", old)
     );
     Some((Severity::Blocked, "questdb.data-moved", message, hint))
@@ -179,10 +198,15 @@ fn moved(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
 fn missing(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let dir = at.dir();
     at.observed.manifest.get(SERVED).filter(|_| !at.has_data())?;
-    let message = format!("The audit log in {dir}/db is missing. Its disk may not be mounted.");
-    let hint = "mount the disk on the host, then run `kuboard-ha up`:\n  findmnt --verify; mount -a\nif the data is lost: \
-                `kuboard-ha explain questdb.data-missing`"
-        .to_owned();
+    let message = tr!(
+        "The audit log in {dir}/db is missing. Its disk may not be mounted.",
+        "{dir}/db 中的审计日志不见了。它的磁盘可能没有挂载。"
+    );
+    let hint = tr!(
+        "mount the disk on the host, then run `kuboard-ha up`:\n  findmnt --verify; mount -a\nif the data is lost: \
+                `kuboard-ha explain questdb.data-missing`",
+        "在主机上挂载磁盘，再执行 `kuboard-ha up`：\n  findmnt --verify; mount -a\n如果数据已丢失，见 `kuboard-ha explain questdb.data-missing`"
+    );
     Some((Severity::Blocked, "questdb.data-missing", message, hint))
 }
 
@@ -199,9 +223,13 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         .find_map(|old| Some((old, at.builder.observed.host(old)?.manifest.get(SERVED)?.clone())));
     let (message, hint) = if let Some((old, old_dir)) = previous {
         (
-            format!("{host} starts with an empty audit log. The existing one is on {old}, in {old_dir}/db."),
-            format!(
+            tr!(
+                "{host} starts with an empty audit log. The existing one is on {old}, in {old_dir}/db.",
+                "{host} 将从空的审计日志开始。现有的审计日志在 {old} 的 {old_dir}/db 中。"
+            ),
+            tr!(
                 "to keep it there, {}\nor copy it after this run. The steps: `kuboard-ha explain questdb.begins-empty`",
+                "要把它留在那里，{}\n或者在本次运行之后复制它。步骤见 `kuboard-ha explain questdb.begins-empty`",
                 WayOut::set("questdb.host", old)
             ),
         )
@@ -214,19 +242,26 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         return None;
     } else if let Some(old) = unreachable {
         (
-            format!(
-                "{host} starts with an empty audit log. The existing one may be on {old}, which is unreachable."
+            tr!(
+                "{host} starts with an empty audit log. The existing one may be on {old}, which is unreachable.",
+                "{host} 将从空的审计日志开始。现有的审计日志可能在 {old} 上，但它无法连接。"
             ),
-            format!("if you need the existing audit log, start {old} first"),
+            tr!(
+                "if you need the existing audit log, start {old} first",
+                "如果需要现有的审计日志，请先启动 {old}"
+            ),
         )
     } else {
         (
-            format!(
+            tr!(
                 "{host} starts with an empty audit log. The existing one in {dir}/db is missing: the machine or disk was \
-                 replaced, or the disk is not mounted."
+                 replaced, or the disk is not mounted.",
+                "{host} 将从空的审计日志开始。{dir}/db 中原有的审计日志不见了：机器或磁盘被更换，或者磁盘没有挂载。"
             ),
-            "if the disk is in this machine, mount it before `kuboard-ha up`:\n  findmnt --verify; mount -a"
-                .to_owned(),
+            tr!(
+                "if the disk is in this machine, mount it before `kuboard-ha up`:\n  findmnt --verify; mount -a",
+                "如果磁盘还在这台机器上，请在 `kuboard-ha up` 之前挂载它：\n  findmnt --verify; mount -a"
+            ),
         )
     };
     Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint))

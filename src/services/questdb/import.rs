@@ -1,5 +1,6 @@
 //! Takes an audit log from elsewhere, before QuestDB starts for the first time.
 
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -15,8 +16,9 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
     if observed.questdb.as_ref().is_some_and(|facts| facts.has_data) {
         let is_imported = observed.manifest.contains_key(CLAIMED) && !observed.manifest.contains_key(SERVED);
         if !is_imported {
-            let message = format!(
+            let message = tr!(
                 "{}/db already contains an audit log, which stays. That of the old Kuboard is not copied.",
+                "{}/db 中已有审计日志，它会保留。旧 Kuboard 的审计日志不会被复制。",
                 questdb.data_dir
             );
             builder.find(Finding::on(&questdb.host, Severity::Warning, "moving.audit-log", message));
@@ -31,10 +33,10 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
     let args = [
         ("sha256", database.sha256.to_string()),
         ("data_dir", questdb.data_dir.clone()),
-        (TITLE, "unpack the audit log".to_owned()),
+        (TITLE, tr!("unpack the audit log", "解开审计日志")),
     ];
     let import = Procedure::new("questdb.import", include_str!("import.sh"), args);
-    let reason = Reason::Needed("QuestDB continues it".to_owned());
+    let reason = Reason::Needed(tr!("QuestDB continues it", "QuestDB 会继续使用它"));
     job.call(ResourceId::new("questdb", "data"), import, reason, Risk::None, limits::COPY);
     job.record(CLAIMED, &questdb.data_dir);
     Some(job.done())

@@ -6,6 +6,7 @@ use crate::facts::model::{Active, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::inventory::ports::{QUESTDB_HEALTH_PORT, QUESTDB_PORT, metrics_source};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -134,7 +135,7 @@ pub(super) fn prepare(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> JobId
     let mut job = builder.installation("questdb.prepare", STAGE, &questdb.host);
     let java = job.host().and_then(|host| host.questdb.as_ref()).and_then(|questdb| questdb.java);
     if questdb.flavour == QuestdbFlavour::NoJre && java.is_none_or(|java| java < JAVA_NEEDED) {
-        job.packages(&[JAVA_PACKAGE], "QuestDB needs Java");
+        job.packages(&[JAVA_PACKAGE], choose("QuestDB needs Java", "QuestDB 需要 Java"));
     }
     job.user(USER, &questdb.data_dir);
     job.directory(&questdb.data_dir, 0o750, OWNER);
@@ -171,7 +172,7 @@ fn start(
     if fresh {
         job.after([&recovery::job_on(&questdb.host)]);
         job.guard(
-            &format!("no database in {}/db", questdb.data_dir),
+            &tr!("no database in {}/db", "{}/db 中没有数据库", questdb.data_dir),
             Procedure::new(
                 "questdb.no-database",
                 include_str!("guard_no_database.sh"),
@@ -196,7 +197,8 @@ fn start(
     if let Some(probe) = probe
         && (changed || !answers)
     {
-        let reason = Reason::Needed("it must accept a login and answer a query".to_owned());
+        let reason =
+            Reason::Needed(tr!("it must accept a login and answer a query", "它必须接受登录并返回查询结果"));
         job.wait(
             ResourceId::new("questdb", "login"),
             probe,
@@ -211,7 +213,10 @@ fn start(
 
 /// Sets aside the files of a failed first start.
 fn discard_failed_start(job: &mut JobBuilder<'_, '_>, data_dir: &str) {
-    let reason = Reason::Needed("its first start failed and stored nothing".to_owned());
+    let reason = Reason::Needed(tr!(
+        "its first start failed and stored nothing",
+        "它的首次启动失败了，没有保存任何数据"
+    ));
     job.unit(UNIT, UnitChange::Stop, &[], reason.clone(), Risk::None, limits::START);
     let aside = Action::SetAside { path: data_dir.to_owned() };
     job.step(ResourceId::new("directory", data_dir), aside, reason, Risk::None, limits::START);
@@ -227,7 +232,7 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
         Some(unit) if matches!(unit.active, Active::Active | Active::Reloading) => match &unit.running {
             Observed::Known(Some(running)) if *running == wanted => return false,
             _ => {
-                let reason = Reason::Needed("so that it uses its new settings".to_owned());
+                let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
                 (UnitChange::Restart, reason, Risk::Restart)
             }
         },
@@ -237,12 +242,12 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
             } else {
                 format!(" ({})", unit.sub)
             };
-            (UnitChange::Start, Reason::Needed(format!("it does not run{how}")), Risk::None)
+            (UnitChange::Start, Reason::Needed(tr!("it does not run{how}", "没有运行{how}")), Risk::None)
         }
         None => (UnitChange::Start, Reason::Missing, Risk::None),
     };
     let (reason, risk) = if starts_empty {
-        (Reason::Needed("it starts with an empty audit log".to_owned()), Risk::Replace)
+        (Reason::Needed(tr!("it starts with an empty audit log", "它从空的审计日志开始")), Risk::Replace)
     } else {
         (reason, risk)
     };

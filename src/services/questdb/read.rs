@@ -7,7 +7,7 @@ use crate::facts::service::ManualQuestdb;
 /// Reads the output of `probe.sh`. A missing line means that the probe timed out before it.
 pub fn read(output: &str, facts: &mut HostFacts) {
     let questdb = facts.questdb.get_or_insert_default();
-    questdb.login = Observed::Unknown(NO_ANSWER.to_owned());
+    questdb.login = Observed::Unknown(NO_ANSWER.to_string());
     for line in output.lines() {
         match line.trim().split_once(' ') {
             Some(("data", "none")) => questdb.has_data = false,

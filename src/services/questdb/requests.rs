@@ -5,6 +5,7 @@ use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::model::QuestdbFlavour;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::language::choose;
 use crate::limits;
 use crate::resource::{Arch, HostName};
 use crate::secret::SecretId;
@@ -53,8 +54,14 @@ pub fn ready(inventory: &Inventory) -> Option<Procedure> {
     probe.args.insert(TITLE, "QuestDB works".to_owned());
     let cause = Cause::new(
         "questdb.no-answer",
-        "QuestDB does not answer, and its host shows no known cause.",
-        "read its log, restart it, then run `kuboard-ha up`:\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+        choose(
+            "QuestDB does not answer, and its host shows no known cause.",
+            "QuestDB 没有响应，主机上也没有发现已知的原因。",
+        ),
+        choose(
+            "read its log, restart it, then run `kuboard-ha up`:\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+            "查看它的日志，重启它，再执行 `kuboard-ha up`：\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+        ),
     );
     Some(cause.explains(probe))
 }

@@ -7,6 +7,7 @@ use crate::facts::later::AuditRecords;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder, Rest};
 use crate::plan::diff::FileWanted;
@@ -84,7 +85,7 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, "QuestDB");
     let mut job = builder.job(NAME, STAGE, &questdb.host);
     if let Some(ready) = ready(inventory).filter(|_| database.login != Observed::Known(true)) {
-        let reason = Reason::Needed("only QuestDB can delete records".to_owned());
+        let reason = Reason::Needed(tr!("only QuestDB can delete records", "只有 QuestDB 能删除记录"));
         job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, limits::INSTALL);
         job.wait(ResourceId::new("questdb", "login"), ready, reason, limits::INSTALL);
     }
@@ -114,22 +115,28 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, started: &JobId) {
         Ok(files) => timers::install(&mut job, files, UNITS),
         Err(error) => job.defect("questdb.template", &error),
     }
-    timers::start(&mut job, RETENTION_TIMER.name, "to delete old audit records every day");
+    timers::start(
+        &mut job,
+        RETENTION_TIMER.name,
+        choose("to delete old audit records every day", "以便每天删除旧的审计记录"),
+    );
     job.done();
 }
 
 fn shorten(job: &mut JobBuilder<'_, '_>, days: usize) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "delete") else { return };
-    procedure.args.insert(TITLE, format!("delete audit records after {days} days"));
+    procedure.args.insert(TITLE, tr!("delete audit records after {days} days", "删除 {days} 天前的审计记录"));
     let now = match job.host().and_then(|observed| observed.capabilities.questdb.audit_records.as_ref()) {
         Some(AuditRecords::Expired { before, count: Some(count) }) => {
-            format!("now the {count} before {before} UTC")
+            tr!("now the {count} before {before} UTC", "现在删除 {before} UTC 之前的 {count} 条")
         }
-        Some(AuditRecords::Expired { before, count: None }) => format!("now all before {before} UTC"),
-        _ => "now all older ones, which could not be counted".to_owned(),
+        Some(AuditRecords::Expired { before, count: None }) => {
+            tr!("now all before {before} UTC", "现在删除 {before} UTC 之前的全部记录")
+        }
+        _ => tr!("now all older ones, which could not be counted", "现在删除全部更早的记录（无法统计条数）"),
     };
-    let reason = Reason::Needed(format!("{now}, then more every day"));
+    let reason = Reason::Needed(tr!("{now}, then more every day", "{now}，之后每天继续删除"));
     job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::Replace, limits::INSTALL);
 }
 
@@ -138,13 +145,25 @@ fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
     let Some(observed) = job.host() else { return };
     let unit = observed.units.get(RETENTION.name).and_then(Option::as_ref);
     if let Some(AuditRecords::Lacks(what)) = &observed.capabilities.questdb.audit_records {
-        let message =
-            format!("QuestDB cannot delete old audit records, because the table {TABLE} lacks {what}.");
-        let hint = "remove questdb.retention. To start an empty audit log, see `kuboard-ha explain questdb.retention`";
+        let message = tr!(
+            "QuestDB cannot delete old audit records, because the table {TABLE} lacks {what}.",
+            "QuestDB 无法删除旧的审计记录，因为表 {TABLE} 缺少{what}。"
+        );
+        let hint = choose(
+            "remove questdb.retention. To start an empty audit log, see `kuboard-ha explain questdb.retention`",
+            "请删除 questdb.retention。要从空的审计日志开始，见 `kuboard-ha explain questdb.retention`",
+        );
         job.find(severity, NAME, message, hint.to_owned());
     } else if unit.is_some_and(|unit| unit.sub == "auto-restart") {
-        let message = "The last deletion of old audit records failed. It is repeated every 5 min.".to_owned();
-        let hint = format!("read its log on the host:\n  journalctl -u {} -n 20 --no-pager", RETENTION.name);
+        let message = tr!(
+            "The last deletion of old audit records failed. It is repeated every 5 min.",
+            "上次删除旧审计记录失败。每 5 分钟会重试一次。"
+        );
+        let hint = tr!(
+            "read its log on the host:\n  journalctl -u {} -n 20 --no-pager",
+            "在主机上查看它的日志：\n  journalctl -u {} -n 20 --no-pager",
+            RETENTION.name
+        );
         job.find(Severity::Warning, NAME, message, hint);
     }
 }
@@ -164,8 +183,12 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>) {
                 files: &files,
                 entry: Some(ENTRY),
             };
-            let procedure = role.procedure("stop deleting old audit records".to_owned(), &[]);
-            let reason = Reason::Needed("the inventory has no retention for this host".to_owned());
+            let procedure =
+                role.procedure(tr!("stop deleting old audit records", "不再删除旧的审计记录"), &[]);
+            let reason = Reason::Needed(tr!(
+                "the inventory has no retention for this host",
+                "清单没有为这台主机设置保留期"
+            ));
             builder.stage(STAGE, "QuestDB");
             let mut job = builder.job("questdb.no-retention", STAGE, host);
             job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::None, limits::INSTALL);

@@ -12,6 +12,7 @@ use crate::facts::model::{Facts, FileFact, FileState, HostFacts, Observed};
 use crate::facts::probe::paths;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -84,7 +85,7 @@ pub(crate) fn job_on(host: &HostName) -> JobId {
 /// Adds a job for each host. Call it after all services are planned and retired.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
-    builder.stage(STAGE, "Automatic restarts");
+    builder.stage(STAGE, choose("Automatic restarts", "自动重启"));
     for host in inventory.hosts.keys() {
         let mut job = builder.job(RECOVERY_JOB, STAGE, host);
         if let Err(error) = configure(&mut job) {
@@ -120,7 +121,7 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
         write(job, &path, content);
     }
     for path in left {
-        let reason = Reason::Differs("the host no longer runs this service".to_owned());
+        let reason = Reason::Differs(tr!("the host no longer runs this service", "这台主机不再运行这项服务"));
         job.step(ResourceId::new("file", &path), Action::Remove { path }, reason, Risk::None, limits::QUICK);
     }
     if !job.is_empty() || is_unread || is_disabled {
@@ -145,7 +146,7 @@ pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
 pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) {
     if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
         let adopt = Action::Adopt { path: path.to_owned() };
-        let reason = Reason::Needed("the manifest does not list it".to_owned());
+        let reason = Reason::Needed(tr!("the manifest does not list it", "manifest 中没有它"));
         job.step(ResourceId::new("file", path), adopt, reason, Risk::None, limits::QUICK);
     }
     job.file(FileWanted::new(path, 0o644, content));
@@ -169,10 +170,13 @@ fn apply(job: &mut JobBuilder<'_, '_>, unit: &str, first_for: &[&str]) {
     let args = [
         ("unit", unit.to_owned()),
         ("first_for", first_for.join(" ")),
-        (TITLE, "apply the settings for automatic restarts".to_owned()),
+        (TITLE, tr!("apply the settings for automatic restarts", "应用自动重启的设置")),
     ];
     let text = include_str!("apply.sh");
-    let reason = Reason::Needed("so that services start again after a crash or a late disk".to_owned());
+    let reason = Reason::Needed(tr!(
+        "so that services start again after a crash or a late disk",
+        "使服务在崩溃或磁盘迟到之后重新启动"
+    ));
     job.call(
         ResourceId::new("unit", UNIT),
         Procedure::new(APPLY, text, args),

@@ -7,6 +7,7 @@ use crate::facts::manifest::SELINUX_BOOLEAN;
 use crate::facts::model::{Facts, HostFacts};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::Goal;
@@ -73,11 +74,11 @@ pub(crate) fn runs_haproxy(inventory: &Inventory, host: &HostName) -> bool {
 pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let is_source = *builder.goal == Goal::MoveOut;
-    builder.stage(STAGE, "Operating system");
+    builder.stage(STAGE, choose("Operating system", "操作系统"));
     for host in inventory.hosts.keys().filter(|host| is_source || !Service::on(inventory, host).is_empty()) {
         let mut job = builder.installation("system.prepare", STAGE, host);
         if job.host().is_some_and(|observed| observed.system.package_manager.is_some()) {
-            job.packages(&INSTALLED_TOOLS, "to unpack archives");
+            job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));
         }
         if !is_source {
             allow_haproxy(&mut job);
@@ -105,10 +106,11 @@ fn allow_haproxy(job: &mut JobBuilder<'_, '_>) {
     }
     let args = [
         ("boolean", HAPROXY_BOOLEAN.to_owned()),
-        (TITLE, format!("set the SELinux boolean {HAPROXY_BOOLEAN}")),
+        (TITLE, tr!("set the SELinux boolean {HAPROXY_BOOLEAN}", "设置 SELinux 布尔值 {HAPROXY_BOOLEAN}")),
     ];
     let procedure = Procedure::new(SET_BOOLEAN, r#"setsebool -P "$boolean" 1"#, args);
-    let reason = Reason::Needed("HAProxy may not use its ports without it".to_owned());
+    let reason =
+        Reason::Needed(tr!("HAProxy may not use its ports without it", "否则 HAProxy 不能使用它的端口"));
     job.call(ResourceId::new("selinux", HAPROXY_BOOLEAN), procedure, reason, Risk::None, limits::READY);
 }
 

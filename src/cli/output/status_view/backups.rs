@@ -1,6 +1,6 @@
 //! The backups, their off-site copies and those of the audit log.
 
-use crate::cli::language::{tr, translated};
+use crate::cli::language::tr;
 use crate::cli::output::status_view::{View, explained};
 use crate::cli::output::text::{Tone, names};
 use crate::services::backup::age;
@@ -29,16 +29,16 @@ impl View<'_> {
                 tr!(
                     "the newest is {} old; on {}{}",
                     "最新的是 {}前的；位于 {}{}",
-                    translated(&age(seconds)),
+                    age(seconds),
                     names(&backups.hosts),
                     failure.unwrap_or_default()
                 )
             }
-            (None, None) if !is_complete && backups.failure.is_none() => translated(NONE_REACHED),
+            (None, None) if !is_complete && backups.failure.is_none() => NONE_REACHED.to_string(),
             (None, None) => match (&backups.failure, backups.first_due) {
                 (Some(why), _) => tr!("none yet: {}", "还没有：{}", explained(why)),
                 (None, Some(seconds)) => {
-                    tr!("none yet; {}", "还没有；{}", translated(&first_due_text(seconds)))
+                    tr!("none yet; {}", "还没有；{}", first_due_text(seconds))
                 }
                 (None, None) => tr!("none yet", "还没有"),
             },

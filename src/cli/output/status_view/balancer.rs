@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use crate::cli::language::{counted, tr};
 use crate::cli::output::status_view::{View, explained};
 use crate::cli::output::text::{Tone, names};
+use crate::language::choose;
 use crate::status::PortStatus;
 
 impl View<'_> {
@@ -74,7 +75,7 @@ impl View<'_> {
             let failing = port.machines.iter().filter(|machine| machine.healthy == Some(false));
             let failing: Vec<String> = failing
                 .map(|machine| {
-                    let why = machine.why.as_deref().unwrap_or("unknown reason");
+                    let why = machine.why.as_deref().unwrap_or(choose("unknown reason", "原因未知"));
                     format!("{}: {}", machine.machine, explained(why))
                 })
                 .collect();

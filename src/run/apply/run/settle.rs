@@ -4,6 +4,7 @@ use super::{Diagnosis, Finished, Run, Work};
 use crate::event::Event;
 use crate::host::HostError;
 use crate::host::session::JobEnd;
+use crate::language::tr;
 use crate::plan::model::Action;
 use crate::run::apply::batch::Batch;
 use crate::run::apply::wait::{self, NOT_YET};
@@ -114,8 +115,10 @@ impl<'a> Run<'a> {
         let observed = wait::last_line(output);
         if diagnosis.is_stuck {
             let seconds = self.scheduler.wait(index).0.started.elapsed().as_secs();
-            let error =
-                format!("gave up after {seconds} s, because waiting longer does not help: {observed}");
+            let error = tr!(
+                "gave up after {seconds} s, because waiting longer does not help: {observed}",
+                "{seconds} 秒后放弃，因为继续等待没有用：{observed}"
+            );
             self.stuck_hosts.insert(job.host.clone());
             return self.failed(index, step, error, output, diagnosis.explanation, FailureKind::GaveUp);
         }
@@ -134,8 +137,8 @@ impl<'a> Run<'a> {
             let waited = self.scheduler.wait(index).0.started.elapsed();
             let seconds = pace.stretch(job.steps[step].limit).min(waited).as_secs();
             let error = match observed {
-                "" => format!("timed out after {seconds} s"),
-                observed => format!("timed out after {seconds} s: {observed}"),
+                "" => tr!("timed out after {seconds} s", "{seconds} 秒后超时"),
+                observed => tr!("timed out after {seconds} s: {observed}", "{seconds} 秒后超时：{observed}"),
             };
             self.failed(index, step, error, output, diagnosis.explanation, FailureKind::TimedOut);
         }
@@ -176,7 +179,7 @@ impl<'a> Run<'a> {
         let limit = self.context.fleet.paces.slowest().stretch(job.steps[step].limit);
         let (error, kind) = events::failure_reason(rc, output, limit);
         if matches!(&job.steps[step].action, Action::Call(call) if call.is_optional()) {
-            let error = format!("{error}; the run continues without this step");
+            let error = tr!("{error}; the run continues without this step", "{error}；跳过这个步骤继续运行");
             events::step_failed(job, step, error, output, explanation, kind, self.context.sink);
             self.scheduler.advance(index, job.steps.len());
             return;

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{CommandEnd, CommandHosts, CommandResult, Execution, PAUSE};
 use crate::event::Event;
+use crate::language::tr;
 use crate::resource::{HostName, ResourceId};
 use crate::run::Operator;
 use crate::services::exec::CommandState;
@@ -17,8 +18,8 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         loop {
             let answer = self.state(host).await;
             let observed = match &answer {
-                Ok(state) if state.is_running => "the command still runs".to_owned(),
-                Ok(state) if state.is_shutting_down && state.has_started => "it shuts down".to_owned(),
+                Ok(state) if state.is_running => tr!("the command still runs", "命令仍在运行"),
+                Ok(state) if state.is_shutting_down && state.has_started => tr!("it shuts down", "正在关机"),
                 Ok(state) => {
                     if !paused.is_zero() {
                         let (host, changed, elapsed) = (host.clone(), state.has_rebooted, started.elapsed());
@@ -66,7 +67,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
 
     async fn state(&mut self, host: &HostName) -> Result<CommandState, String> {
         let mut states = self.hosts.states(self.request, std::slice::from_ref(host)).await;
-        states.remove(host).unwrap_or_else(|| Err("it was not asked".to_owned()))
+        states.remove(host).unwrap_or_else(|| Err(tr!("it was not asked", "没有询问它")))
     }
 
     fn announce_wait(&self, job: &str, host: &HostName) {
@@ -80,7 +81,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
             step: 0,
             host: host.clone(),
             resource: ResourceId::new("exec", "reboot"),
-            title: "wait until the host is back".to_owned(),
+            title: tr!("wait until the host is back", "等待主机恢复"),
         });
     }
 }

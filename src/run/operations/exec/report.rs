@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::language::tr;
 use crate::resource::HostName;
 use crate::run::{Outcome, RunError};
 use crate::services::exec::CommandState;
@@ -46,8 +47,8 @@ impl CommandResult {
             _ if !state.has_started => CommandEnd::NotRun,
             _ if was_killed && (state.has_rebooted || state.is_shutting_down) => CommandEnd::Rebooted,
             Some(status) => CommandEnd::Exited(status),
-            None if state.is_running => CommandEnd::Unknown("it still runs".to_owned()),
-            None => CommandEnd::Unknown("its shell was killed".to_owned()),
+            None if state.is_running => CommandEnd::Unknown(tr!("it still runs", "它仍在运行")),
+            None => CommandEnd::Unknown(tr!("its shell was killed", "它的 shell 被终止了")),
         };
         Self { end, state, is_unverified: false }
     }

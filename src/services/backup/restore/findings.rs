@@ -1,7 +1,5 @@
 //! What users must know about a restore, and why one is refused.
 
-use std::fmt::Write as _;
-
 use super::decision::NewData;
 use super::secrets;
 use crate::codes::BACKUP_RESTORE;
@@ -9,6 +7,7 @@ use crate::facts::backup::{Backup, age};
 use crate::facts::lineage::{DataHistory, NEWEST};
 use crate::facts::operations::OperationRecord;
 use crate::inventory::Inventory;
+use crate::language::{Text, choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::BackupArchive;
 use crate::plan::model::{Finding, Severity};
@@ -18,8 +17,12 @@ use crate::secret::SecretId;
 use crate::services::backup::all;
 use crate::services::backup::members;
 
-const LIST: &str = "list all backups:\n  kuboard-ha backup --list";
-const ABANDON: &str = "to abandon the restore and keep the present data:\n  kuboard-ha up --abandon-restore";
+const LIST: Text =
+    Text("list all backups:\n  kuboard-ha backup --list", "列出全部备份：\n  kuboard-ha backup --list");
+const ABANDON: Text = Text(
+    "to abandon the restore and keep the present data:\n  kuboard-ha up --abandon-restore",
+    "放弃恢复并保留现在的数据：\n  kuboard-ha up --abandon-restore",
+);
 
 /// Adds the warnings that the user confirms.
 pub(super) fn announce(
@@ -30,45 +33,57 @@ pub(super) fn announce(
 ) {
     let inventory = builder.inventory;
     let mut message = match data.backup() {
-        Some(backup) => format!(
+        Some(backup) => tr!(
             "The data in etcd is replaced with the backup {}, taken {} ago ({}).",
+            "etcd 中的数据将被备份 {} 替换，它是 {}前的（{}）。",
             backup.name,
             age(backup.age),
             backup.content()
         ),
-        None => format!(
+        None => tr!(
             "The data of {} is saved as a backup. Then this backup replaces the data of all etcd members.",
+            "先把 {} 的数据保存为备份，再用这个备份替换所有 etcd 成员的数据。",
             record.subject
         ),
     };
     if inventory.kuboard.is_present() {
-        message.push_str(" Logins fail during the restore.");
+        message.push_str(choose(" Logins fail during the restore.", "恢复期间无法登录。"));
     }
     if let Some(backup) = data.backup()
         && let Some((_, other)) = all(builder.observed)
             .iter()
             .find(|(_, other)| other.users > backup.users || other.clusters > backup.clusters)
     {
-        let _ = write!(message, " Another backup has more: {} ({}).", other.name, other.content());
+        message.push_str(&tr!(
+            " Another backup has more: {} ({}).",
+            "另一个备份的内容更多：{}（{}）。",
+            other.name,
+            other.content()
+        ));
     }
     let mut hints = Vec::new();
     let is_empty = history.present().is_some_and(|present| present.lineage == 0);
     if let Some(undo) = record.undo.as_ref().filter(|_| !is_empty) {
-        hints.push(format!(
-            "the replaced data is saved first, if it is readable. To undo the restore:\n  kuboard-ha up --restore {undo}"
+        hints.push(tr!("the replaced data is saved first, if it is readable. To undo the restore:\n  kuboard-ha up --restore {undo}", "被替换的数据如果可读，会先保存。撤销这次恢复：\n  kuboard-ha up --restore {undo}"
         ));
     }
     if history.journal.unfinished().is_some() {
-        message.insert_str(0, "A restore is unfinished. ");
-        hints.push(ABANDON.to_owned());
+        message.insert_str(0, choose("A restore is unfinished. ", "有一次恢复尚未完成。"));
+        hints.push(ABANDON.to_string());
     }
     let hint = (!hints.is_empty()).then(|| hints.join("\n"));
     builder.find(Finding { hint, ..Finding::cluster(Severity::Warning, BACKUP_RESTORE, message) });
     if inventory.etcd.is_present() && (!inventory.kuboard.is_present() || !inventory.etcd.clients.is_empty())
     {
-        let message = "The revision of etcd goes back to that of the backup, so watches of other clients can miss changes.";
+        let message = choose(
+            "The revision of etcd goes back to that of the backup, so watches of other clients can miss changes.",
+            "etcd 的 revision 会退回到备份时的值，其他客户端的 watch 可能漏掉变更。",
+        );
         let finding = Finding::cluster(Severity::Warning, "backup.other-clients", message);
-        builder.find(finding.hint("stop these clients before the restore, and start them again after it"));
+        builder.find(finding.hint(choose(
+            "stop these clients before the restore, and start them again after it",
+            "恢复前停止这些客户端，恢复后再启动",
+        )));
     }
     if let NewData::InFile(archive) = data {
         changed_secrets(builder, record, archive);
@@ -81,67 +96,90 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
     let (taken, kept): (Vec<&str>, Vec<&str>) =
         differing.map(|(id, _)| id.as_str()).partition(|id| record.secrets.contains(*id));
     if !taken.is_empty() {
-        let message = format!(
+        let message = tr!(
             "The backup comes from another installation. Its secrets replace those on the hosts: {}.",
+            "这个备份来自另一套安装。它的密钥会替换主机上的这些密钥：{}。",
             taken.join(", ")
         );
-        let hint =
-            "if they have leaked, rotate them after the restore:\n  kuboard-ha up --rotate-secrets=agent-key";
+        let hint = choose(
+            "if they have leaked, rotate them after the restore:\n  kuboard-ha up --rotate-secrets=agent-key",
+            "如果它们已泄露，请在恢复后轮换：\n  kuboard-ha up --rotate-secrets=agent-key",
+        );
         builder.find(Finding::cluster(Severity::Warning, "backup.secrets", message).hint(hint));
     }
     if kept.contains(&SecretId::AGENT_KEY) {
-        let message = "The backup has another agent key than the hosts. The hosts keep theirs, so agents with the key of the backup \
-                       cannot connect.";
-        let hint = "for each cluster with such an agent, apply the agent's YAML from Kuboard's page of the cluster again";
+        let message = choose(
+            "The backup has another agent key than the hosts. The hosts keep theirs, so agents with the key of the backup \
+                       cannot connect.",
+            "备份中的 agent 密钥与主机上的不同。主机会保留自己的密钥，所以使用备份中密钥的 agent 无法连接。",
+        );
+        let hint = choose(
+            "for each cluster with such an agent, apply the agent's YAML from Kuboard's page of the cluster again",
+            "对每个有这种 agent 的集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
+        );
         builder.find(Finding::cluster(Severity::Warning, "backup.secrets", message).hint(hint));
     }
 }
 
 pub(super) fn restored_before(subject: &str) -> Finding {
-    let message = format!(
+    let message = tr!(
         "Nothing is restored: {subject} was restored before, and etcd has not lost its data since. A second restore would remove all \
-         later changes."
+         later changes.",
+        "没有执行恢复：{subject} 已经恢复过，此后 etcd 没有丢失数据。再次恢复会删除之后的全部变更。"
     );
-    Finding::cluster(Severity::Warning, "backup.restored-before", message)
-        .hint("if you want that, run the same command with `--again`")
+    Finding::cluster(Severity::Warning, "backup.restored-before", message).hint(choose(
+        "if you want that, run the same command with `--again`",
+        "如果确实需要，加上 `--again` 再次执行同一条命令",
+    ))
 }
 
 pub(super) fn restored_before_with_more_users(subject: &str) -> Finding {
-    let message = format!(
+    let message = tr!(
         "{subject} was restored before, and etcd has fewer users now. A second restore would bring them back, but also remove all later \
-         changes."
+         changes.",
+        "{subject} 已经恢复过，而 etcd 现在的用户更少。再次恢复能找回这些用户，但也会删除之后的全部变更。"
     );
     Finding { severity: Severity::Blocked, message, ..restored_before(subject) }
 }
 
 pub(super) fn abandoned(record: &OperationRecord) -> Finding {
-    let message = format!(
+    let message = tr!(
         "The unfinished restore of {} is abandoned. etcd keeps the data that it has now.",
+        "将放弃对 {} 未完成的恢复。etcd 保留现在的数据。",
         record.subject
     );
-    let mut hint = format!(
+    let mut hint = tr!(
         "to restore it after all:\n  kuboard-ha up --restore {}",
+        "如果仍要恢复它：\n  kuboard-ha up --restore {}",
         record.backup.as_ref().unwrap_or(&record.subject)
     );
     if let Some(undo) = &record.undo {
-        let _ = write!(hint, "\nto return to the data before it:\n  kuboard-ha up --restore {undo}");
+        hint.push_str(&tr!(
+            "\nto return to the data before it:\n  kuboard-ha up --restore {undo}",
+            "\n回到恢复之前的数据：\n  kuboard-ha up --restore {undo}"
+        ));
     }
     Finding::cluster(Severity::Warning, "backup.restore-abandoned", message).hint(hint)
 }
 
 pub(super) fn too_late(record: &OperationRecord, undo: Option<&Backup>) -> Finding {
-    let message = format!(
+    let message = tr!(
         "The restore of {} cannot be abandoned: etcd can no longer run with the data that it had before.",
+        "不能放弃对 {} 的恢复：etcd 已无法用之前的数据运行。",
         record.subject
     );
     let back = match undo {
         Some(backup) => {
-            format!("or return to the data before it:\n  kuboard-ha up --restore {}", backup.name)
+            tr!(
+                "or return to the data before it:\n  kuboard-ha up --restore {}",
+                "或者回到恢复之前的数据：\n  kuboard-ha up --restore {}",
+                backup.name
+            )
         }
-        None => format!("or restore another backup. To {LIST}"),
+        None => tr!("or restore another backup. To {LIST}", "或者恢复另一个备份。{LIST}"),
     };
     Finding::cluster(Severity::Blocked, "backup.restore-unfinished", message)
-        .hint(format!("finish it:\n  kuboard-ha up\n{back}"))
+        .hint(tr!("finish it:\n  kuboard-ha up\n{back}", "完成它：\n  kuboard-ha up\n{back}"))
 }
 
 /// Adds the way out to the refusal of an unfinished restore.
@@ -150,56 +188,91 @@ pub(super) fn cannot_continue(
     record: &OperationRecord,
     mut finding: Finding,
 ) -> Finding {
-    finding.message.insert_str(0, "An unfinished restore cannot continue. ");
+    finding
+        .message
+        .insert_str(0, choose("An unfinished restore cannot continue. ", "未完成的恢复无法继续。"));
     let key = if inventory.external_etcd.is_some() { "kuboard.hosts" } else { "etcd.hosts" };
     let former = record.host.as_ref().filter(|host| !members(inventory).contains(host));
     let put_back = former
-        .map(|host| format!("{host} has that backup, so {}\nor ", WayOut::PutBack(key)))
+        .map(|host| {
+            tr!(
+                "{host} has that backup, so {}\nor ",
+                "该备份在 {host} 上，所以{}\n或者",
+                WayOut::PutBack(key)
+            )
+        })
         .unwrap_or_default();
-    finding.hint(format!("{put_back}a restore of another backup ends it. To {LIST}\n{ABANDON}"))
+    finding.hint(tr!(
+        "{put_back}a restore of another backup ends it. To {LIST}\n{ABANDON}",
+        "{put_back}恢复另一个备份即可结束它。{LIST}\n{ABANDON}"
+    ))
 }
 
 pub(super) fn missed(host: &HostName) -> Finding {
-    let message = format!(
+    let message = tr!(
         "{host} did not take part in a restore, so its member still has the replaced data. `up` sets that data aside and adds the member \
-         to the restored cluster."
+         to the restored cluster.",
+        "{host} 没有参与恢复，它的成员仍持有被替换的数据。`up` 会把这些数据移开，再把该成员加入恢复后的集群。"
     );
     Finding::on(host, Severity::Warning, "etcd.missed-restore", message)
 }
 
 pub(super) fn not_found(source: &str) -> Finding {
     let message = if source == NEWEST {
-        "No reachable host has a backup of the present data that contains users.".to_owned()
+        tr!(
+            "No reachable host has a backup of the present data that contains users.",
+            "能连接的主机上都没有当前数据的、含有用户的备份。"
+        )
     } else {
-        format!("No reachable host has the backup {source}.")
+        tr!("No reachable host has the backup {source}.", "能连接的主机上都没有备份 {source}。")
     };
     Finding::cluster(Severity::Blocked, "backup.not-found", message).hint(LIST)
 }
 
 pub(super) fn empty_member(host: &HostName) -> Finding {
-    let message = format!("{host} is not reachable, or its etcd member has no data to restore.");
+    let message = tr!(
+        "{host} is not reachable, or its etcd member has no data to restore.",
+        "{host} 无法连接，或者它的 etcd 成员没有可恢复的数据。"
+    );
     Finding::cluster(Severity::Blocked, "backup.not-found", message).hint(LIST)
 }
 
 pub(super) fn outdated_member(host: &HostName) -> Finding {
-    unusable(format!("The member on {host} has data that an earlier restore replaced."))
+    unusable(tr!(
+        "The member on {host} has data that an earlier restore replaced.",
+        "{host} 上成员的数据已被之前的一次恢复替换。"
+    ))
 }
 
 pub(super) fn other_format(inventory: &Inventory, name: &str) -> Finding {
     unusable(if inventory.external_etcd.is_some() {
-        format!("{name} contains the data of a whole etcd, but the inventory has `etcd.external`.")
+        tr!(
+            "{name} contains the data of a whole etcd, but the inventory has `etcd.external`.",
+            "{name} 中是整个 etcd 的数据，但清单中有 `etcd.external`。"
+        )
     } else {
-        format!("{name} contains only Kuboard's objects from an external etcd.")
+        tr!(
+            "{name} contains only Kuboard's objects from an external etcd.",
+            "{name} 中只有外部 etcd 里 Kuboard 的对象。"
+        )
     })
 }
 
 pub(super) fn without_users(subject: &str) -> Finding {
-    unusable(format!("{subject} contains no user of Kuboard, so nobody could log in after the restore."))
+    unusable(tr!(
+        "{subject} contains no user of Kuboard, so nobody could log in after the restore.",
+        "{subject} 中没有 Kuboard 的用户，恢复后将无人能登录。"
+    ))
 }
 
 pub(super) fn on_former_member(host: &HostName, name: &str) -> Finding {
-    unusable(format!("{name} is on {host}, which no longer takes backups of etcd.")).hint(format!(
-        "copy it to this machine, then restore the file:\n  kuboard-ha backup --to . --name {name}"
+    unusable(tr!(
+        "{name} is on {host}, which no longer takes backups of etcd.",
+        "{name} 在 {host} 上，而这台主机已不再备份 etcd。"
+    ))
+    .hint(tr!(
+        "copy it to this machine, then restore the file:\n  kuboard-ha backup --to . --name {name}",
+        "把它复制到本机，再恢复该文件：\n  kuboard-ha backup --to . --name {name}"
     ))
 }
 

@@ -8,6 +8,7 @@ use crate::facts::backup::{Backup, BackupReason};
 use crate::facts::lineage::DataHistory;
 use crate::facts::manifest::RESTORE_SOURCE;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::BackupArchive;
@@ -171,7 +172,7 @@ fn provide(
         NewData::OfMember(name) => {
             let reason = BackupReason::Manual;
             let saving = Saving { host: host.clone(), name: name.to_owned(), reason, is_optional: false };
-            save(&mut job, &saving, "to restore the data of this member");
+            save(&mut job, &saving, choose("to restore the data of this member", "以便恢复这个成员的数据"));
         }
     }
     let provided = job.done();
@@ -187,10 +188,10 @@ fn import(job: &mut JobBuilder<'_, '_>, archive: &BackupArchive, secrets: &BTree
         ("sha256", archive.artifact.sha256.to_string()),
         ("name", archive.backup.name.clone()),
         ("taken", secrets.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
-        (TITLE, "unpack the file".to_owned()),
+        (TITLE, tr!("unpack the file", "解开文件")),
     ];
     let import = Procedure::new("backup.import", include_str!("../import.sh"), args);
-    let reason = Reason::Needed("the backup is in a file".to_owned());
+    let reason = Reason::Needed(tr!("the backup is in a file", "备份在文件中"));
     job.call(ResourceId::new("etcd", "backup"), import, reason, Risk::None, limits::INSTALL);
 }
 
@@ -203,7 +204,7 @@ fn save_and_stop(
     if let Some(saving) = present {
         let mut job = builder.job("restore.save", STAGE, &saving.host);
         job.after(&last);
-        save(&mut job, saving, "so that the restore can be undone");
+        save(&mut job, saving, choose("so that the restore can be undone", "以便撤销这次恢复"));
         last = vec![job.done()];
     }
     let replicas = &builder.inventory.kuboard.hosts;
@@ -215,7 +216,11 @@ fn save_and_stop(
     if let Some(saving) = present.filter(|saving| !saving.is_optional) {
         let mut job = builder.job("restore.save-again", STAGE, &saving.host);
         job.after(&last);
-        save(&mut job, saving, "Kuboard may have written until it stopped");
+        save(
+            &mut job,
+            saving,
+            choose("Kuboard may have written until it stopped", "Kuboard 在停止前可能还有写入"),
+        );
         last = vec![job.done()];
     }
     last
@@ -224,7 +229,12 @@ fn save_and_stop(
 fn save(job: &mut JobBuilder<'_, '_>, saving: &Saving, why: &str) {
     write_script(job);
     let arguments = format!("take {} {}", saving.reason.as_str(), saving.name);
-    let mut procedure = script_call("backup.take", SCRIPT, &arguments, "save the present data as a backup");
+    let mut procedure = script_call(
+        "backup.take",
+        SCRIPT,
+        &arguments,
+        choose("save the present data as a backup", "把现在的数据保存为备份"),
+    );
     if saving.is_optional {
         procedure = procedure.optional();
     }
@@ -247,9 +257,15 @@ fn compare(job: &mut JobBuilder<'_, '_>, backup: &Backup) {
         ("users_prefix", users_prefix(inventory).to_owned()),
         ("users", users.to_string()),
         ("clusters", clusters.to_string()),
-        (TITLE, format!("find {users} users and {clusters} clusters in etcd")),
+        (
+            TITLE,
+            tr!(
+                "find {users} users and {clusters} clusters in etcd",
+                "确认 etcd 中有 {users} 个用户和 {clusters} 个集群"
+            ),
+        ),
     ];
     let compare = Procedure::new("backup.compare", include_str!("../compare.sh"), args);
-    let reason = Reason::Needed("the backup has them".to_owned());
+    let reason = Reason::Needed(tr!("the backup has them", "备份中有这些内容"));
     job.call(ResourceId::new("etcd", "data"), compare, reason, Risk::None, limits::QUICK);
 }

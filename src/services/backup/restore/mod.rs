@@ -13,6 +13,7 @@ use crate::facts::backup::Backup;
 use crate::facts::lineage::NEWEST;
 use crate::facts::operations::{Journal, OperationState};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Finding;
@@ -41,7 +42,7 @@ pub fn restore(builder: &mut PlanBuilder<'_>) {
         return builder.end_part(Rest::CheckedLater);
     }
 
-    builder.stage(STAGE, "Restore");
+    builder.stage(STAGE, choose("Restore", "恢复"));
     match decide(builder, &history, request.as_ref()) {
         RestoreDecision::Nothing => {}
         RestoreDecision::Repeated(subject) => builder.find(findings::restored_before(&subject)),

@@ -11,6 +11,7 @@ use crate::facts::Facts;
 use crate::facts::certificate::{CertificateFacts, LIFETIME};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::{EtcdTls, Inventory};
+use crate::language::{Text, choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
@@ -30,7 +31,7 @@ pub(super) const TRUSTED: &str = "/etc/etcd-tls/ca.crt";
 /// The code of the warning before a certificate expires.
 const EXPIRES: &str = "etcd.certificate-expires";
 const WARNING_DAYS: u64 = 90;
-const LAST_THIRD: &str = "it is in the last third of its validity";
+const LAST_THIRD: Text = Text("it is in the last third of its validity", "它已进入有效期的最后三分之一");
 const CERTIFICATE_JOB: &str = "etcd.certificate";
 
 fn authority() -> SecretId {
@@ -115,7 +116,7 @@ pub(crate) fn distribute_authority(
         let reason = match print(builder, host) {
             None => Reason::Missing,
             present if present == print(builder, &source) => continue,
-            Some(_) => Reason::Differs("the members use another one".to_owned()),
+            Some(_) => Reason::Differs(tr!("the members use another one", "成员使用的是另一个")),
         };
         let mut job = builder.job(AUTHORITY_JOB, "etcd", host);
         job.after([&JobId::new(AUTHORITY_JOB, &source)]);
@@ -154,11 +155,15 @@ fn first_holder(builder: &mut PlanBuilder<'_>, hosts: &[HostName], after: &[JobI
 
 fn missing_authority(inventory: &Inventory) -> Finding {
     let state = manual::state(inventory);
-    let message = "The members use TLS, but no reachable etcd host has the key of their CA. They would refuse the \
-                   certificates of a new one.";
-    let hint = format!(
+    let message = choose(
+        "The members use TLS, but no reachable etcd host has the key of their CA. They would refuse the \
+                   certificates of a new one.",
+        "成员使用 TLS，但能连接的 etcd 主机上都没有 CA 的私钥。它们会拒绝新 CA 签发的证书。",
+    );
+    let hint = tr!(
         "copy it from a backup, on one etcd host:\n  cp -p {state}/backups/NAME/secrets/etcd-ca {state}/secrets/\nWithout a \
-         backup, run up with `etcd.tls: none`, then turn TLS on again"
+         backup, run up with `etcd.tls: none`, then turn TLS on again",
+        "在一台 etcd 主机上从备份中复制它：\n  cp -p {state}/backups/NAME/secrets/etcd-ca {state}/secrets/\n如果没有备份，先以 `etcd.tls: none` 执行 `up`，再重新开启 TLS"
     );
     Finding::cluster(Severity::Blocked, "etcd.ca-missing", message).hint(hint)
 }
@@ -189,7 +194,7 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
     }
     let mut job = builder.job(CERTIFICATE_JOB, "etcd", host);
     job.after([&JobId::new(AUTHORITY_JOB, &from)]);
-    job.packages(&["curl"], "it asks the members of etcd over TLS");
+    job.packages(&["curl"], choose("it asks the members of etcd over TLS", "用它通过 TLS 查询 etcd 成员"));
     if let Some(reason) = reason {
         store(&mut job, certificate(), SecretChange::Issue { from, host: host.clone(), address }, reason);
     }
@@ -200,7 +205,7 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
 
 /// Reports the clocks for which a new certificate would not be valid. A renewal can wait, so it is left out and does not block.
 fn may_issue(builder: &mut PlanBuilder<'_>, host: &HostName, reason: &Reason) -> bool {
-    let is_renewal = matches!(reason, Reason::Differs(why) if why == LAST_THIRD);
+    let is_renewal = matches!(reason, Reason::Differs(why) if why == LAST_THIRD.get());
     let severity = if is_renewal { Severity::Warning } else { Severity::Blocked };
 
     let mut are_clocks_right = true;
@@ -248,13 +253,13 @@ fn reason_to_issue(
 ) -> Option<Reason> {
     let Some(present) = of_host(facts, host) else { return Some(Reason::Missing) };
     let why = if facts.host(holder)?.secrets.get(&authority()) != Some(&present.authority) {
-        "another CA has signed it"
+        choose("another CA has signed it", "它是另一个 CA 签发的")
     } else if present.address != address {
-        "the address or the role of the host has changed"
+        choose("the address or the role of the host has changed", "主机的地址或角色有变化")
     } else if !present.is_valid() {
-        "it has expired, or is not valid yet"
+        choose("it has expired, or is not valid yet", "它已过期，或者尚未生效")
     } else if present.is_in_last_third() {
-        LAST_THIRD
+        LAST_THIRD.get()
     } else {
         return None;
     };
@@ -263,17 +268,24 @@ fn reason_to_issue(
 
 /// Whether a step replaces a certificate that still works.
 pub(crate) fn is_renewal(step: &Step) -> bool {
-    matches!(&step.reason, Reason::Differs(why) if why == LAST_THIRD)
+    matches!(&step.reason, Reason::Differs(why) if why == LAST_THIRD.get())
 }
 
 fn expiry(facts: &Facts, host: &HostName) -> Option<Finding> {
     let present = of_host(facts, host).filter(|present| present.days_left() < WARNING_DAYS)?;
     let message = if present.is_valid() {
-        format!("The certificate of this host for etcd expires in {} days.", present.days_left())
+        tr!(
+            "The certificate of this host for etcd expires in {} days.",
+            "这台主机用于 etcd 的证书将在 {} 天后过期。",
+            present.days_left()
+        )
     } else {
-        "The certificate of this host for etcd has expired, so new connections fail.".to_owned()
+        tr!(
+            "The certificate of this host for etcd has expired, so new connections fail.",
+            "这台主机用于 etcd 的证书已过期，新的连接会失败。"
+        )
     };
-    let hint = "`kuboard-ha up` renews it without a restart";
+    let hint = choose("`kuboard-ha up` renews it without a restart", "`kuboard-ha up` 会续期，不需要重启");
     Some(Finding::on(host, Severity::Warning, EXPIRES, message).hint(hint))
 }
 
@@ -299,11 +311,14 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
             continue;
         }
         let role = Role { name: "", stage: "etcd", units: &[], container: None, files: &files, entry: None };
-        let procedure = role.procedure("remove the keys and certificates for etcd".to_owned(), &secrets);
+        let procedure = role.procedure(
+            tr!("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书"),
+            &secrets,
+        );
         builder.stage("etcd", "etcd");
         let mut job = builder.job("etcd.remove-certificates", "etcd", host);
         job.after(&before);
-        let reason = Reason::Needed("nothing on this host uses them any more".to_owned());
+        let reason = Reason::Needed(tr!("nothing on this host uses them any more", "这台主机不再使用它们"));
         job.call(ResourceId::new("secret", certificate()), procedure, reason, Risk::None, limits::QUICK);
         job.done();
     }

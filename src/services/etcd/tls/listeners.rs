@@ -8,6 +8,7 @@ use super::certificates::{MEMBER, TRUSTED};
 use crate::facts::Facts;
 use crate::facts::service::Member;
 use crate::inventory::{EtcdTls, Inventory};
+use crate::language::tr;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::Reason;
 use crate::resource::HostName;
@@ -127,7 +128,7 @@ impl Listeners {
         if self.peer_tls {
             job.record(PEER_TLS, self.mode().word());
         } else {
-            job.forget(PEER_TLS, Reason::Needed("the member no longer uses TLS".to_owned()));
+            job.forget(PEER_TLS, Reason::Needed(tr!("the member no longer uses TLS", "成员不再使用 TLS")));
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::facts::model::Observed;
 use crate::facts::probe::http::answer;
 use crate::facts::service::Member;
 use crate::inventory::EtcdTls;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
@@ -68,17 +69,23 @@ pub(crate) fn common_mode(builder: &PlanBuilder<'_>) -> Option<EtcdTls> {
 pub(crate) fn obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
     let assessment = assess(builder.inventory, &builder.facts);
     if let Some(host) = assessment.hosts(|state| *state != MemberState::Healthy).first() {
-        return Some(format!("the member on {host} is not healthy"));
+        return Some(tr!("the member on {host} is not healthy", "{host} 上的成员不健康"));
     }
     if !assessment.extras.is_empty() {
-        return Some("etcd has a member that is not in the inventory".to_owned());
+        return Some(tr!("etcd has a member that is not in the inventory", "etcd 有不在清单中的成员"));
     }
     let views = MemberView::all(builder.inventory, &builder.facts);
     let is_prepared =
         |view: &&MemberView<'_>| Listeners::present(view).is_some_and(|present| present.peer_certificates);
     let unprepared =
         views.iter().find(|view| !is_prepared(view)).filter(|_| !builder.inventory.etcd.tls.is_none());
-    unprepared.map(|view| format!("the member on {} does not run with its certificates yet", view.host))
+    unprepared.map(|view| {
+        tr!(
+            "the member on {} does not run with its certificates yet",
+            "{} 上的成员还没有使用它的证书",
+            view.host
+        )
+    })
 }
 
 /// The members in the order of their restarts: a leader that stops hands over its leadership, so it is the last.
@@ -110,23 +117,25 @@ pub(crate) fn restart(
     let mut job = builder.job(name, "etcd", host);
     job.after(after);
     if !others.is_empty() {
-        job.guard("every other member is healthy", guard);
+        job.guard(choose("every other member is healthy", "其他成员都健康"), guard);
     }
     files_with(&mut job, host, InitialState::Existing, next);
     let why = if present.mode() == next.mode() {
-        "no member needs its certificates any more".to_owned()
+        tr!("no member needs its certificates any more", "成员都不再需要证书")
     } else {
         format!("TLS {} -> {}", present.mode().word(), next.mode().word())
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Differs(why), Risk::Restart, limits::START);
-    let waits = || Reason::Needed("the next member waits until this one is healthy".to_owned());
+    let waits = || {
+        Reason::Needed(tr!("the next member waits until this one is healthy", "这个成员健康后才轮到下一个"))
+    };
     job.wait(ResourceId::new("etcd", "member"), formed, waits(), limits::START);
     if next.peer_tls != present.peer_tls {
         list_url(&mut job, next.peer_url(inventory, host));
         let args = [
             ("port", inventory.etcd.client_port.to_string()),
             ("others", others.len().to_string()),
-            (TITLE, "the member is connected to all others".to_owned()),
+            (TITLE, tr!("the member is connected to all others", "成员已连接其他所有成员")),
         ];
         let connected = Procedure::new("etcd.connected", include_str!("connected.sh"), args);
         job.wait(ResourceId::new("etcd", "peers"), connected, waits(), limits::START);
@@ -138,11 +147,11 @@ fn list_url(job: &mut JobBuilder<'_, '_>, url: String) {
     let args = [
         ("survivors", "127.0.0.1".to_owned()),
         ("port", job.inventory().etcd.client_port.to_string()),
-        (TITLE, format!("the cluster lists the member at {url}")),
+        (TITLE, tr!("the cluster lists the member at {url}", "集群记录的成员地址是 {url}")),
         ("url", url),
     ];
     let probe = Procedure::new(LISTED, LIST, args).read_by(Reader { read: is_listed, change: CHANGE });
-    let reason = Reason::Needed("the other members connect to this URL".to_owned());
+    let reason = Reason::Needed(tr!("the other members connect to this URL", "其他成员连接这个 URL"));
     job.wait(ResourceId::new("etcd", "peer-url"), probe, reason, limits::START);
 }
 
@@ -158,6 +167,9 @@ fn is_listed(asked: &Procedure, output: &str) -> Condition {
         Some(Member { id, learner: false, .. }) => {
             change("update", &json!({ "ID": decimal(id), "peerURLs": [url] }))
         }
-        _ => Condition::Differs(format!("the cluster lists no voter at {url}")),
+        _ => Condition::Differs(tr!(
+            "the cluster lists no voter at {url}",
+            "集群中没有地址为 {url} 的投票成员"
+        )),
     }
 }

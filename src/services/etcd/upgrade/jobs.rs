@@ -14,6 +14,7 @@ use super::{Versions, is_old, linked_version, running_directory};
 use crate::catalog::{EtcdVersion, is_etcd_3_6};
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::Milestone;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
@@ -30,10 +31,11 @@ impl EtcdPlanner<'_, '_> {
         let Some(versions) = versions.filter(Versions::changes_minor) else { return false };
         if let Some(finding) = self.incomplete_cluster() {
             match self.version_to_keep() {
-                Some(version) => self.builder.find(
-                    finding
-                        .hint(format!("until all hosts are back, {}", WayOut::set("etcd.version", version))),
-                ),
+                Some(version) => self.builder.find(finding.hint(tr!(
+                    "until all hosts are back, {}",
+                    "在所有主机恢复之前，{}",
+                    WayOut::set("etcd.version", version)
+                ))),
                 None => self.builder.find_obstacle(finding),
             }
         } else if versions.wanted.is_3_6() {
@@ -92,7 +94,10 @@ impl EtcdPlanner<'_, '_> {
             job.after(&after).link(CURRENT, running);
             after.push(job.done());
         }
-        let why = "in this mode, no member can join and the data stays that of 3.5";
+        let why = choose(
+            "in this mode, no member can join and the data stays that of 3.5",
+            "在这种模式下成员无法加入，数据也停留在 3.5 的格式",
+        );
         vec![self.wait_for("etcd.cancel-downgrade", host, &questions::NOT_DOWNGRADING, why, &after)]
     }
 
@@ -123,16 +128,19 @@ impl EtcdPlanner<'_, '_> {
     fn roll_back(&mut self, repaired: &[JobId]) {
         let Some(host) = self.members.first().cloned() else { return };
         let saved = self.back_up(repaired);
-        let why = "etcd 3.5 does not start with the data of 3.6";
+        let why = choose("etcd 3.5 does not start with the data of 3.6", "etcd 3.5 无法用 3.6 的数据启动");
         let converted = self.wait_for("etcd.downgrade", &host, &questions::DOWNGRADED, why, &saved);
         let last = self.restart_members(&self.round(&questions::STILL_DOWNGRADED), vec![converted]);
-        let why = "the rollback is complete";
+        let why = choose("the rollback is complete", "回滚已完成");
         self.wait_for("etcd.end-downgrade", &host, &questions::NOT_DOWNGRADING, why, &last);
     }
 
     fn await_upgrade(&mut self, after: &[JobId]) {
         let Some(host) = self.members.first().cloned() else { return };
-        let why = "etcd converts the data when all members run 3.6";
+        let why = choose(
+            "etcd converts the data when all members run 3.6",
+            "所有成员都运行 3.6 后，etcd 会转换数据",
+        );
         self.wait_for("etcd.upgraded", &host, &questions::UPGRADED, why, after);
     }
 
@@ -146,15 +154,23 @@ impl EtcdPlanner<'_, '_> {
             return None;
         }
         let why = match absent.len() {
-            0 => "it has other members than the inventory".to_owned(),
-            1 => format!("the member on {} is not", absent[0]),
-            _ => format!("the members on {} are not", join(&absent.iter().collect::<Vec<_>>())),
+            0 => tr!("it has other members than the inventory", "它的成员与清单不同"),
+            1 => tr!("the member on {} is not", "{} 上的成员不健康", absent[0]),
+            _ => tr!(
+                "the members on {} are not",
+                "{} 上的成员不健康",
+                join(&absent.iter().collect::<Vec<_>>())
+            ),
         };
-        let message = format!(
+        let message = tr!(
             "etcd changes to {} only when all members are healthy, but {why}.",
+            "只有所有成员都健康，etcd 才会变更到 {}，但 {why}。",
             inventory.etcd.version
         );
-        let hint = "start the missing members, or put an empty host in the place of a lost one. Then run up without --without";
+        let hint = choose(
+            "start the missing members, or put an empty host in the place of a lost one. Then run up without --without",
+            "启动缺少的成员，或者用空主机代替已丢失的主机。然后不带 --without 执行 `up`",
+        );
         Some(Finding::cluster(Severity::Blocked, "etcd.version-waits", message).hint(hint))
     }
 
@@ -168,11 +184,12 @@ impl EtcdPlanner<'_, '_> {
         let args = [
             ("etcdctl", format!("{CURRENT}/etcdctl")),
             ("port", self.builder.inventory.etcd.client_port.to_string()),
-            (TITLE, "the list of members is stored for etcd 3.6".to_owned()),
+            (TITLE, tr!("the list of members is stored for etcd 3.6", "成员列表已按 etcd 3.6 的方式保存")),
         ];
         let store = Procedure::new("etcd.store-members", include_str!("../sh/store_members.sh"), args);
         let mut job = self.builder.job("etcd.store-members", "etcd", host);
-        let reason = Reason::Needed("3.6 would use outdated names and URLs".to_owned());
+        let reason =
+            Reason::Needed(tr!("3.6 would use outdated names and URLs", "否则 3.6 会使用过时的名称和 URL"));
         job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, limits::START);
         job.done()
     }
@@ -182,17 +199,17 @@ impl EtcdPlanner<'_, '_> {
         let args = [
             ("etcdutl", format!("{}/etcdutl", running_directory(&view).unwrap_or(CURRENT))),
             ("data_dir", self.builder.inventory.etcd.data_dir.clone()),
-            (TITLE, "check that the member has no keys of the v2 API".to_owned()),
+            (TITLE, tr!("check that the member has no keys of the v2 API", "确认成员没有 v2 API 的键")),
         ];
         let check = Procedure::new("etcd.check-v2", include_str!("../sh/check_v2.sh"), args);
         let mut job = self.builder.job("etcd.check-v2", "etcd", host);
-        let reason = Reason::Needed("etcd 3.6 does not start with them".to_owned());
+        let reason = Reason::Needed(tr!("etcd 3.6 does not start with them", "有这些键时 etcd 3.6 无法启动"));
         job.after(after).call(ResourceId::new("etcd", "data"), check, reason, Risk::None, limits::START);
         job.done()
     }
 
     fn round(&self, question: &Question) -> Round {
-        Round { name: ROLL, guard: Some((question.title.to_owned(), self.ask(question, &self.members[0]))) }
+        Round { name: ROLL, guard: Some((question.title.to_string(), self.ask(question, &self.members[0]))) }
     }
 
     fn wait_for(
@@ -225,7 +242,7 @@ impl EtcdPlanner<'_, '_> {
             ("address", inventory.address(host).to_string()),
             ("port", inventory.etcd.client_port.to_string()),
             ("peer_port", inventory.etcd.peer_port.to_string()),
-            (TITLE, question.title.to_owned()),
+            (TITLE, question.title.to_string()),
         ];
         Procedure::new(question.name, include_str!("../sh/versions.sh"), args).read_by(question.reader)
     }
@@ -233,14 +250,19 @@ impl EtcdPlanner<'_, '_> {
 
 fn explain_stop(versions: &Versions<'_>, intermediate: &Artifact) -> Finding {
     let oldest = versions.members.iter().map(|(_, version)| *version).min().unwrap_or(versions.wanted);
-    let message = format!(
+    let message = tr!(
         "etcd {oldest} is upgraded to {} first, and then to {}. Releases before {} store the list of members in a way that 3.6 \
          may read wrongly: removed members return, or members stop voting.",
+        "etcd {oldest} 会先升级到 {}，再升级到 {}。{} 之前的版本保存的成员列表可能被 3.6 误读：已移除的成员会重新出现，或者成员不再投票。",
         intermediate.version,
         versions.wanted,
         EtcdVersion::OLDEST_BESIDE_3_6
     );
-    let hint = format!("to roll back afterwards, set etcd.version to {}", intermediate.version);
+    let hint = tr!(
+        "to roll back afterwards, set etcd.version to {}",
+        "之后如需回滚，把 etcd.version 设为 {}",
+        intermediate.version
+    );
     Finding::cluster(Severity::Note, "etcd.upgrade-via", message).hint(hint)
 }
 

@@ -10,6 +10,7 @@ use crate::catalog::{EtcdVersion, is_etcd_3_6};
 use crate::facts::Observed;
 use crate::facts::probe::http::answers;
 use crate::facts::service::MaintenanceStatus;
+use crate::language::{Text, choose, tr};
 use crate::shell::{Condition, Reader};
 
 /// The formats of the data, as etcd names them.
@@ -21,7 +22,7 @@ const CHANGE: Option<&str> = Some(include_str!("../sh/downgrade.sh"));
 /// A condition that is read from the output of `versions.sh`.
 pub(super) struct Question {
     pub name: &'static str,
-    pub title: &'static str,
+    pub title: Text,
     /// Whether it needs the status of every member.
     pub asks_members: bool,
     pub reader: Reader,
@@ -29,35 +30,41 @@ pub(super) struct Question {
 
 pub(super) const RECENT: Question = Question {
     name: "etcd.recent",
-    title: "every member is recent enough for etcd 3.6",
+    title: Text("every member is recent enough for etcd 3.6", "每个成员的版本都满足 etcd 3.6 的要求"),
     asks_members: true,
     reader: Reader { read: |_, output| decide(output, recent), change: None },
 };
 
 pub(super) const UPGRADED: Question = Question {
     name: "etcd.upgraded",
-    title: "every member has converted its data to etcd 3.6",
+    title: Text(
+        "every member has converted its data to etcd 3.6",
+        "每个成员都已把数据转换为 etcd 3.6 的格式",
+    ),
     asks_members: true,
     reader: Reader { read: |_, output| decide(output, upgraded), change: CHANGE },
 };
 
 pub(super) const DOWNGRADED: Question = Question {
     name: "etcd.downgraded",
-    title: "the downgrade mode has converted the data of every member to etcd 3.5",
+    title: Text(
+        "the downgrade mode has converted the data of every member to etcd 3.5",
+        "降级模式已把每个成员的数据转换为 etcd 3.5 的格式",
+    ),
     asks_members: true,
     reader: Reader { read: |_, output| decide(output, downgraded), change: CHANGE },
 };
 
 pub(super) const STILL_DOWNGRADED: Question = Question {
     name: "etcd.still-downgraded",
-    title: "etcd 3.5 can read the data of every member",
+    title: Text("etcd 3.5 can read the data of every member", "etcd 3.5 能读取每个成员的数据"),
     asks_members: true,
     reader: Reader { read: |_, output| decide(output, still_downgraded), change: None },
 };
 
 pub(super) const NOT_DOWNGRADING: Question = Question {
     name: "etcd.not-downgrading",
-    title: "the downgrade mode has ended",
+    title: Text("the downgrade mode has ended", "降级模式已结束"),
     asks_members: false,
     reader: Reader { read: |_, output| decide(output, not_downgrading), change: CHANGE },
 };
@@ -80,17 +87,27 @@ fn parse(output: &str) -> Result<Answers<'_>, String> {
         match who {
             "change" => {
                 answer.json("etcd")?;
-                return Err("etcd has accepted the request".to_owned());
+                return Err(tr!("etcd has accepted the request", "etcd 已接受请求"));
             }
-            "mode" => is_downgrading = answer.json("the peer port")?.and_then(|mode| mode.as_bool()),
+            "mode" => {
+                is_downgrading =
+                    answer.json(choose("the peer port", "peer 端口"))?.and_then(|mode| mode.as_bool())
+            }
             address => match read::status(&answer) {
                 Observed::Known(Some(status)) => members.push((address, status)),
-                Observed::Known(None) => return Err(format!("the member on {address} does not answer")),
-                Observed::Unknown(why) => return Err(format!("the member on {address}: {why}")),
+                Observed::Known(None) => {
+                    return Err(tr!("the member on {address} does not answer", "{address} 上的成员没有响应"));
+                }
+                Observed::Unknown(why) => {
+                    return Err(tr!("the member on {address}: {why}", "{address} 上的成员：{why}"));
+                }
             },
         }
     }
-    let is_downgrading = is_downgrading.ok_or("etcd does not say whether it is in downgrade mode")?;
+    let is_downgrading = is_downgrading.ok_or(choose(
+        "etcd does not say whether it is in downgrade mode",
+        "etcd 没有说明是否处于降级模式",
+    ))?;
     Ok(Answers { is_downgrading, members })
 }
 
@@ -98,7 +115,11 @@ fn recent(answers: &Answers<'_>) -> Condition {
     let old =
         answers.members.iter().find(|(_, status)| EtcdVersion::parse(&status.version).is_none_or(is_old));
     old.map_or(Condition::Holds, |(address, status)| {
-        Condition::Differs(format!("the member on {address} runs etcd {}", status.version))
+        Condition::Differs(tr!(
+            "the member on {address} runs etcd {}",
+            "{address} 上的成员运行 etcd {}",
+            status.version
+        ))
     })
 }
 
@@ -120,7 +141,10 @@ fn downgraded(answers: &Answers<'_>) -> Condition {
 
 fn still_downgraded(answers: &Answers<'_>) -> Condition {
     if !stays_3_5(answers) {
-        return Condition::Differs("all members run etcd 3.6, and the downgrade mode is off".to_owned());
+        return Condition::Differs(tr!(
+            "all members run etcd 3.6, and the downgrade mode is off",
+            "所有成员都运行 etcd 3.6，降级模式已关闭"
+        ));
     }
     have_storage(answers.members.iter().filter(|(_, status)| is_etcd_3_6(&status.version)), STORAGE_3_5)
 }
@@ -141,8 +165,9 @@ fn have_storage<'a>(
     let other = members.find(|(_, status)| status.storage_version.as_deref() != Some(wanted));
     other.map_or(Condition::Holds, |(address, status)| {
         let storage = status.storage_version.as_deref().unwrap_or("unknown");
-        Condition::Differs(format!(
+        Condition::Differs(tr!(
             "the member on {address} runs etcd {} with the storage version {storage}",
+            "{address} 上的成员运行 etcd {}，存储版本为 {storage}",
             status.version
         ))
     })

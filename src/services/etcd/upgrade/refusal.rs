@@ -4,6 +4,7 @@ use super::super::jobs::EtcdPlanner;
 use super::super::member_view::MemberView;
 use super::{Versions, is_old, running_directory, uninstalled_version};
 use crate::catalog::{EtcdVersion, newest_etcd};
+use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
@@ -44,7 +45,11 @@ fn finding(
     wanted: EtcdVersion,
     (code, why, hint): (&str, String, String),
 ) -> Finding {
-    let message = format!("{} has etcd {current}, but the inventory asks for {wanted}. {why}.", view.host);
+    let message = tr!(
+        "{} has etcd {current}, but the inventory asks for {wanted}. {why}.",
+        "{} 上是 etcd {current}，而清单要求 {wanted}。{why}。",
+        view.host
+    );
     Finding::on(view.host, Severity::Blocked, code, message).hint(hint)
 }
 
@@ -60,26 +65,45 @@ fn refusal(
     wanted: EtcdVersion,
     is_by_hand: bool,
 ) -> Option<(&'static str, String, String)> {
-    let back = format!("set etcd.version back to {current}");
+    let back = tr!("set etcd.version back to {current}", "把 etcd.version 改回 {current}");
     match (current.minor, wanted.minor) {
         (5, 6) | (6, 5) if is_by_hand => Some((
             "etcd.version-jump",
-            "The minor version cannot change while the member is taken over".to_owned(),
-            format!("{back} and finish `up --adopt`. Then change it to {wanted}"),
+            tr!(
+                "The minor version cannot change while the member is taken over",
+                "接管成员期间不能变更次版本"
+            ),
+            tr!(
+                "{back} and finish `up --adopt`. Then change it to {wanted}",
+                "{back}，先完成 `up --adopt`，再改为 {wanted}"
+            ),
         )),
         (6, 5) if is_old(wanted) => Some((
             "etcd.downgrade",
-            format!("etcd 3.6 can only be rolled back to {} or later", EtcdVersion::OLDEST_BESIDE_3_6),
-            format!("set etcd.version to {} for a rollback, or back to {current}", newest_etcd()),
+            tr!(
+                "etcd 3.6 can only be rolled back to {} or later",
+                "etcd 3.6 只能回滚到 {} 或更高的版本",
+                EtcdVersion::OLDEST_BESIDE_3_6
+            ),
+            tr!(
+                "set etcd.version to {} for a rollback, or back to {current}",
+                "如需回滚，把 etcd.version 设为 {}；否则改回 {current}",
+                newest_etcd()
+            ),
         )),
         (5, 6) | (6, 5) => None,
-        _ if wanted < current => {
-            Some(("etcd.downgrade", "An older etcd may not be able to read the data".to_owned(), back))
-        }
+        _ if wanted < current => Some((
+            "etcd.downgrade",
+            tr!("An older etcd may not be able to read the data", "较旧的 etcd 可能无法读取这些数据"),
+            back,
+        )),
         (old, new) if old == new => None,
         _ => Some((
             "etcd.version-jump",
-            "`up` only changes the minor version between 3.5 and 3.6".to_owned(),
+            tr!(
+                "`up` only changes the minor version between 3.5 and 3.6",
+                "`up` 只在 3.5 和 3.6 之间变更次版本"
+            ),
             back,
         )),
     }
@@ -95,12 +119,16 @@ fn refusal_without_programs(
         (false, true) if is_old(current) => newest_etcd(),
         _ => return None,
     };
-    let why = format!("The member was uninstalled, and {wanted} must not start with its data");
+    let why = tr!(
+        "The member was uninstalled, and {wanted} must not start with its data",
+        "这个成员已被卸载，{wanted} 不能用它的数据启动"
+    );
     Some((
         "etcd.version-jump",
         why,
-        format!(
+        tr!(
             "{}\nrepeat this command, and change it to {wanted} afterwards",
+            "{}\n再次执行这条命令，之后再改为 {wanted}",
             WayOut::set("etcd.version", first)
         ),
     ))

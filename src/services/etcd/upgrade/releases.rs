@@ -7,6 +7,7 @@ use super::super::member_view::MemberView;
 use super::{Versions, is_old, linked_directory, linked_version, running_directory, uninstalled_version};
 use crate::catalog::EtcdVersion;
 use crate::inventory::release::{intermediate_etcd, official_etcd};
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::{Artifact, HostName};
 
@@ -105,12 +106,16 @@ impl<'a> EtcdPlanner<'_, 'a> {
             return intermediate_etcd(etcd, arch)?.err().map(|error| no_digest(host, &error));
         }
         let StartRelease::OfOthers(version) = self.start_release(host) else { return None };
-        let message = format!(
+        let message = tr!(
             "The member on {host} needs etcd {version} before the cluster can be rolled back to {}, but the inventory has no \
              source for it.",
+            "集群回滚到 {} 之前，{host} 上的成员需要 etcd {version}，但清单中没有它的下载来源。",
             etcd.version
         );
-        let hint = format!("set etcd.version back to {version} and run up. Then repeat the rollback");
+        let hint = tr!(
+            "set etcd.version back to {version} and run up. Then repeat the rollback",
+            "把 etcd.version 改回 {version} 并执行 `up`，再重新回滚"
+        );
         let finding = Finding::on(host, Severity::Blocked, "etcd.repair-first", message).hint(hint);
         self.official(host, version).is_none().then_some(finding)
     }

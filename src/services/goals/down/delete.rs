@@ -4,6 +4,7 @@ use super::DownPlanner;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
@@ -30,7 +31,7 @@ struct DataDirectory {
 impl DownPlanner<'_, '_> {
     pub(super) fn delete(&mut self) {
         let (inventory, facts) = (self.builder.inventory, self.builder.observed);
-        self.builder.stage(STAGE, "Delete");
+        self.builder.stage(STAGE, choose("Delete", "删除"));
         self.record(STAGE, OperationKind::Deletion, OperationState::Started);
         self.on_all("down.data", STAGE, |job, _| {
             for directory in data_directories(job) {
@@ -69,11 +70,14 @@ fn data_directories(job: &mut JobBuilder<'_, '_>) -> Vec<DataDirectory> {
             directories.push(DataDirectory { service: "etcd", title: "etcd", path, user: etcd::USER });
         }
         EtcdData::Elsewhere => {
-            let message = format!(
-                "This host had a member of etcd, but {path} does not contain its data. That directory is left as it is."
+            let message = tr!(
+                "This host had a member of etcd, but {path} does not contain its data. That directory is left as it is.",
+                "这台主机曾有 etcd 成员，但 {path} 中没有它的数据。该目录保持不动。"
             );
-            let hint =
-                "if the data is on a disk that is not mounted, or in another directory, delete it there";
+            let hint = choose(
+                "if the data is on a disk that is not mounted, or in another directory, delete it there",
+                "如果数据在未挂载的磁盘上或其他目录中，请到那里删除",
+            );
             job.find(Severity::Warning, "down.data-not-found", message, hint.to_owned());
         }
     }
@@ -126,7 +130,14 @@ fn delete_data(job: &mut JobBuilder<'_, '_>, directory: &DataDirectory) {
         ("service", (*service).to_owned()),
         ("directory", path.clone()),
         ("user", (*user).to_owned()),
-        (TITLE, format!("delete the data of {title} in {path}{}", named(job, service, path))),
+        (
+            TITLE,
+            tr!(
+                "delete the data of {title} in {path}{}",
+                "删除 {path} 中 {title} 的数据{}",
+                named(job, service, path)
+            ),
+        ),
     ];
     let text = concat!(include_str!("created.sh"), include_str!("delete.sh"), include_str!("data.sh"));
     job.call(
@@ -150,7 +161,11 @@ fn delete_state(job: &mut JobBuilder<'_, '_>) {
         ("users", users.join(" ")),
         (
             TITLE,
-            format!("delete the backups, secrets and records in {state}{}", named(job, "backups", &state)),
+            tr!(
+                "delete the backups, secrets and records in {state}{}",
+                "删除 {state} 中的备份、密钥和记录{}",
+                named(job, "backups", &state)
+            ),
         ),
     ];
     let text = concat!(include_str!("created.sh"), include_str!("delete.sh"), include_str!("state.sh"));

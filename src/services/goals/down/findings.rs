@@ -7,6 +7,7 @@ use crate::facts::HostState;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{Journal, OperationKind};
 use crate::facts::shutdown::Shutdown;
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::DownExtent;
 use crate::plan::manual;
@@ -40,12 +41,21 @@ impl DownPlanner<'_, '_> {
         let is_any_reached = facts.hosts.keys().any(|host| facts.host(host).is_some());
         let severity = if is_any_reached { Severity::Warning } else { Severity::Unknown };
         let left = match self.extent {
-            DownExtent::Stop => "Its services may still run, and start at its next boot",
-            DownExtent::Uninstall => "Its services stay installed, and start at its next boot",
-            DownExtent::DeleteData => "It keeps its services, data, secrets and backups",
+            DownExtent::Stop => choose(
+                "Its services may still run, and start at its next boot",
+                "它的服务可能仍在运行，下次开机时也会启动",
+            ),
+            DownExtent::Uninstall => choose(
+                "Its services stay installed, and start at its next boot",
+                "它的服务不会被卸载，下次开机时会启动",
+            ),
+            DownExtent::DeleteData => choose(
+                "It keeps its services, data, secrets and backups",
+                "它的服务、数据、密钥和备份都会保留",
+            ),
         };
-        let message = format!("This host is unreachable: {why}. {left}.");
-        let again = "when it is back, run the same command again";
+        let message = tr!("This host is unreachable: {why}. {left}.", "这台主机无法连接：{why}。{left}。");
+        let again = choose("when it is back, run the same command again", "等它恢复后，再次执行同一条命令");
         let hint = hint.as_ref().map_or_else(|| again.to_owned(), |hint| format!("{hint}\n{again}"));
         Some(Finding::on(host, severity, HOST_UNREACHABLE, message).hint(hint))
     }
@@ -55,20 +65,25 @@ impl DownPlanner<'_, '_> {
         let (inventory, facts) = (self.builder.inventory, self.builder.observed);
         let is_restoring = Journal::of(inventory, facts).unfinished().is_some();
         let operation = if self.hosts.iter().filter_map(|host| facts.host(host)).any(HostFacts::is_adopting) {
-            "An adoption"
+            choose("An adoption", "接管")
         } else if self.extent == DownExtent::DeleteData {
             return None;
         } else if is_restoring {
-            "A restore"
+            choose("A restore", "恢复")
         } else if etcd::has_unsettled_members(inventory, facts) {
-            "A change of the etcd members"
+            choose("A change of the etcd members", "etcd 成员的变更")
         } else {
             return None;
         };
-        let message =
-            format!("{operation} is unfinished, and `up` could not continue it safely after `down`.");
+        let message = tr!(
+            "{operation} is unfinished, and `up` could not continue it safely after `down`.",
+            "{operation}尚未完成，执行 `down` 之后 `up` 无法安全地继续它。"
+        );
         let finding = Finding::cluster(Severity::Blocked, "down.unfinished-operation", message);
-        Some(finding.hint("run `kuboard-ha up` first, then the same command again"))
+        Some(finding.hint(choose(
+            "run `kuboard-ha up` first, then the same command again",
+            "先执行 `kuboard-ha up`，再次执行同一条命令",
+        )))
     }
 
     /// Hosts that the cluster has and this inventory lacks. A deletion would also delete the only list of them.
@@ -91,12 +106,14 @@ impl DownPlanner<'_, '_> {
 
         let severity =
             if self.extent == DownExtent::DeleteData { Severity::Blocked } else { Severity::Warning };
-        let message = format!(
+        let message = tr!(
             "This inventory lacks hosts of the cluster: {}. They would keep their services and secrets.",
+            "这份清单缺少集群的一些主机：{}。它们的服务和密钥会被留下。",
             missing.join(", ")
         );
-        let hint = format!(
+        let hint = tr!(
             "add them to `hosts`, even if they are gone. To see the inventory that was applied last, on {witness}:\n  cat {}/inventory.yaml",
+            "即使它们已不存在，也请加入 `hosts`。查看最近一次应用的清单，在 {witness} 上执行：\n  cat {}/inventory.yaml",
             manual::state(inventory)
         );
         Some(Finding::cluster(severity, "down.missing-hosts", message).hint(hint))
@@ -106,21 +123,28 @@ impl DownPlanner<'_, '_> {
         let Some(observed) = self.builder.observed.host(host) else { return Vec::new() };
         let mut findings = Vec::new();
         if self.extent >= DownExtent::Uninstall && kuboard::keeps_docker(observed) {
-            let message = format!(
+            let message = tr!(
                 "kuboard-ha installed Docker here, and leaves it for these containers: {}.",
+                "这里的 Docker 是 kuboard-ha 安装的，但为了这些容器而保留：{}。",
                 observed.leftovers.containers.join(", ")
             );
             let finding = Finding::on(host, Severity::Warning, "down.kept", message);
-            findings.push(finding.hint("to remove Docker too, remove them first"));
+            findings.push(finding.hint(choose(
+                "to remove Docker too, remove them first",
+                "要同时删除 Docker，请先删除这些容器",
+            )));
         }
         if self.extent == DownExtent::DeleteData && !observed.leftovers.foreign.is_empty() {
-            let message = format!(
+            let message = tr!(
                 "These files stay, because kuboard-ha did not create them: {}.",
+                "这些文件不是 kuboard-ha 创建的，所以保留：{}。",
                 observed.leftovers.foreign.join(", ")
             );
             let finding = Finding::on(host, Severity::Warning, "down.kept", message);
-            findings
-                .push(finding.hint("check whether they contain data of Kuboard, and delete them yourself"));
+            findings.push(finding.hint(choose(
+                "check whether they contain data of Kuboard, and delete them yourself",
+                "请检查其中是否有 Kuboard 的数据，再自行删除",
+            )));
         }
         findings
     }
@@ -128,37 +152,65 @@ impl DownPlanner<'_, '_> {
     fn forwarded_ports(&self) -> Option<Finding> {
         let balancer = self.builder.inventory.load_balancer.as_ref()?;
         let ports: Vec<String> = balancer.forward.keys().map(ToString::to_string).collect();
-        let message = format!(
+        let message = tr!(
             "{} also forwards other ports: {}. Their clients, such as the nodes of a Kubernetes cluster, lose this address.",
+            "{} 还转发其他端口：{}。它们的客户端（例如 Kubernetes 集群的节点）将无法再使用这个地址。",
             balancer.address,
             ports.join(", ")
         );
         let finding = Finding::cluster(Severity::Warning, "down.forwarded-ports", message);
-        (!ports.is_empty()).then(|| finding.hint("give these clients another address first"))
+        (!ports.is_empty()).then(|| {
+            finding.hint(choose("give these clients another address first", "请先让这些客户端改用其他地址"))
+        })
     }
 
     fn no_backup(&self) -> Option<Finding> {
-        let message =
-            "No new backup is taken, because etcd does not work. Its data and the earlier backups stay.";
+        let message = choose(
+            "No new backup is taken, because etcd does not work. Its data and the earlier backups stay.",
+            "etcd 不可用，所以不会做新的备份。它的数据和之前的备份都会保留。",
+        );
         let finding = Finding::cluster(Severity::Warning, "down.no-backup", message);
         let is_missing = self.extent == DownExtent::Uninstall && !self.has_backup();
-        is_missing.then(|| finding.hint("to get one, run `kuboard-ha up` first"))
+        is_missing.then(|| {
+            finding.hint(choose(
+                "to get one, run `kuboard-ha up` first",
+                "如果需要新的备份，请先执行 `kuboard-ha up`",
+            ))
+        })
     }
 
     fn remains(&self) -> Option<Finding> {
         let inventory = self.builder.inventory;
         let outside = [
-            (inventory.backup.copy_to.is_some(), "the off-site copies"),
-            (inventory.external_etcd.is_some(), "Kuboard's objects in the external etcd"),
-            (inventory.kuboard.is_present(), "Kuboard's accounts and agents in imported clusters"),
+            (inventory.backup.copy_to.is_some(), choose("the off-site copies", "异地备份")),
+            (
+                inventory.external_etcd.is_some(),
+                choose("Kuboard's objects in the external etcd", "外部 etcd 中 Kuboard 的对象"),
+            ),
+            (
+                inventory.kuboard.is_present(),
+                choose(
+                    "Kuboard's accounts and agents in imported clusters",
+                    "已导入集群中 Kuboard 的账号和 agent",
+                ),
+            ),
         ];
         let outside: Vec<&str> =
             outside.iter().filter(|(exists, _)| *exists).map(|(_, what)| *what).collect();
-        let stay =
-            if outside.is_empty() { String::new() } else { format!(" These stay: {}.", outside.join("; ")) };
-        let message = format!("This deletes the data, the secrets and all backups on the hosts.{stay}");
+        let stay = if outside.is_empty() {
+            String::new()
+        } else {
+            tr!(" These stay: {}.", "这些会保留：{}。", outside.join("; "))
+        };
+        let message = tr!(
+            "This deletes the data, the secrets and all backups on the hosts.{stay}",
+            "这会删除主机上的数据、密钥和全部备份。{stay}"
+        );
         let finding = Finding::cluster(Severity::Warning, "down.deletes-data", message);
-        let hint = "to keep a backup, first copy it to this machine:\n  kuboard-ha backup --to FOLDER";
+        let hint = choose(
+            "to keep a backup, first copy it to this machine:\n  kuboard-ha backup --to FOLDER",
+            "要保留备份，请先把它复制到本机：\n  kuboard-ha backup --to FOLDER",
+        );
         (self.extent == DownExtent::DeleteData).then(|| finding.hint(hint))
     }
 }
@@ -171,17 +223,22 @@ pub(crate) fn report_start(builder: &mut PlanBuilder<'_>) {
         let lacks_data =
             builder.blockers().any(|code| code.ends_with(".data-missing") || code.ends_with(".lost-quorum"));
         let severity = if lacks_data { Severity::Blocked } else { Severity::Warning };
-        let message = format!("{who} began to delete the data of this cluster, and was interrupted.");
-        Finding::cluster(severity, "down.deletion-unfinished", message).hint(format!(
-            "to finish it, so that `up` builds an empty cluster:\n  kuboard-ha down --delete-data {}\nto return to a backup \
-             that is left:\n  kuboard-ha up --restore newest",
+        let message = tr!(
+            "{who} began to delete the data of this cluster, and was interrupted.",
+            "{who} 已开始删除这个集群的数据，但被中断了。"
+        );
+        Finding::cluster(severity, "down.deletion-unfinished", message).hint(tr!("to finish it, so that `up` builds an empty cluster:\n  kuboard-ha down --delete-data {}\nto return to a backup \
+             that is left:\n  kuboard-ha up --restore newest", "完成删除，之后 `up` 会部署空集群：\n  kuboard-ha down --delete-data {}\n回到剩下的备份：\n  kuboard-ha up --restore newest",
             builder.inventory.cluster
         ))
     } else {
         Finding::cluster(
             Severity::Note,
             STOPPED,
-            format!("{who} stopped this cluster. `up` starts it again."),
+            tr!(
+                "{who} stopped this cluster. `up` starts it again.",
+                "{who} 停止了这个集群。`up` 会重新启动它。"
+            ),
         )
     };
     builder.find(finding);
@@ -193,18 +250,29 @@ pub(crate) fn refuse_backup(builder: &mut PlanBuilder<'_>) -> bool {
     let Some(shutdown) = shutdown.filter(|down| down.has_stopped() && !backup::is_possible(builder)) else {
         return false;
     };
-    let message = format!("{} stopped this cluster, so it cannot take a backup.", shutdown.who_and_when());
-    let hint = "start it with `kuboard-ha up`. To see the backups that it has:\n  kuboard-ha backup --list";
+    let message = tr!(
+        "{} stopped this cluster, so it cannot take a backup.",
+        "{} 停止了这个集群，所以无法备份。",
+        shutdown.who_and_when()
+    );
+    let hint = choose(
+        "start it with `kuboard-ha up`. To see the backups that it has:\n  kuboard-ha backup --list",
+        "用 `kuboard-ha up` 启动它。查看已有的备份：\n  kuboard-ha backup --list",
+    );
     builder.find(Finding::cluster(Severity::Blocked, STOPPED, message).hint(hint));
     true
 }
 
 /// The finding that blocks `exec --rolling`, which would wait for services that are stopped.
 pub(crate) fn refuse_rolling(facts: &Facts) -> Option<Finding> {
-    let message = format!(
+    let message = tr!(
         "{} stopped this cluster, so no service would work again.",
+        "{} 停止了这个集群，所以服务都不会恢复。",
         Shutdown::of(facts)?.who_and_when()
     );
-    let hint = "run the command without --rolling, or start the cluster with `kuboard-ha up`";
+    let hint = choose(
+        "run the command without --rolling, or start the cluster with `kuboard-ha up`",
+        "不带 --rolling 执行命令，或者用 `kuboard-ha up` 启动集群",
+    );
     Some(Finding::cluster(Severity::Blocked, STOPPED, message).hint(hint))
 }

@@ -12,6 +12,7 @@ use crate::facts::manifest::STOPPED_BY;
 use crate::facts::model::Facts;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
 use crate::facts::shutdown::{Shutdown, last_record, records};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::{DownExtent, DownRequest};
@@ -107,7 +108,7 @@ fn record_author(job: &mut JobBuilder<'_, '_>, shutdown: &Shutdown) {
     let author = shutdown.author();
     if job.host().is_some_and(|observed| observed.manifest.get(STOPPED_BY) != Some(&author)) {
         let action = Action::Record { entries: [(STOPPED_BY.to_owned(), author)].into() };
-        let reason = Reason::Needed("`status` shows it".to_owned());
+        let reason = Reason::Needed(tr!("`status` shows it", "`status` 会显示它"));
         job.step(ResourceId::new("manifest", "stopped/by"), action, reason, Risk::None, limits::QUICK);
     }
 }
@@ -123,7 +124,7 @@ pub(crate) fn start(builder: &mut PlanBuilder<'_>) {
     let sequence = last.sequence + u64::from(last.kind != OperationKind::Start);
     let record =
         OperationRecord { kind: OperationKind::Start, state: OperationState::Done, sequence, ..last };
-    builder.stage(STAGE, "Records");
+    builder.stage(STAGE, choose("Records", "记录"));
     for host in builder.inventory.hosts.keys() {
         let mut job = builder.job("down.end", STAGE, host);
         if job.host().is_some_and(|observed| records(observed).next().is_some()) {

@@ -7,6 +7,7 @@ use crate::facts::manifest::BACKUP_BEFORE_STOP;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::facts::shutdown::Shutdown;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::goal::DownExtent;
@@ -21,7 +22,7 @@ const UNIT_FOLDER: &str = "/etc/systemd/system/";
 
 impl DownPlanner<'_, '_> {
     pub(super) fn stop(&mut self) {
-        self.builder.stage(STAGE, "Stop");
+        self.builder.stage(STAGE, choose("Stop", "停止"));
         self.record(STAGE, OperationKind::Stop, OperationState::Started);
         let facts = self.builder.observed;
         let has_clients = self.hosts.iter().filter_map(|host| facts.host(host)).any(kuboard::runs);
@@ -29,14 +30,19 @@ impl DownPlanner<'_, '_> {
             if has_clients {
                 job.forget(
                     BACKUP_BEFORE_STOP,
-                    Reason::Needed("a replica has run since that backup".to_owned()),
+                    Reason::Needed(tr!("a replica has run since that backup", "那次备份之后有副本运行过")),
                 );
             }
             etcd::remember_members(job);
             let mut units = job.host().map(own_units).unwrap_or_default();
             units.retain(|unit| stops_first(unit));
             for unit in units {
-                stop_unit(job, &unit, has_stopped(job, shutdown), "it would start a service or a backup");
+                stop_unit(
+                    job,
+                    &unit,
+                    has_stopped(job, shutdown),
+                    choose("it would start a service or a backup", "否则它会启动服务或备份"),
+                );
             }
         });
         self.on_all("down.replica", STAGE, |job, shutdown| {
@@ -46,7 +52,7 @@ impl DownPlanner<'_, '_> {
         self.back_up();
 
         let placed = units::ALL.iter().filter_map(|unit| match unit.down {
-            Down::At(place, why) => Some(((place, unit.name), (unit, why))),
+            Down::At(place, why) => Some(((place, unit.name), (unit, why.get()))),
             Down::First | Down::Stays => None,
         });
         for (unit, why) in placed.collect::<BTreeMap<_, _>>().into_values() {
@@ -135,7 +141,7 @@ pub(super) fn stop_unit(job: &mut JobBuilder<'_, '_>, unit: &str, was_stopped: b
         None if !was_stopped => {
             let role =
                 Role { name: "", stage: STAGE, units: &[unit], container: None, files: &[], entry: None };
-            let procedure = role.procedure(format!("stop and disable {unit}"), &[]);
+            let procedure = role.procedure(tr!("stop and disable {unit}", "停止并禁用 {unit}"), &[]);
             job.call(ResourceId::new("unit", unit), procedure, reason, Risk::Replace, limits::READY);
         }
         Some(_) | None => {}

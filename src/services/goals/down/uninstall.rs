@@ -7,6 +7,7 @@ use crate::facts::model::{HostFacts, Observed};
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::facts::probe::files::is_own_link;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
@@ -22,7 +23,7 @@ const TIDY: &str = "down.tidy";
 
 impl DownPlanner<'_, '_> {
     pub(super) fn uninstall(&mut self) {
-        self.builder.stage(STAGE, "Uninstall");
+        self.builder.stage(STAGE, choose("Uninstall", "卸载"));
         self.record(STAGE, OperationKind::Uninstall, OperationState::Started);
         self.on_all("down.container", STAGE, |job, shutdown| {
             remember_settings(job);
@@ -51,7 +52,7 @@ fn remember_settings(job: &mut JobBuilder<'_, '_>) {
 }
 
 fn reason() -> Reason {
-    Reason::Needed("kuboard-ha installed it".to_owned())
+    Reason::Needed(tr!("kuboard-ha installed it", "它是 kuboard-ha 安装的"))
 }
 
 /// Whether a path belongs to the data, or something else on the host still needs it.
@@ -78,7 +79,7 @@ fn remove_files(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
         // A packaged Docker may have taken the place of ours.
         let is_ours = unit != kuboard::DOCKER_UNIT;
         if is_ours && !stays(inventory, observed, &format!("/etc/systemd/system/{unit}")) {
-            stop_unit(job, &unit, false, "its files are deleted");
+            stop_unit(job, &unit, false, choose("its files are deleted", "它的文件将被删除"));
         }
     }
     questdb::remember_limits(job);
@@ -94,7 +95,8 @@ fn remove_programs(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     let inventory = job.inventory();
     let installed = observed.manifest.keys().filter_map(|entry| entry.strip_prefix("install "));
     for directory in installed.filter(|directory| !stays(inventory, observed, directory)) {
-        let args = [("directory", directory.to_owned()), (TITLE, format!("delete {directory}"))];
+        let args =
+            [("directory", directory.to_owned()), (TITLE, tr!("delete {directory}", "删除 {directory}"))];
         let procedure =
             Procedure::new(PROGRAMS, concat!(include_str!("created.sh"), include_str!("programs.sh")), args);
         job.call(ResourceId::new("directory", directory), procedure, reason(), Risk::Replace, limits::READY);
@@ -106,7 +108,13 @@ fn tidy(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     let args = [
         ("boolean", if was_off { system::HAPROXY_BOOLEAN } else { "" }.to_owned()),
         ("boolean_entry", SELINUX_BOOLEAN.to_owned()),
-        (TITLE, "delete links and empty directories, and restore the files of packages".to_owned()),
+        (
+            TITLE,
+            tr!(
+                "delete links and empty directories, and restore the files of packages",
+                "删除链接和空目录，并还原软件包的文件"
+            ),
+        ),
     ];
     let text = concat!(include_str!("created.sh"), include_str!("originals.sh"), include_str!("tidy.sh"));
     let procedure = Procedure::new(TIDY, text, args);

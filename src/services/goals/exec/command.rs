@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::language::{choose, tr};
 use crate::plan::builder::JobBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{Reason, Risk};
@@ -66,10 +67,14 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, request: &ExecRequest) {
         ("limit", request.limit.as_secs().to_string()),
         ("size", OUTPUT_BYTES.to_string()),
         ("awaits", if request.is_rolling { "yes" } else { "no" }.to_owned()),
-        (TITLE, format!("run {}", request.summary())),
+        (TITLE, tr!("run {}", "执行 {}", request.summary())),
     ];
     let text = concat!(include_str!("boot.sh"), include_str!("run.sh"));
-    let reason = if request.is_rolling { "it may reboot the host" } else { "as root" };
+    let reason = if request.is_rolling {
+        choose("it may reboot the host", "它可能重启主机")
+    } else {
+        choose("as root", "以 root 身份")
+    };
     job.call(
         ResourceId::new("exec", "command"),
         Procedure::new("exec.run", text, args),

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{Finding, JobId, Plan, Severity};
@@ -40,7 +41,7 @@ pub(crate) enum ExecPart<'h> {
 
 /// Adds the jobs and findings of a part.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>, request: &ExecRequest, part: ExecPart<'_>) {
-    builder.stage(STAGE, "Command");
+    builder.stage(STAGE, choose("Command", "命令"));
     match part {
         ExecPart::Drain { host, waiting } => {
             spare::check(builder, host);
@@ -51,7 +52,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>, request: &ExecRequest, part: E
                 let quorum = etcd::others_are_healthy(builder, host).filter(|_| request.is_rolling);
                 let mut job = builder.job(RUN, STAGE, host);
                 if let Some(quorum) = quorum {
-                    job.guard("the other etcd members are healthy", quorum);
+                    job.guard(choose("the other etcd members are healthy", "其他 etcd 成员都健康"), quorum);
                 }
                 command::run(&mut job, request);
                 job.done();
@@ -88,18 +89,30 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
     let mut findings = Vec::new();
     if let Some(log) = inventory.audit_log().filter(|log| request.hosts.contains(&log.host)) {
         let message = if inventory.strict_audit_log().is_some() {
-            "The audit log pauses while this host reboots. Users get error 503 during that time, because kuboard.audit is `strict`."
+            choose(
+                "The audit log pauses while this host reboots. Users get error 503 during that time, because kuboard.audit is `strict`.",
+                "这台主机重启期间审计日志会暂停。因为 kuboard.audit 为 `strict`，这段时间用户会看到 503 错误。",
+            )
         } else {
-            "The audit log pauses while this host reboots. Kuboard keeps working, but does not record what users do."
+            choose(
+                "The audit log pauses while this host reboots. Kuboard keeps working, but does not record what users do.",
+                "这台主机重启期间审计日志会暂停。Kuboard 仍可使用，但不记录用户的操作。",
+            )
         };
         let finding = Finding::on(&log.host, Severity::Warning, "exec.audit-log-pauses", message);
-        findings.push(finding.hint("to leave this host for later, name the others with --on"));
+        findings.push(finding.hint(choose(
+            "to leave this host for later, name the others with --on",
+            "要稍后再处理这台主机，请用 --on 指定其他主机",
+        )));
     }
     let has_replica = request.hosts.iter().any(|host| inventory.kuboard.hosts.contains(host));
     let has_balancers = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.hosts.is_empty());
     if has_replica && !has_balancers && inventory.kuboard.hosts.len() > 1 {
-        let message = "kuboard-ha manages no load balancer here, so it cannot drain the replicas. \
-                       Requests to a replica that stops fail until the health check of your load balancer notices it.";
+        let message = choose(
+            "kuboard-ha manages no load balancer here, so it cannot drain the replicas. \
+                       Requests to a replica that stops fail until the health check of your load balancer notices it.",
+            "这里的负载均衡不由 kuboard-ha 管理，所以无法摘除副本的流量。在你的负载均衡的健康检查发现之前，发往已停止副本的请求会失败。",
+        );
         findings.push(Finding::cluster(Severity::Warning, "exec.not-drained", message));
     }
     findings
@@ -115,14 +128,18 @@ pub(crate) fn not_applied(inventory: &Inventory, facts: &Facts, host: &HostName)
         kuboard::serves_on_other_ports(inventory, observed) || kuboard::needs_former_proxy(inventory, facts);
 
     let why = match missing {
-        Some(service) => format!("{} is not installed", service.title()),
+        Some(service) => tr!("{} is not installed", "{} 没有安装", service.title()),
         None if is_elsewhere && inventory.kuboard.hosts.contains(host) => {
-            "the replica has other addresses".to_owned()
+            tr!("the replica has other addresses", "副本的地址不同")
         }
         None => return None,
     };
-    let message = format!("The inventory is not applied to this host yet: {why}.");
-    let hint = "run `kuboard-ha up` first, or use the inventory that was applied last";
+    let message =
+        tr!("The inventory is not applied to this host yet: {why}.", "清单还没有应用到这台主机：{why}。");
+    let hint = choose(
+        "run `kuboard-ha up` first, or use the inventory that was applied last",
+        "先执行 `kuboard-ha up`，或者使用最近一次应用的清单",
+    );
     Some(Finding::on(host, Severity::Blocked, "exec.not-applied", message).hint(hint))
 }
 
@@ -132,7 +149,10 @@ pub(crate) fn shutting_down(host: &HostName) -> Finding {
         host,
         Severity::Blocked,
         "exec.shutdown-pending",
-        "A shutdown of this host is scheduled or has begun.",
+        choose("A shutdown of this host is scheduled or has begun.", "这台主机已计划关机，或者正在关机。"),
     )
-    .hint("wait until it is back, or cancel the shutdown on the host:\n  shutdown -c")
+    .hint(choose(
+        "wait until it is back, or cancel the shutdown on the host:\n  shutdown -c",
+        "等它恢复，或者在主机上取消关机：\n  shutdown -c",
+    ))
 }

@@ -2,6 +2,7 @@
 
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
+use crate::language::{choose, tr};
 use crate::plan::availability::{Need, State, quorum};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
@@ -12,10 +13,10 @@ use crate::services::etcd_proxy;
 pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let availability = &builder.availability;
     let needs = [
-        ("etcd member", availability.can_spare(Service::Etcd, host).err()),
-        ("etcd member", external_quorum(builder.inventory, builder.observed, host)),
+        (choose("etcd member", "etcd 成员"), availability.can_spare(Service::Etcd, host).err()),
+        (choose("etcd member", "etcd 成员"), external_quorum(builder.inventory, builder.observed, host)),
         ("replica", availability.can_spare(Service::Kuboard, host).err()),
-        ("load balancer", availability.can_spare(Service::LoadBalancer, host).err()),
+        (choose("load balancer", "负载均衡"), availability.can_spare(Service::LoadBalancer, host).err()),
     ];
 
     let mut only = Vec::new();
@@ -23,10 +24,11 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
     for (what, need) in needs {
         match need {
             Some(Need::Only) => only.push(what),
-            Some(Need::NoOtherWorks) => reasons.push(format!("no other {what} works")),
+            Some(Need::NoOtherWorks) => reasons.push(tr!("no other {what} works", "没有其他可用的{what}")),
             Some(Need::Quorum { needed, healthy }) => {
-                reasons.push(format!(
-                    "etcd needs {needed} healthy members for its quorum, and would have {healthy}"
+                reasons.push(tr!(
+                    "etcd needs {needed} healthy members for its quorum, and would have {healthy}",
+                    "etcd 的 quorum 需要 {needed} 个健康成员，届时只有 {healthy} 个"
                 ));
             }
             None => {}
@@ -35,13 +37,26 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
     reasons.extend(audit_log(builder, host));
 
     let hint = if only.is_empty() {
-        "`kuboard-ha status` shows what is wrong, and `kuboard-ha up` repairs it".to_owned()
+        tr!(
+            "`kuboard-ha status` shows what is wrong, and `kuboard-ha up` repairs it",
+            "`kuboard-ha status` 会显示问题，`kuboard-ha up` 会修复"
+        )
     } else {
-        reasons.insert(0, format!("it runs the only {}", only.join(" and the only ")));
-        format!("name the other hosts with --on. If you accept an outage, use --on {host} without --rolling")
+        reasons.insert(
+            0,
+            tr!("it runs the only {}", "它运行着唯一的{}", only.join(choose(" and the only ", "和唯一的"))),
+        );
+        tr!(
+            "name the other hosts with --on. If you accept an outage, use --on {host} without --rolling",
+            "用 --on 指定其他主机。如果可以接受中断，用 --on {host} 且不带 --rolling"
+        )
     };
     if !reasons.is_empty() {
-        let message = format!("The cluster cannot spare this host: {}.", reasons.join("; "));
+        let message = tr!(
+            "The cluster cannot spare this host: {}.",
+            "集群现在离不开这台主机：{}。",
+            reasons.join("; ")
+        );
         builder.find(Finding::on(host, Severity::Blocked, "exec.not-spare", message).hint(hint));
     }
 }
@@ -68,5 +83,10 @@ fn audit_log(builder: &PlanBuilder<'_>, host: &HostName) -> Option<String> {
     let is_down = builder.availability.of(Service::Questdb, log).own != State::Works;
 
     let is_at_risk = is_down && log != host && builder.inventory.kuboard.hosts.contains(host);
-    is_at_risk.then(|| format!("its replica may not start again while QuestDB on {log} is down"))
+    is_at_risk.then(|| {
+        tr!(
+            "its replica may not start again while QuestDB on {log} is down",
+            "{log} 上的 QuestDB 宕机期间，它的副本可能无法再启动"
+        )
+    })
 }

@@ -2,6 +2,7 @@
 
 use super::STAGE;
 use crate::inventory::Service;
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::exec::ExecRequest;
@@ -33,7 +34,10 @@ pub(super) fn await_services(builder: &mut PlanBuilder<'_>, host: &HostName) {
     if units.is_empty() {
         return;
     }
-    let args = [("units", units.join(" ")), (TITLE, "systemd has started the services".to_owned())];
+    let args = [
+        ("units", units.join(" ")),
+        (TITLE, tr!("systemd has started the services", "systemd 已启动各项服务")),
+    ];
     let started = Procedure::new("exec.started", include_str!("started.sh"), args);
     let mut last = wait(builder, STAGE, host, vec![started], &[]);
     for service in services {
@@ -78,7 +82,7 @@ fn wait(
     let mut job = builder.job(&format!("{stage}.wait"), stage, host);
     job.after(after);
     for probe in probes {
-        let reason = Reason::Needed("before the next host".to_owned());
+        let reason = Reason::Needed(tr!("before the next host", "在处理下一台主机之前"));
         job.wait(ResourceId::new("exec", probe.name), probe, reason, limits::READY);
     }
     job.done()

@@ -5,6 +5,7 @@ use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationRecord};
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::common::usage::data_history;
@@ -59,23 +60,38 @@ pub(crate) fn decide(
     } else if yes {
         proceed
     } else {
-        let message = "The cluster already contains data, which would be replaced.";
-        let hint = "to replace it, run the same command again with `--yes`. The present data is saved as a backup first";
+        let message = choose(
+            "The cluster already contains data, which would be replaced.",
+            "集群中已有数据，它们会被替换。",
+        );
+        let hint = choose(
+            "to replace it, run the same command again with `--yes`. The present data is saved as a backup first",
+            "要替换它们，加上 `--yes` 再次执行同一条命令。现在的数据会先保存为备份",
+        );
         MigrationDecision::Refuse(Finding::cluster(Severity::Blocked, "moving.in-use", message).hint(hint))
     }
 }
 
 fn done(host: &HostName) -> MigrationDecision {
-    let message = format!("The data of {host} was migrated before. The cluster keeps its present data.");
-    let hint =
-        "to replace it with that of the old Kuboard once more, run the same command with `--again --yes`";
+    let message = tr!(
+        "The data of {host} was migrated before. The cluster keeps its present data.",
+        "{host} 的数据已经迁移过。集群保留现在的数据。"
+    );
+    let hint = choose(
+        "to replace it with that of the old Kuboard once more, run the same command with `--again --yes`",
+        "要再次用旧 Kuboard 的数据替换，加上 `--again --yes` 执行同一条命令",
+    );
     MigrationDecision::Done(Finding::cluster(Severity::Warning, "moving.done", message).hint(hint))
 }
 
 fn refuse_repetition(host: &HostName) -> MigrationDecision {
-    let message = format!(
-        "The cluster may have got its data from a migration already. The data of {host} would replace all changes since then."
+    let message = tr!(
+        "The cluster may have got its data from a migration already. The data of {host} would replace all changes since then.",
+        "集群的数据可能已经来自一次迁移。{host} 的数据会替换此后的全部变更。"
     );
-    let hint = "to replace them, run the same command with `--again --yes`. The present data is saved as a backup first";
+    let hint = choose(
+        "to replace them, run the same command with `--again --yes`. The present data is saved as a backup first",
+        "要替换它们，加上 `--again --yes` 执行同一条命令。现在的数据会先保存为备份",
+    );
     MigrationDecision::Refuse(Finding::cluster(Severity::Blocked, "moving.in-use", message).hint(hint))
 }

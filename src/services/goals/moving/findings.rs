@@ -1,10 +1,9 @@
 //! Findings about an existing Kuboard: what is migrated, or why it cannot be.
 
-use std::fmt::Write as _;
-
 use crate::facts::existing::{ExistingKuboard, OtherRuntime};
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
+use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
@@ -28,67 +27,96 @@ pub(super) fn usable<'o>(
         if !found.has_external_etcd() && found.members.is_empty() {
             return Err(not_found(host));
         }
-        let message =
-            "Kuboard on this host does not store its data itself: it is a replica of a cluster.".to_owned();
-        let hint = "save the inventory of that cluster in a new folder, and take it over in place from there:\n  kuboard-ha init HOST\n  \
-                    kuboard-ha up --adopt"
-            .to_owned();
+        let message = tr!(
+            "Kuboard on this host does not store its data itself: it is a replica of a cluster.",
+            "这台主机上的 Kuboard 自己不保存数据：它是某个集群的副本。"
+        );
+        let hint = tr!(
+            "save the inventory of that cluster in a new folder, and take it over in place from there:\n  kuboard-ha init HOST\n  \
+                    kuboard-ha up --adopt",
+            "在新目录中保存该集群的清单，再从那里原地接管：\n  kuboard-ha init HOST\n  kuboard-ha up --adopt"
+        );
         return blocked("moving.not-single", message, hint);
     }
     let Some(folder) = &found.folder else {
-        let message =
-            "The folder with the data of Kuboard was not found, or its name has unusual characters."
-                .to_owned();
-        let hint = "check the mount of /data:\n  docker inspect -f '{{json .Mounts}}' kuboard".to_owned();
+        let message = tr!(
+            "The folder with the data of Kuboard was not found, or its name has unusual characters.",
+            "没有找到 Kuboard 的数据目录，或者目录名含有特殊字符。"
+        );
+        let hint = choose(
+            "check the mount of /data:\n  docker inspect -f '{{json .Mounts}}' kuboard",
+            "检查 /data 的挂载：\n  docker inspect -f '{{json .Mounts}}' kuboard",
+        )
+        .to_owned();
         return blocked("moving.not-found", message, hint);
     };
     if inventory.kuboard.hosts.contains(host) && inventory.kuboard.data_dir == *folder {
-        let message =
-            format!("kuboard.data_dir is {folder}, the folder of the present Kuboard, which is only read.");
+        let message = tr!(
+            "kuboard.data_dir is {folder}, the folder of the present Kuboard, which is only read.",
+            "kuboard.data_dir 是 {folder}，即现有 Kuboard 的目录，而该目录只会被读取。"
+        );
         return blocked(
             "moving.same-folder",
             message,
-            "set kuboard.data_dir to another directory".to_owned(),
+            tr!("set kuboard.data_dir to another directory", "把 kuboard.data_dir 设为其他目录"),
         );
     }
     if let Some(version) = old_version(found) {
-        let message = format!("Kuboard {version} is too old: its data has another form.");
+        let message = tr!(
+            "Kuboard {version} is too old: its data has another form.",
+            "Kuboard {version} 太旧：它的数据格式不同。"
+        );
         return blocked("moving.too-old", message, upgrade_hint(found, &inventory.kuboard.image));
     }
     let copied = if found.needs_copy { found.etcd_bytes + found.audit_bytes } else { 0 };
     let needed = copied + 2 * found.etcd_bytes + (256 << 20);
     if found.free_bytes < needed {
-        let message = format!(
+        let message = tr!(
             "A copy of the data needs {} in /var/lib/kuboard-ha, but only {} are free.",
+            "复制数据需要 /var/lib/kuboard-ha 中有 {} 空间，但只剩 {}。",
             size(needed),
             size(found.free_bytes)
         );
-        return blocked("moving.no-space", message, "free some space on this host".to_owned());
+        return blocked(
+            "moving.no-space",
+            message,
+            tr!("free some space on this host", "请在这台主机上腾出空间"),
+        );
     }
     // Last, so that nobody stops the pod for a migration that is then refused.
     if let Some(pod) = found.pod.as_ref().filter(|_| found.container.is_none()) {
-        let message = "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.".to_owned();
-        let hint = format!(
+        let message = tr!(
+            "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.",
+            "这里的 Kuboard 是 Kubernetes 的静态 Pod，kuboard-ha 不会停止它。"
+        );
+        let hint = tr!(
             "stop it on the host, then run the same command again, which continues:\n  mv {pod} /root/\nto start it again, move the \
-             file back"
+             file back",
+            "在主机上停止它，再次执行同一条命令即可继续：\n  mv {pod} /root/\n要重新启动它，把文件移回原处"
         );
         return blocked("moving.static-pod", message, hint);
     }
     if found.running && found.container.is_none() {
-        let message = "The static pod of Kuboard still runs.".to_owned();
+        let message = tr!("The static pod of Kuboard still runs.", "Kuboard 的静态 Pod 仍在运行。");
         return blocked(
             "moving.static-pod",
             message,
-            "wait a moment, then run the same command again".to_owned(),
+            tr!("wait a moment, then run the same command again", "稍等片刻，再次执行同一条命令"),
         );
     }
     Ok(found)
 }
 
 fn not_found(host: &HostName) -> Finding {
-    let message = "This host has no data of a Kuboard that was started with `docker run` or as a static pod.";
-    let hint = "use the host on which this prints a container:\n  docker ps -a | grep kuboard\nif you have stopped a static pod, move its \
-                manifest to /root";
+    let message = choose(
+        "This host has no data of a Kuboard that was started with `docker run` or as a static pod.",
+        "这台主机上没有以 `docker run` 或静态 Pod 方式启动的 Kuboard 的数据。",
+    );
+    let hint = choose(
+        "use the host on which this prints a container:\n  docker ps -a | grep kuboard\nif you have stopped a static pod, move its \
+                manifest to /root",
+        "请使用执行这条命令能看到容器的主机：\n  docker ps -a | grep kuboard\n如果你停止了静态 Pod，请把它的 manifest 移到 /root",
+    );
     Finding::on(host, Severity::Blocked, "moving.not-found", message).hint(hint)
 }
 
@@ -102,41 +130,62 @@ pub(crate) fn other_installation(host: &HostName, found: &ExistingKuboard) -> Op
     let place = match found.runtime {
         None => return found.managed_by.as_deref().map(|cluster| managed(host, cluster)),
         Some(OtherRuntime::Kubernetes) => return Some(inside_kubernetes(host)),
-        Some(OtherRuntime::Podman) => "in Podman",
-        Some(OtherRuntime::Snap) => "in Docker from a snap",
-        Some(OtherRuntime::Unknown) => "outside Docker's service, or from an image that is not named kuboard",
+        Some(OtherRuntime::Podman) => choose("in Podman", "在 Podman 中"),
+        Some(OtherRuntime::Snap) => choose("in Docker from a snap", "在 snap 安装的 Docker 中"),
+        Some(OtherRuntime::Unknown) => choose(
+            "outside Docker's service, or from an image that is not named kuboard",
+            "在 Docker 服务之外，或者镜像名不是 kuboard",
+        ),
     };
-    let message = format!("Kuboard runs {place}, so kuboard-ha cannot read or stop its container.");
-    let hint = "stop the container, copy the FOLDER that it mounts as /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard";
+    let message = tr!(
+        "Kuboard runs {place}, so kuboard-ha cannot read or stop its container.",
+        "Kuboard 运行{place}，所以 kuboard-ha 无法读取或停止它的容器。"
+    );
+    let hint = choose(
+        "stop the container, copy the FOLDER that it mounts as /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard",
+        "停止容器，复制它挂载为 /data 的目录 FOLDER，再次执行同一条命令：\n  cp -aT FOLDER /usr/share/kuboard",
+    );
     Some(Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint))
 }
 
 fn inside_kubernetes(host: &HostName) -> Finding {
-    let message = "Kuboard is installed inside Kubernetes, with its etcd in other pods. kuboard-ha cannot migrate this kind.";
-    let hint = "build a new Kuboard, and import your clusters there:\n  kuboard-ha init";
+    let message = choose(
+        "Kuboard is installed inside Kubernetes, with its etcd in other pods. kuboard-ha cannot migrate this kind.",
+        "Kuboard 安装在 Kubernetes 内部，它的 etcd 在其他 Pod 中。kuboard-ha 无法迁移这种安装。",
+    );
+    let hint = choose(
+        "build a new Kuboard, and import your clusters there:\n  kuboard-ha init",
+        "请部署新的 Kuboard，再在那里导入集群：\n  kuboard-ha init",
+    );
     Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint)
 }
 
 fn managed(host: &HostName, cluster: &str) -> Finding {
-    let message = format!("kuboard-ha already manages this host, in the cluster {cluster}.");
-    let hint = format!(
-        "to print the inventory of the last `up`, run this on the host:\n  cat /var/lib/kuboard-ha/{cluster}/inventory.yaml"
+    let message = tr!(
+        "kuboard-ha already manages this host, in the cluster {cluster}.",
+        "这台主机已由 kuboard-ha 管理，属于集群 {cluster}。"
+    );
+    let hint = tr!(
+        "to print the inventory of the last `up`, run this on the host:\n  cat /var/lib/kuboard-ha/{cluster}/inventory.yaml",
+        "要输出最近一次 `up` 的清单，在主机上执行：\n  cat /var/lib/kuboard-ha/{cluster}/inventory.yaml"
     );
     Finding::on(host, Severity::Blocked, "moving.managed", message).hint(hint)
 }
 
 fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {
     if let Some(pod) = &found.pod_settings {
-        return format!(
+        return tr!(
             "upgrade it first: write the image {image} into {}, let the pod start, and log in once. Then run the same command again",
+            "请先升级：把镜像 {image} 写入 {}，等 Pod 启动后登录一次，再次执行同一条命令",
             pod.manifest
         );
     }
     let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
-    format!(
+    tr!(
         "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
          {image}, and log in once. Then run the same command again\n  docker pull {image}\n  docker stop {name} && docker rename \
-         {name} {name}-old"
+         {name} {name}-old",
+        "请先升级：在主机上执行下面的命令，用你的 `docker run` 命令和镜像 {image} 启动新版本，登录一次，再次执行同一条命令\n  docker pull {image}\n  docker stop {name} && docker rename {name} {name}-old"
     )
 }
 
@@ -151,25 +200,40 @@ fn old_version(found: &ExistingKuboard) -> Option<&str> {
 }
 
 pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding {
-    let mut message = "The data of Kuboard".to_owned();
+    let mut message = tr!("The data of Kuboard", "Kuboard 的数据");
     if let Some(container) = &found.container {
         let version = found.version.as_ref().map(|version| format!(", {version}")).unwrap_or_default();
-        let _ = write!(message, " in the container {} ({}{version})", container.name, container.image);
+        message.push_str(&tr!(
+            " in the container {} ({}{version})",
+            "（容器 {}，{}{version}）",
+            container.name,
+            container.image
+        ));
     }
-    message.push_str(" moves to the new cluster: ");
+    message.push_str(choose(" moves to the new cluster: ", "将迁移到新集群："));
     if let (Some(users), Some(clusters)) = (found.users, found.clusters) {
-        let _ = write!(message, "{users} users, {clusters} clusters, ");
+        message.push_str(&tr!("{users} users, {clusters} clusters, ", "{users} 个用户，{clusters} 个集群，"));
     }
-    let _ = write!(message, "{} in etcd, {} of audit log.", size(found.etcd_bytes), size(found.audit_bytes));
+    message.push_str(&tr!(
+        "{} in etcd, {} of audit log.",
+        "etcd 数据 {}，审计日志 {}。",
+        size(found.etcd_bytes),
+        size(found.audit_bytes)
+    ));
     if found.running {
-        message.push_str(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.");
+        message.push_str(choose(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.", "从容器停止到新集群提供服务，约 2 分钟内无法登录。"));
     }
     if found.needs_copy {
-        message.push_str(" The container is kept, and its data is only read.");
+        message.push_str(choose(
+            " The container is kept, and its data is only read.",
+            "容器会保留，它的数据只会被读取。",
+        ));
     } else {
         let folder = found.folder.as_deref().unwrap_or_default();
-        let _ =
-            write!(message, " The container and its folder {folder} are kept, and the folder is only read.");
+        message.push_str(&tr!(
+            " The container and its folder {folder} are kept, and the folder is only read.",
+            "容器及其目录 {folder} 会保留，该目录只会被读取。"
+        ));
     }
     Finding::on(host, Severity::Warning, "moving.plan", message)
 }

@@ -15,6 +15,7 @@ use crate::facts::model::{Facts, HostFacts};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::Inventory;
 use crate::inventory::release::{NoDigest, etcd_artifact, intermediate_etcd};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
@@ -61,7 +62,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 
 /// Adds the jobs that stop an existing Kuboard and save its data as a backup.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    builder.stage(STAGE, "The present Kuboard");
+    builder.stage(STAGE, choose("The present Kuboard", "现有的 Kuboard"));
     for host in builder.inventory.hosts.keys() {
         let Some(observed) = builder.observed.host(host) else { continue };
         match findings::usable(builder.inventory, host, observed) {
@@ -123,7 +124,7 @@ pub fn way_back(inventory: &Inventory, host: &HostName, observed: &HostFacts) ->
         ]),
         None => commands.push(match observed.existing.as_ref().and_then(|found| found.pod_settings.as_ref()) {
             Some(pod) => format!("mv {} /etc/kubernetes/manifests/", pod.manifest),
-            None => "# start the old Kuboard again; for a static pod, move its manifest to /etc/kubernetes/manifests".to_owned(),
+            None => tr!("# start the old Kuboard again; for a static pod, move its manifest to /etc/kubernetes/manifests", "# 重新启动旧的 Kuboard；如果是静态 Pod，把它的 manifest 移到 /etc/kubernetes/manifests"),
         }),
     }
     commands
@@ -161,10 +162,10 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
         ("name", name),
         ("taken", found.written.to_string()),
         ("users", users),
-        (TITLE, "copy its data into a backup".to_owned()),
+        (TITLE, tr!("copy its data into a backup", "把它的数据复制为备份")),
     ];
     let save = Procedure::new("moving.save", include_str!("save.sh"), args);
-    let reason = Reason::Needed("the new cluster continues with it".to_owned());
+    let reason = Reason::Needed(tr!("the new cluster continues with it", "新集群将继续使用这些数据"));
     job.call(ResourceId::new("etcd", "backup"), save, reason, Risk::None, limits::DATA);
     job.done();
 }
@@ -180,7 +181,8 @@ fn install_etcd(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<(Strin
     let artifact = match reader_of_old_data(builder.inventory, arch) {
         Ok(artifact) => artifact,
         Err(error) => {
-            let message = format!("Cannot install etcd on {host}: {error}.");
+            let message =
+                tr!("Cannot install etcd on {host}: {error}.", "无法在 {host} 上安装 etcd：{error}。");
             let finding = Finding::on(host, Severity::Blocked, "etcd.no-digest", message);
             builder.find(finding.hint(error.hint));
             return None;
@@ -205,10 +207,10 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
             &format!("{name} {}", if restart.is_empty() { "no" } else { restart }),
         );
     }
-    let title = format!("stop the container {name}, and keep it as {KEPT}");
+    let title = tr!("stop the container {name}, and keep it as {KEPT}", "停止容器 {name}，并保留为 {KEPT}");
     let args = [("container", name.clone()), ("kept", KEPT.to_owned()), (TITLE, title)];
     let stop = Procedure::new(STOP_CONTAINER, include_str!("stop.sh"), args);
-    let reason = Reason::Needed("the new cluster takes its place".to_owned());
+    let reason = Reason::Needed(tr!("the new cluster takes its place", "由新集群接替"));
     job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, limits::UNIT);
     job.done();
 }
@@ -218,10 +220,10 @@ fn copy(builder: &mut PlanBuilder<'_>, host: &HostName, found: &ExistingKuboard)
     let args = [
         ("container", KEPT.to_owned()),
         ("folder", found.folder.clone().unwrap_or_default()),
-        (TITLE, "copy its data out of the container".to_owned()),
+        (TITLE, tr!("copy its data out of the container", "把数据从容器中复制出来")),
     ];
     let copy = Procedure::new(COPY_DATA, include_str!("copy.sh"), args);
-    let reason = Reason::Needed("the container has no volume".to_owned());
+    let reason = Reason::Needed(tr!("the container has no volume", "容器没有数据卷"));
     job.call(ResourceId::new("container", KEPT), copy, reason, Risk::None, limits::DATA);
     job.done();
 }
