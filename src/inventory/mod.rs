@@ -26,7 +26,7 @@ mod read;
 pub mod release;
 #[cfg(test)]
 pub mod sample;
-mod scalar;
+pub(crate) mod scalar;
 mod service;
 pub(crate) mod sources;
 pub mod text;

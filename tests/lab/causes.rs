@@ -12,6 +12,7 @@ use crate::etcd::{Etcd, base64};
 use crate::lab::{Image, Lab};
 use crate::net;
 use crate::poll::until;
+use crate::sequences::kill_at;
 use crate::tool::Outcome;
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
@@ -36,6 +37,8 @@ fn failures_have_a_cause_and_a_hint() {
     course.step("up names a damaged log and an unreachable member", damaged);
     course.step("up makes room in a full etcd database", full_database);
     course.step("a larger quota ends an alarm that live data has raised", data_fills_quota);
+    course.step("a larger quota ends the alarm while a host is dead", full_with_a_dead_host);
+    course.step("extreme settings of etcd are refused, or logins work", extreme_settings);
     course.end();
 }
 
@@ -202,4 +205,58 @@ fn data_fills_quota(lab: &Lab) {
     lab.up();
     lab.exec("node-1", "systemctl stop busy");
     lab.until_status("healthy with the larger quota", is_healthy);
+}
+
+/// Continues after [`data_fills_quota`].
+fn full_with_a_dead_host(lab: &Lab) {
+    lab.inventory.edit("134217728", "8192");
+    lab.run(&["up", "--yes"]).exits(5).says("etcd.harmful-setting");
+    lab.inventory.edit("\"8192\"", "\"33554432\"");
+    lab.up();
+
+    let fill =
+        "while head -c 600000 /dev/urandom | base64 | etcdctl put /causes/large/$(date +%s%N); do :; done";
+    lab.exec("node-1", &format!("{fill}; etcdctl alarm list | grep NOSPACE"));
+    lab.hosts_do("kill", &["node-3"]);
+    lab.inventory.edit("33554432", "134217728");
+    lab.run(&["up", "--without", "node-3"]).exits(5).says("no quorum during each restart");
+    kill_at(lab, &["up", "--without", "node-3", "--yes"], "etcd.roll");
+    lab.run(&["up", "--without", "node-3", "--yes"]).exits(0);
+    lab.exec("node-1", "etcdctl del --prefix /causes/large/ && etcdctl put /causes/after 1");
+    lab.run(&["up", "--without", "node-3"]).exits(0).says("nothing changed");
+
+    lab.revive();
+    lab.up();
+    lab.until_status("healthy with all hosts", is_healthy);
+}
+
+/// Applies all values that are not refused at once: first those that are too small, then those that are too large.
+fn extreme_settings(lab: &Lab) {
+    const SETTINGS: &str = "{ ETCD_QUOTA_BACKEND_BYTES: \"134217728\" }";
+    let text = lab.inventory.text();
+    for mut settings in world::settings::extremes() {
+        loop {
+            let values: Vec<String> =
+                settings.iter().map(|(name, value)| format!("{name}: \"{value}\"")).collect();
+            lab.inventory.write(&text.replace(SETTINGS, &format!("{{ {} }}", values.join(", "))));
+            let up = lab.run(&["up", "--yes"]);
+            if up.code == Some(0) {
+                break;
+            }
+            assert!(matches!(up.code, Some(3 | 5)), "{}", up.transcript());
+            let is_refused = |name: &str| {
+                [format!("With {name}:"), format!("no setting `{name}`"), format!("{name} is ")]
+                    .iter()
+                    .any(|words| up.stderr.contains(words) || up.stdout.contains(words))
+            };
+            let before = settings.len();
+            settings.retain(|(name, _)| !is_refused(name));
+            assert!(settings.len() < before, "{}", up.transcript());
+        }
+        assert!(settings.len() > 12, "{settings:?}");
+        healthy(lab);
+        for host in ["node-1", "node-2", "node-3"] {
+            until("a login", || crate::checks::login(lab.address(host), Duration::from_secs(5)));
+        }
+    }
 }

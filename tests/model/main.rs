@@ -13,4 +13,5 @@ mod histories;
 mod interleaving;
 mod old_systemd;
 mod plans_app;
+mod settings;
 mod tls;

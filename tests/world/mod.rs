@@ -15,6 +15,7 @@ pub mod places;
 pub mod released;
 pub mod repairs;
 pub mod sampling;
+pub mod settings;
 mod tls;
 pub mod versions;
 

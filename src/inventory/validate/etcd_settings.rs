@@ -6,6 +6,7 @@ use crate::inventory::model::Etcd;
 use crate::inventory::problem::Report;
 use crate::inventory::read::{closest, key_of, listed};
 use crate::inventory::scalar;
+use crate::language::{choose, tr};
 
 /// The form of a value, as parsed by etcd's flags.
 enum Form {
@@ -149,9 +150,15 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         } else if setting == "QUOTA_BACKEND_BYTES"
             && scalar::whole::<u64>(value).is_some_and(|quota| quota > QUOTA_ADVISED)
         {
-            let message =
-                format!("a quota of {value} bytes is above 8 GiB, the maximum that etcd recommends");
-            report.advise(path, "etcd.quota", message, "write 8589934592 (8 GiB) or less");
+            let message = tr!(
+                "a quota of {value} bytes is above 8 GiB, the maximum that etcd recommends",
+                "{value} 字节的配额超过了 etcd 建议的上限 8 GiB"
+            );
+            let hint = choose(
+                "remove the setting if `kuboard-ha status` shows less than 4 GiB of data. Otherwise keep it",
+                "如果 `kuboard-ha status` 显示的数据不足 4 GiB，请删除这项设置。否则请保留",
+            );
+            report.advise(path, "etcd.quota", message, hint);
         }
     }
 }
@@ -223,7 +230,7 @@ fn expected_form(form: &Form, value: &str) -> Option<String> {
             (["true", "false", "True", "False", "TRUE", "FALSE", "1", "0"].contains(&value), "true or false")
         }
         Form::Count => (scalar::whole::<u64>(value).is_some(), "a whole number"),
-        Form::Duration => (is_go_duration(value), "a duration such as `500ms` or `1h`"),
+        Form::Duration => (scalar::go_duration(value).is_some(), "a duration such as `500ms` or `1h`"),
         Form::Text => return None,
         Form::Words(words) => {
             return (!words.contains(&value)).then(|| listed(words));
@@ -232,26 +239,18 @@ fn expected_form(form: &Form, value: &str) -> Option<String> {
     (!fits).then(|| expected.to_owned())
 }
 
-fn is_go_duration(value: &str) -> bool {
-    let mut rest = value;
-    if rest == "0" {
-        return true;
-    }
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        let (number, after) = rest.split_at(digits);
-        let unit = ["ns", "us", "ms", "s", "m", "h"].into_iter().find(|unit| {
-            after.strip_prefix(unit).is_some_and(|next| !next.starts_with(|c: char| c.is_ascii_alphabetic()))
-        });
-        let (Ok(_), Some(unit)) = (number.parse::<f64>(), unit) else { return false };
-        rest = &after[unit.len()..];
-    }
-    !value.is_empty()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_number_is_tried_too_small_and_too_large() {
+        let tried = include_str!("../../../tests/world/settings.rs");
+        for (name, form) in KNOWN.iter().chain(NEWER) {
+            let is_number = matches!(form, Form::Count | Form::Duration);
+            assert!(!is_number || tried.contains(&format!("\"{name}\"")), "{name}");
+        }
+    }
 
     #[test]
     fn owned_and_dangerous_settings_are_refused() {
@@ -297,10 +296,10 @@ mod tests {
     #[test]
     fn durations_have_the_form_of_go() {
         for good in ["0", "1h", "1h30m", "500ms", "1.5s", "10us"] {
-            assert!(is_go_duration(good), "{good}");
+            assert!(scalar::go_duration(good).is_some(), "{good}");
         }
         for bad in ["", "5", "5 s", "s", "1d", "5sec", "-1s"] {
-            assert!(!is_go_duration(bad), "{bad}");
+            assert!(scalar::go_duration(bad).is_none(), "{bad}");
         }
     }
 }

@@ -26,6 +26,9 @@ const DEFAULTS: [(&str, &str); 6] = [
     ("ETCD_SNAPSHOT_COUNT", "10000"),
 ];
 
+/// etcd uses this quota in place of 0.
+const ETCD_DEFAULT_QUOTA: u64 = 2 << 30;
+
 /// Whether the Kuboard manual has this setting.
 pub(super) fn is_from_manual(name: &str, value: &str) -> bool {
     let times = [("ETCD_ELECTION_TIMEOUT", "5000"), ("ETCD_HEARTBEAT_INTERVAL", "250")];
@@ -186,7 +189,8 @@ pub(super) fn quota(inventory: &Inventory) -> u64 {
     tunable(inventory)
         .get("ETCD_QUOTA_BACKEND_BYTES")
         .and_then(|bytes| bytes.parse().ok())
-        .unwrap_or_default()
+        .filter(|bytes| *bytes > 0)
+        .unwrap_or(ETCD_DEFAULT_QUOTA)
 }
 
 fn millis(duration: std::time::Duration) -> String {
@@ -194,7 +198,7 @@ fn millis(duration: std::time::Duration) -> String {
 }
 
 /// Quotes a value for `EnvironmentFile=` of systemd, if it needs quotes.
-fn quoted(value: &str) -> String {
+pub(super) fn quoted(value: &str) -> String {
     if !value.is_empty() && value.chars().all(|c| c.is_ascii_alphanumeric() || "_./:,=+@%-[]*".contains(c)) {
         return value.to_owned();
     }

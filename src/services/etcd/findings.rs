@@ -8,7 +8,7 @@ use super::client_url;
 use super::config;
 use super::drop_in;
 use super::member_view::MemberView;
-use super::quota::{NO_SPACE, nearly_full};
+use super::quota::{NO_SPACE, nearly_full, too_small};
 use super::recovery_commands;
 use crate::codes::ETCD_EMPTIED;
 use crate::facts::service::Backup;
@@ -44,7 +44,8 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     all.extend(context.views.iter().filter_map(|view| drop_in::finding(builder.inventory, view)));
     all.extend(context.other_bootstrap());
     all.extend(context.set_aside());
-    all.extend(nearly_full(builder));
+    all.extend(too_small(builder).or_else(|| nearly_full(builder)));
+    all.extend(super::bounds::findings(builder));
     all.extend(super::slow_disk::findings(builder, assessment));
     for finding in all {
         builder.find(finding);

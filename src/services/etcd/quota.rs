@@ -3,7 +3,8 @@
 use super::config::quota;
 use super::member_view::MemberView;
 use super::tls::{Listeners, certificates};
-use super::{CURRENT, causes, client_url};
+use super::{CURRENT, bounds, causes, client_url};
+use crate::diagnosis::disk::size;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
@@ -16,6 +17,14 @@ pub(super) const MAKE_ROOM: &str = "etcd.make-room";
 
 /// The part of the quota from which users are warned, in percent.
 const WARNING: u64 = 60;
+
+/// The part from which the next writes fill it.
+const FULL: u64 = 90;
+
+/// Kuboard's first writes need less.
+const SMALLEST: u64 = 1 << 20;
+
+const SETTING: &str = "ETCD_QUOTA_BACKEND_BYTES";
 
 /// The alarm of a full database.
 pub(super) const NO_SPACE: &str = "NOSPACE";
@@ -55,16 +64,57 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
 }
 
 /// Whether a member has nearly filled the quota that it runs with, and the inventory has a larger one. Until all have restarted, any
-/// write can raise the alarm. They can only restart if all answer.
+/// write can raise the alarm. They restart if all answer, or if writes fail anyway.
 pub(super) fn is_outgrown(builder: &PlanBuilder<'_>) -> bool {
     let views = MemberView::all(builder.inventory, builder.observed);
+    views.iter().all(|view| view.status().is_some()) && needs_larger_quota(builder, WARNING)
+        || is_exhausted(builder)
+}
+
+/// Whether logins fail, or are about to, until the members have restarted with the quota of the inventory.
+pub(super) fn is_exhausted(builder: &PlanBuilder<'_>) -> bool {
+    needs_larger_quota(builder, FULL)
+}
+
+fn needs_larger_quota(builder: &PlanBuilder<'_>, percent: u64) -> bool {
     let needs_more = |view: &MemberView<'_>| {
-        let running: u64 = view.process()?.environment.get("ETCD_QUOTA_BACKEND_BYTES")?.parse().ok()?;
-        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * WARNING;
+        let running = running_quota(view)?;
+        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * percent;
         Some(is_tight && (1..quota(builder.inventory)).contains(&running))
     };
-    views.iter().all(|view| view.status().is_some())
-        && views.iter().any(|view| needs_more(view) == Some(true))
+    MemberView::all(builder.inventory, builder.observed).iter().any(|view| needs_more(view) == Some(true))
+}
+
+fn running_quota(view: &MemberView<'_>) -> Option<u64> {
+    view.process()?.environment.get(SETTING)?.parse().ok()
+}
+
+/// Refuses a new quota that the database fills, unless it is larger than the present one.
+pub(super) fn too_small(builder: &PlanBuilder<'_>) -> Option<Finding> {
+    let quota = quota(builder.inventory);
+    let views = MemberView::all(builder.inventory, builder.observed);
+    let bytes = views.iter().filter_map(|view| Some(view.status()?.db_bytes)).max().unwrap_or(0);
+    let fits = quota >= SMALLEST && bytes < quota / 100 * FULL;
+    let running = views.iter().filter_map(running_quota).max();
+    let is_lower = match running {
+        Some(running) => quota < running,
+        None => bounds::severity(builder, SETTING, &quota.to_string()) == Severity::Blocked,
+    };
+    if fits || !is_lower {
+        return None;
+    }
+
+    let message = tr!(
+        "{SETTING} is {quota} bytes, but the database needs {}. etcd would reject all writes, so every login would fail.",
+        "{SETTING} 是 {quota} 字节，而数据库需要 {}。etcd 会拒绝所有写入，登录将全部失败。",
+        size(bytes.max(SMALLEST))
+    );
+    let enough = running.unwrap_or(0).max(8 << 30);
+    let way_out = tr!(
+        "set this in the inventory:\n  etcd: {{ settings: {{ {SETTING}: \"{enough}\" }} }}",
+        "在清单中设置：\n  etcd: {{ settings: {{ {SETTING}: \"{enough}\" }} }}"
+    );
+    Some(Finding::cluster(Severity::Blocked, bounds::HARMFUL, message).hint(way_out))
 }
 
 /// An alarm that is raised during the observation may only be in one of the two answers.
@@ -76,7 +126,7 @@ fn is_full(view: &MemberView<'_>) -> bool {
 
 /// Warns before the database is full.
 pub(super) fn nearly_full(builder: &PlanBuilder<'_>) -> Option<Finding> {
-    let quota = quota(builder.inventory).max(1);
+    let quota = quota(builder.inventory);
     let views = MemberView::all(builder.inventory, builder.observed);
     let (bytes, host) = views.iter().filter_map(|view| Some((view.status()?.db_bytes, view.host))).max()?;
     let percent = bytes * 100 / quota;

@@ -10,6 +10,7 @@ use super::install::{directory, version_of};
 use super::jobs::{EtcdPlanner, STAMP, addresses, formed_probe};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
+use super::quota;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
@@ -89,12 +90,17 @@ impl EtcdPlanner<'_, '_> {
         rolling.sort_by_key(|(host, _)| Some(host) == leader);
         let voters = assess(self.builder.inventory, &self.builder.facts).voters;
         for (host, why) in &rolling {
-            if self.keeps_quorum(host, voters) {
-                last = vec![self.roll_one(round, host, why, &last)];
-                self.builder.provide(Milestone::StoreReady, last[0].clone());
+            let risk = if self.keeps_quorum(host, voters) {
+                Risk::Restart
+            } else if quota::is_exhausted(self.builder) && !self.changes_version(host) {
+                self.builder.find(restart_without_margin());
+                Risk::Replace
             } else {
                 self.no_margin(host, why);
-            }
+                continue;
+            };
+            last = vec![self.roll_one(round, host, why, risk, &last)];
+            self.builder.provide(Milestone::StoreReady, last[0].clone());
         }
         last
     }
@@ -139,7 +145,7 @@ impl EtcdPlanner<'_, '_> {
         settled
     }
 
-    fn roll_one(&mut self, round: &Round, host: &HostName, why: &str, after: &[JobId]) -> JobId {
+    fn roll_one(&mut self, round: &Round, host: &HostName, why: &str, risk: Risk, after: &[JobId]) -> JobId {
         let others: Vec<HostName> = self.healthy().into_iter().filter(|other| other != host).collect();
         let guard = healthy_guard(self.builder, &others);
         let probe = formed_probe(self.builder, host, &self.members);
@@ -167,7 +173,7 @@ impl EtcdPlanner<'_, '_> {
         }
         settle_steps(&mut job, inventory, host, &records);
         let reason = Reason::Differs(why.to_owned());
-        job.unit(UNIT, change, &STAMP, reason, Risk::Restart, limits::START);
+        job.unit(UNIT, change, &STAMP, reason, risk, limits::START);
         let reason = Reason::Needed(tr!(
             "the next member waits until this one is healthy",
             "这个成员健康后才轮到下一个"
@@ -217,6 +223,14 @@ impl EtcdPlanner<'_, '_> {
         };
         self.builder.find(Finding::on(host, Severity::Blocked, "etcd.no-margin", message).hint(hint));
     }
+}
+
+fn restart_without_margin() -> Finding {
+    let message = choose(
+        "The database is full, and a larger quota needs a restart of each member. Another member is down, so etcd has no quorum during each restart.",
+        "数据库已满，调大配额需要重启每个成员。由于另有成员宕机，每次重启期间 etcd 都没有 quorum。",
+    );
+    Finding::cluster(Severity::Warning, "etcd.no-margin", message)
 }
 
 /// Records the id of the cluster that the member on `host` belongs to.

@@ -1,0 +1,113 @@
+//! Settings with which a member starts and reports health, but makes logins fail, at once or on all members at the same later time. A
+//! rolling update would not stop at them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::ENV_FILE;
+use super::config::quoted;
+use super::member_view::MemberView;
+use crate::facts::HostFacts;
+use crate::inventory::scalar::go_duration;
+use crate::language::{Text, tr};
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{Finding, Severity};
+
+pub(super) const HARMFUL: &str = "etcd.harmful-setting";
+
+enum Bound {
+    AtLeast(&'static str),
+    AtMost(&'static str),
+}
+
+const REFUSES: Text = Text("etcd refuses requests of Kuboard", "etcd 会拒绝 Kuboard 的请求");
+const DROPS: Text = Text("etcd closes the connections of Kuboard", "etcd 会断开 Kuboard 的连接");
+const BUSY: Text = Text("the members are too busy to answer in time", "成员会忙得无法及时响应");
+const MEMORY: Text = Text("all members run out of memory at the same time", "所有成员会同时耗尽内存");
+const SPACE: Text = Text("all members run out of space at the same time", "所有成员会同时耗尽空间");
+const LATE: Text = Text("the members notice a dead peer late", "成员很晚才会发现其他成员宕机");
+
+/// Without `ETCD_` and `EXPERIMENTAL_`. Settings that are not listed do no harm, or etcd corrects them or does not start.
+const BOUNDS: [(&str, Bound, Text); 16] = [
+    ("AUTO_COMPACTION_RETENTION", Bound::AtLeast("1m"), REFUSES),
+    ("AUTO_COMPACTION_RETENTION", Bound::AtMost("2400h"), SPACE),
+    ("BACKEND_BATCH_INTERVAL", Bound::AtLeast("1ms"), BUSY),
+    ("COMPACTION_SLEEP_INTERVAL", Bound::AtMost("1s"), SPACE),
+    ("CORRUPT_CHECK_TIME", Bound::AtLeast("10s"), BUSY),
+    ("GRPC_KEEPALIVE_MIN_TIME", Bound::AtMost("5m"), DROPS),
+    ("GRPC_KEEPALIVE_TIMEOUT", Bound::AtLeast("1s"), DROPS),
+    ("MAX_CONCURRENT_STREAMS", Bound::AtLeast("100"), REFUSES),
+    ("MAX_REQUEST_BYTES", Bound::AtLeast("131072"), REFUSES),
+    ("MAX_TXN_OPS", Bound::AtLeast("32"), REFUSES),
+    ("MAX_WALS", Bound::AtMost("500"), SPACE),
+    ("RAFT_READ_TIMEOUT", Bound::AtMost("5m"), LATE),
+    ("RAFT_WRITE_TIMEOUT", Bound::AtMost("5m"), LATE),
+    ("SNAPSHOT_CATCHUP_ENTRIES", Bound::AtMost("1000000"), MEMORY),
+    ("SNAPSHOT_COUNT", Bound::AtLeast("100"), BUSY),
+    ("SNAPSHOT_COUNT", Bound::AtMost("1000000"), MEMORY),
+];
+
+/// Blocks a harmful value that no member runs with yet. If one does, it only warns.
+pub(super) fn findings(builder: &PlanBuilder<'_>) -> Vec<Finding> {
+    let settings = &builder.inventory.etcd.settings;
+
+    let mut findings = Vec::new();
+    for (name, value) in settings {
+        let Some((limit, harm)) = violation(name, value, settings) else { continue };
+        let severity = severity(builder, name, value);
+        let message = tr!("With {name}: {value}, {harm}.", "设置 {name}: {value} 后，{harm}。");
+        let hint = tr!(
+            "remove it from etcd.settings, or write {limit}",
+            "把它从 etcd.settings 中删除，或者改为 {limit}"
+        );
+        findings.push(Finding::cluster(severity, HARMFUL, message).hint(hint));
+    }
+    findings
+}
+
+/// A cluster that already has the value must still be repairable, also if it is stopped.
+pub(super) fn severity(builder: &PlanBuilder<'_>, name: &str, value: &str) -> Severity {
+    let line = format!("{name}={}", quoted(value));
+    let has_value = |observed: &HostFacts| {
+        observed.own_text(ENV_FILE).is_some_and(|text| text.lines().any(|written| written == line))
+    };
+    let runs_with_it = |view: &MemberView<'_>| {
+        view.process().is_some_and(|process| process.environment.get(name).is_some_and(|own| own == value))
+    };
+
+    let mut members = builder.inventory.etcd.hosts.iter().filter_map(|host| builder.observed.host(host));
+    let is_applied = members.any(has_value)
+        || MemberView::all(builder.inventory, builder.observed).iter().any(runs_with_it);
+    if is_applied { Severity::Warning } else { Severity::Blocked }
+}
+
+/// The limit in words and the harm, if the value is beyond it.
+fn violation(name: &str, value: &str, settings: &BTreeMap<String, String>) -> Option<(String, Text)> {
+    let name = name.trim_start_matches("ETCD_").trim_start_matches("EXPERIMENTAL_");
+    let counts_revisions = settings.get("ETCD_AUTO_COMPACTION_MODE").is_some_and(|mode| mode == "revision");
+    let amount = match name {
+        "AUTO_COMPACTION_RETENTION" if counts_revisions => return None,
+        // A number without a unit means hours.
+        "AUTO_COMPACTION_RETENTION" => amount(&format!("{value}h")).or_else(|| amount(value))?,
+        _ => amount(value)?,
+    };
+    // 0 means "off" or the default, except as a limit of requests.
+    if amount == 0 && !matches!(name, "MAX_REQUEST_BYTES" | "MAX_TXN_OPS") {
+        return None;
+    }
+
+    BOUNDS.iter().filter(|(bounded, ..)| *bounded == name).find_map(|(_, bound, harm)| match bound {
+        Bound::AtLeast(least) if amount < self::amount(least)? => {
+            Some((tr!("{least} or more", "{least} 或更大的值"), *harm))
+        }
+        Bound::AtMost(most) if amount > self::amount(most)? => {
+            Some((tr!("{most} or less", "{most} 或更小的值"), *harm))
+        }
+        _ => None,
+    })
+}
+
+/// A count, or a duration in nanoseconds.
+fn amount(value: &str) -> Option<u128> {
+    value.parse().ok().or_else(|| go_duration(value).as_ref().map(Duration::as_nanos))
+}
