@@ -17,6 +17,7 @@ pub(crate) const EXAMPLE_RECIPIENT: &str = "backup.example-key";
 pub(crate) const EXAMPLE_ADDRESS: &str = "hosts.example-address";
 pub(crate) const KUBOARD_NO_DIGEST: &str = "kuboard.no-digest";
 pub(crate) const QUESTDB_BEGINS_EMPTY: &str = "questdb.begins-empty";
+pub(crate) const QUESTDB_DELETES: &str = "questdb.deletes-records";
 
 /// Each page in English and in Chinese.
 macro_rules! pages {

@@ -41,6 +41,9 @@ pub(crate) struct Etcd {
 pub(crate) struct Questdb {
     /// Observed only with `questdb.retention`, if Kuboard has created its table.
     pub audit_records: Option<AuditRecords>,
+    /// Whether some of them are older than the last deletion, as after a restore.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub audit_records_returned: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -180,6 +180,8 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     }
     clusters::plan(builder);
     backup::plan(builder);
+    let saved = backup::before_retention(builder);
+    questdb::plan_retention(builder, saved.as_ref());
     monitoring::plan(builder);
     tls_change::after_replicas(builder);
     for service in Service::ALL {

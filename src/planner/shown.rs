@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE};
+use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE, QUESTDB_DELETES};
 use crate::facts::Facts;
 use crate::language::tr;
 use crate::limits;
@@ -70,6 +70,7 @@ pub fn is_always_shown(finding: &Finding) -> bool {
     [
         "kuboard.public-agent-key",
         BACKUP_RESTORE,
+        QUESTDB_DELETES,
         EXAMPLE_RECIPIENT,
         "backup.restored-before",
         "etcd.data-lost",

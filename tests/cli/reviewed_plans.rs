@@ -70,6 +70,18 @@ fn saved_plan_lists_the_changes_but_not_the_texts_of_files() {
 }
 
 #[test]
+fn plan_that_was_saved_in_one_language_applies_in_the_other() {
+    let mut pipeline = Pipeline::new();
+    apply_event(&mut pipeline.world, "stop questdb.service node-1");
+    let saved = |language: &str| {
+        pipeline.run(&[&SAVE[..], &["--lang", language]].concat(), 0);
+        fs::read_to_string(pipeline.path("plan.json")).unwrap()
+    };
+    assert_eq!(saved("en"), saved("zh"));
+    pipeline.run(&[&APPLY[..], &["--lang", "zh"]].concat(), 0);
+}
+
+#[test]
 fn new_change_is_refused_and_named() {
     let mut pipeline = Pipeline::new();
     pipeline.run(&SAVE, 0);

@@ -54,10 +54,56 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
 
     lab.inventory.edit("100d", "150d");
     lab.run(&["up"]).exits(0);
+    lab.exec(HOST, "systemctl is-active kuboard-ha-retention.timer");
+    run_timer(lab);
+    assert_eq!(old_records(lab), 2);
+}
+
+fn run_timer(lab: &Lab) {
+    lab.exec(HOST, "systemctl start kuboard-ha-retention");
+}
+
+/// Records that are older than the last deletion stand for a restored audit log.
+pub fn keeps_restored_records(lab: &Lab) {
     add(lab, 120, 1, "'old'");
     add(lab, 160, 1, "'old'");
-    lab.exec(HOST, "systemctl is-active kuboard-ha-retention.timer && systemctl start kuboard-ha-retention");
+    run_timer(lab);
+    assert_eq!(old_records(lab), 4);
+    lab.run(&["status"]).says("the daily deletion pauses");
+
+    let file = lab.inventory.path().with_file_name("retention.json").display().to_string();
+    let text = lab.inventory.text();
+    lab.inventory.write(&format!("{text}\nbackup: {{ audit_log: true }}\n"));
+    lab.run(&["plan", "--out", &file]).exits(0).says("at most the 1 before");
+    add(lab, 170, 1, "'old'");
+    lab.run(&["up", "--yes", "--plan", &file]).exits(5).says("audit records to delete: 1 -> 2");
+
+    lab.run(&["up", "--yes"]).exits(0).says("at most the 2 before");
     assert_eq!(old_records(lab), 3);
+    let backups = lab.exec(HOST, "cat /var/lib/kuboard-ha/kuboard/backups/audit-log/*/info");
+    assert!(backups.contains("before-change"), "{backups}");
+    lab.inventory.write(&text);
+    lab.run(&["up", "--yes"]).exits(0);
+    converged(lab);
+}
+
+/// The hosts share the clock of this machine, so only the script gets another `date`.
+pub fn ignores_a_clock_that_jumps(lab: &Lab) {
+    query(
+        lab,
+        "insert into audit_events select dateadd('y', 2, now()) at, 'future' event from long_sequence(1)",
+    );
+    let date = r#"#!/bin/sh\n[ "$1" = +%%s ] && exec /bin/date -d "2 years" +%%s\nexec /bin/date "$@"\n"#;
+    let run = format!("mkdir -p /root/jump && printf '{date}' >/root/jump/date && chmod +x /root/jump/date");
+    lab.exec(HOST, &format!("{run} && PATH=/root/jump:$PATH /opt/kuboard-ha/questdb/retention"));
+    assert_eq!(old_records(lab), 3);
+
+    // After 40 days of uptime, the record that is 120 days old has expired.
+    let notes = "/var/lib/kuboard-ha/kuboard/backup-state/retention";
+    let earlier =
+        format!("awk '{{ $3 -= 40 * 86400; print }}' {notes} >/root/notes && cp /root/notes {notes}");
+    lab.exec(HOST, &format!("{earlier} && PATH=/root/jump:$PATH /opt/kuboard-ha/questdb/retention"));
+    assert_eq!(old_records(lab), 2);
 }
 
 pub fn frees_full_disk(lab: &Lab) {

@@ -22,6 +22,8 @@ fn hints_lead_out() {
     course.step("a saved plan does not undo a later run", overtaken_plan);
     course.step("commands say what they could read from one host", one_host);
     course.step("a retention deletes only what was confirmed", crate::retention::is_confirmed_and_applied);
+    course.step("a retention keeps restored records", crate::retention::keeps_restored_records);
+    course.step("a retention ignores a clock that jumps", crate::retention::ignores_a_clock_that_jumps);
     course.step("a retention frees a full disk", crate::retention::frees_full_disk);
     course.step("a table without partitions gets no retention", crate::retention::needs_partitions);
     course.end();

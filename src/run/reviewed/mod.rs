@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::codes::QUESTDB_DELETES;
 use crate::facts::Facts;
 use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
@@ -14,7 +15,7 @@ use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
 use crate::services::common::units;
-use crate::services::{backup, clusters, kuboard};
+use crate::services::{backup, clusters, kuboard, questdb};
 
 use start::Start;
 pub(crate) use tag::{pulls_tag, resolve_tag};
@@ -61,7 +62,12 @@ const REVISIONS: [&[&str]; 4] = [
     ],
     // That of the container.
     &[kuboard::resolver::HOSTS_FILE],
-    &["/opt/kuboard-ha/etcd/backup", "/opt/kuboard-ha/questdb/backup", "/opt/kuboard-ha/questdb/retention"],
+    &[
+        "/opt/kuboard-ha/etcd/backup",
+        "/opt/kuboard-ha/questdb/backup",
+        "/opt/kuboard-ha/questdb/retention",
+        units::RETENTION.file,
+    ],
 ];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.
@@ -75,6 +81,9 @@ pub(crate) struct SavedPlan {
     #[serde(default)]
     revision: usize,
     changes: Vec<SavedChange>,
+    /// How many audit records the plan deletes at most, if they were counted. Formats 3 and 4 have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    audit_records: Option<u64>,
     /// Format 3 has none.
     start: Option<Start>,
     /// The digest that the tag of the image had in its registry, if hosts pull it.
@@ -134,6 +143,7 @@ impl SavedPlan {
             changes: in_english(|| {
                 changes(&planning).map(|(job, step)| SavedChange::new(job, step)).collect()
             }),
+            audit_records: audit_records(&planning),
             start: Some(Start::new(facts, &planning)),
             tag: None,
             tag_now: None,
@@ -226,6 +236,7 @@ impl SavedPlan {
             lines = start.differences(target, facts, planning, has_begun);
         }
         lines.extend(self.moved_tag(&target.inventory.kuboard.image).filter(|_| pulls_tag(planning)));
+        lines.extend(self.more_records(planning));
         let has_other_start = !lines.is_empty();
         lines.extend(new_changes);
 
@@ -274,6 +285,16 @@ impl SavedPlan {
         lines
     }
 
+    fn more_records(&self, planning: &Planning) -> Option<String> {
+        let saved = self.audit_records?;
+        let deletes = planning.findings.iter().any(|finding| finding.code == QUESTDB_DELETES);
+        let now = audit_records(planning);
+        let number = now.map_or_else(|| tr!("unknown", "未知"), |now| now.to_string());
+        (deletes && now.is_none_or(|now| now > saved)).then(|| {
+            tr!("audit records to delete: {saved} -> {number}", "要删除的审计记录：{saved} -> {number}")
+        })
+    }
+
     fn moved_tag(&self, image: &str) -> Option<String> {
         let saved = self.tag.as_ref().filter(|_| self.tag != self.tag_now)?;
         let now = self.tag_now.as_ref().map_or(
@@ -282,6 +303,10 @@ impl SavedPlan {
         );
         Some(tr!("{image} in its registry: {} -> {now}", "镜像仓库中的 {image}：{} -> {now}", saved.short()))
     }
+}
+
+fn audit_records(planning: &Planning) -> Option<u64> {
+    planning.plan.steps().find_map(|(_, step)| questdb::records_to_delete(step))
 }
 
 /// Git may give each checkout other line ends.

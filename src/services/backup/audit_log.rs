@@ -2,6 +2,7 @@
 
 use minijinja::context;
 
+use crate::facts::backup::BackupReason;
 use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
@@ -12,7 +13,7 @@ use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
-use crate::plan::model::{Finding, Reason, Risk};
+use crate::plan::model::{BEFORE_CHANGE, Finding, JobId, Reason, Risk};
 use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
@@ -26,6 +27,7 @@ use crate::shell::{PGWIRE, quote};
 use crate::template;
 
 pub(super) const SCRIPT: &str = "/opt/kuboard-ha/questdb/backup";
+const INSTALL: &str = "backup.audit-log";
 const SERVICE: &str = units::AUDIT_BACKUP.name;
 const TIMER: &str = units::AUDIT_BACKUP_TIMER.name;
 
@@ -71,7 +73,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let Some(Ok((_, directory))) = arch.map(|arch| questdb::release(questdb, arch)) else { return };
     match files(builder.inventory, questdb, &directory) {
         Ok(files) => {
-            let mut job = builder.job("backup.audit-log", STAGE, host);
+            let mut job = builder.job(INSTALL, STAGE, host);
             job.after_milestone(Milestone::AuditReady);
             install(&mut job, files, [SERVICE, TIMER]);
             start(&mut job, TIMER, choose("to back up the audit log every day", "以便每天备份审计日志"));
@@ -90,6 +92,24 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
         off_site::copy_now(&mut job, "audit-log");
         job.done();
     }
+}
+
+/// Adds the job that saves the audit log before a retention deletes records. Call it after [`plan`].
+pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
+    let host = &wanted(builder.inventory).filter(|_| questdb::loses_records(builder))?.host;
+    builder.facts.host(host).filter(|observed| is_set_up(observed))?;
+
+    let installed = JobId::new(INSTALL, host);
+    let mut job = builder.job(&format!("{BEFORE_CHANGE}-audit-log"), STAGE, host);
+    job.after([&installed]).after_milestone(Milestone::AuditReady);
+    let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
+    run_script(
+        &mut job,
+        SCRIPT,
+        &arguments,
+        choose("before audit records are deleted", "在删除审计记录之前"),
+    );
+    Some(job.done())
 }
 
 fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {

@@ -40,6 +40,7 @@ use crate::template;
 pub use crate::facts::backup::age;
 pub use crate::facts::lineage::NEWEST;
 pub use crate::services::common::usage::users_prefix;
+pub(crate) use audit_log::before_retention;
 pub(crate) use last::{LastBackup, before_stop, copy_last, last_backup};
 pub use list::{all, find, folder};
 pub(crate) use loss::{DATA_LOST, check_data, refuse_other_store};

@@ -11,6 +11,7 @@ use crate::services::questdb::requests::READY;
 /// Applies the effects of a step.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     let Some(observed) = facts.host_mut(host) else { return };
+    super::retention::effects(step, observed);
     match &step.action {
         Action::Package { names } if names.iter().any(|name| name == JAVA_PACKAGE) => {
             observed.questdb.get_or_insert_default().java = Some(JAVA_NEEDED);

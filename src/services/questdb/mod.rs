@@ -28,4 +28,4 @@ pub use plan::{BACKUP_FOLDER, java, plan};
 pub use profile::profile;
 pub use requests::requests;
 pub(crate) use requests::{probe, ready};
-pub(crate) use retention::make_room;
+pub(crate) use retention::{loses_records, make_room, plan as plan_retention, records_to_delete};

@@ -23,7 +23,7 @@ use crate::services::questdb::names::{
     SYSCTLS, UNIT, UNIT_FILE, USER,
 };
 use crate::services::questdb::requests::ready;
-use crate::services::questdb::{adoption, check, data, retention};
+use crate::services::questdb::{adoption, check, data};
 use crate::services::{Service, access, load_balancer, recovery};
 use crate::shell::Procedure;
 use crate::template;
@@ -64,7 +64,6 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     before.extend(password.get(host).cloned());
     before.extend(load_balancer::users_of_health_page(builder));
     let started = start(builder, questdb, ServiceFiles { unit, env }, starts_empty, &before);
-    retention::plan(builder, &started);
     builder.provide(Milestone::AuditReady, started);
 }
 

@@ -2,6 +2,7 @@
 
 use minijinja::context;
 
+use crate::codes::QUESTDB_DELETES;
 use crate::facts::health::TableFault;
 use crate::facts::later::AuditRecords;
 use crate::facts::model::{HostFacts, Observed};
@@ -9,11 +10,11 @@ use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::limits;
-use crate::plan::builder::{JobBuilder, PlanBuilder, Rest};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
 use crate::plan::diff::FileWanted;
 use crate::plan::goal::Goal;
 use crate::plan::manual;
-use crate::plan::model::{JobId, Reason, Risk, Severity, UnitChange};
+use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange};
 use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::ResourceId;
@@ -29,6 +30,10 @@ use crate::template;
 const NAME: &str = "questdb.retention";
 const ENTRY: &str = "questdb retention";
 const SCRIPT: &str = "/opt/kuboard-ha/questdb/retention";
+/// The argument with the number of records that the user confirms.
+const RECORDS: &str = "records";
+/// One hour.
+const CLOCK_AHEAD_MS: i64 = 3_600_000;
 const FILES: [&str; 3] = [SCRIPT, RETENTION.file, RETENTION_TIMER.file];
 const UNITS: [&str; 2] = [RETENTION.name, RETENTION_TIMER.name];
 
@@ -52,6 +57,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 }
 
 fn read(output: &str, facts: &mut HostFacts) {
+    facts.capabilities.questdb.audit_records_returned = output.lines().any(|line| line == "returned");
     facts.capabilities.questdb.audit_records = output.lines().find_map(|line| {
         if let Some(what) = line.strip_prefix("the table lacks ") {
             return Some(AuditRecords::Lacks(what.to_owned()));
@@ -63,8 +69,46 @@ fn read(output: &str, facts: &mut HostFacts) {
 }
 
 /// Whether `days` would delete more than the user has confirmed.
-fn is_shorter(observed: &HostFacts, days: usize) -> bool {
-    observed.manifest.get(ENTRY).and_then(|days| days.parse().ok()).is_none_or(|confirmed| days < confirmed)
+fn needs_confirmation(observed: &HostFacts, days: usize) -> bool {
+    let confirmed = observed.manifest.get(ENTRY).and_then(|days| days.parse().ok());
+    confirmed.is_none_or(|confirmed| days < confirmed) || observed.capabilities.questdb.audit_records_returned
+}
+
+/// Whether the plan deletes records that the user must confirm. A new host has none.
+fn deletes_now(builder: &PlanBuilder<'_>, observed: &HostFacts, days: usize) -> bool {
+    let has_data = observed.questdb.as_ref().is_some_and(|found| found.has_data || found.by_hand.is_some());
+    let is_new = *builder.goal == Goal::Converge && observed.manifest.is_empty() && !has_data;
+    needs_confirmation(observed, days) && !is_new
+}
+
+/// Whether the plan deletes records, or may do so because they could not be counted.
+pub(crate) fn loses_records(builder: &PlanBuilder<'_>) -> bool {
+    let inventory = builder.inventory;
+    let (Some(questdb), Some(days)) = (&inventory.questdb, inventory.audit_retention()) else { return false };
+    builder.observed.host(&questdb.host).is_some_and(|observed| {
+        let has_tables = observed.questdb.as_ref().is_some_and(|database| database.has_tables);
+        has_tables && deletes_now(builder, observed, days) && expired(observed) != Some(0)
+    })
+}
+
+fn expired(observed: &HostFacts) -> Option<u64> {
+    match observed.capabilities.questdb.audit_records {
+        Some(AuditRecords::Expired { count, .. }) => count,
+        _ => None,
+    }
+}
+
+/// How many records a step deletes at most; `None` if it is another step, or they could not be counted.
+pub(crate) fn records_to_delete(step: &Step) -> Option<u64> {
+    let Action::Call(call) = &step.action else { return None };
+    call.args.get(RECORDS).filter(|_| call.name == NAME)?.parse().ok()
+}
+
+/// The records that have returned are gone after the deletion.
+pub(super) fn effects(step: &Step, observed: &mut HostFacts) {
+    if matches!(&step.action, Action::Call(call) if call.name == NAME) {
+        observed.capabilities.questdb.audit_records_returned = false;
+    }
 }
 
 /// Plans a new retention as a part of its own, if the disk is nearly full or the table is damaged. Both would stop other steps,
@@ -78,7 +122,7 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
     let is_set_up =
         observed.manifest.get(SERVED) == Some(&questdb.data_dir) && observed.has_written(UNIT_FILE);
     let Some(database) = observed.questdb.as_ref().filter(|database| database.has_tables) else { return };
-    if *builder.goal != Goal::Converge || !is_urgent || !is_set_up || !is_shorter(observed, days) {
+    if *builder.goal != Goal::Converge || !is_urgent || !is_set_up || !needs_confirmation(observed, days) {
         return;
     }
 
@@ -89,24 +133,26 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
         job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, limits::INSTALL);
         job.wait(ResourceId::new("questdb", "login"), ready, reason, limits::INSTALL);
     }
-    shorten(&mut job, days);
+    shorten(&mut job, days, Saved::Impossible);
     job.record(ENTRY, &days.to_string());
     job.done();
     builder.end_part(Rest::CheckedLater);
 }
 
-/// Adds the job that applies the retention and schedules it.
-pub(super) fn plan(builder: &mut PlanBuilder<'_>, started: &JobId) {
+/// Adds the job that applies the retention and schedules it. `backup` saves the records first.
+pub(crate) fn plan(builder: &mut PlanBuilder<'_>, backup: Option<&JobId>) {
     let inventory = builder.inventory;
     let (Some(questdb), Some(days)) = (&inventory.questdb, inventory.audit_retention()) else { return };
     let Some(observed) = builder.observed.host(&questdb.host) else { return };
-    let has_data = observed.questdb.as_ref().is_some_and(|found| found.has_data || found.by_hand.is_some());
-    let is_new = *builder.goal == Goal::Converge && observed.manifest.is_empty() && !has_data;
+    if builder.milestone(Milestone::AuditReady).is_empty() {
+        return;
+    }
 
+    let deletes = deletes_now(builder, observed, days);
     let mut job = builder.job(NAME, STAGE, &questdb.host);
-    job.after([started]);
-    if is_shorter(observed, days) && !is_new {
-        shorten(&mut job, days);
+    job.after_milestone(Milestone::AuditReady).after(backup);
+    if deletes {
+        shorten(&mut job, days, if backup.is_some() { Saved::First } else { Saved::No });
     } else {
         report(&mut job, Severity::Warning);
     }
@@ -123,21 +169,80 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, started: &JobId) {
     job.done();
 }
 
-fn shorten(job: &mut JobBuilder<'_, '_>, days: usize) {
+/// Whether a backup comes before a deletion.
+#[derive(Clone, Copy)]
+enum Saved {
+    First,
+    No,
+    /// The disk is full, or the table is damaged.
+    Impossible,
+}
+
+fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
     report(job, Severity::Blocked);
-    let Some(mut procedure) = procedure(job.inventory(), "delete") else { return };
+    let Some(mut procedure) = procedure(job.inventory(), "confirmed") else { return };
+    let Some(observed) = job.host().cloned() else { return };
     procedure.args.insert(TITLE, tr!("delete audit records after {days} days", "删除 {days} 天前的审计记录"));
-    let now = match job.host().and_then(|observed| observed.capabilities.questdb.audit_records.as_ref()) {
-        Some(AuditRecords::Expired { before, count: Some(count) }) => {
-            tr!("now the {count} before {before} UTC", "现在删除 {before} UTC 之前的 {count} 条")
+    let which = match &observed.capabilities.questdb.audit_records {
+        Some(AuditRecords::Expired { before, count }) => {
+            procedure.args.insert("bound", before.clone());
+            procedure.args.extend(count.map(|count| (RECORDS, count.to_string())));
+            match count {
+                Some(count) => tr!("the {count} before {before} UTC", "{before} UTC 之前的 {count} 条"),
+                None => tr!("all before {before} UTC", "{before} UTC 之前的全部记录"),
+            }
         }
-        Some(AuditRecords::Expired { before, count: None }) => {
-            tr!("now all before {before} UTC", "现在删除 {before} UTC 之前的全部记录")
-        }
-        _ => tr!("now all older ones, which could not be counted", "现在删除全部更早的记录（无法统计条数）"),
+        _ => tr!("all older ones, which could not be counted", "全部更早的记录（无法统计条数）"),
     };
-    let reason = Reason::Needed(tr!("{now}, then more every day", "{now}，之后每天继续删除"));
+    if expired(&observed) != Some(0) {
+        announce(job, &observed, &which, saved);
+    }
+
+    let reason =
+        Reason::Needed(tr!("now {which}, then more every day", "现在删除 {which}，之后每天继续删除"));
     job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::Replace, limits::INSTALL);
+}
+
+/// Says what the run deletes, also with `--yes`. It blocks if the clock of the host would let records expire early.
+fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, saved: Saved) {
+    if observed.system.clock_offset > CLOCK_AHEAD_MS {
+        let hours = observed.system.clock_offset / CLOCK_AHEAD_MS;
+        let message = tr!(
+            "The clock of this host is {hours} h ahead of this machine, so the retention would delete audit records early.",
+            "这台主机的时钟比本机快 {hours} 小时，保留期会过早删除审计记录。"
+        );
+        let hint = tr!(
+            "correct the clock that is wrong:\n  timedatectl set-ntp true",
+            "校正不准的时钟：\n  timedatectl set-ntp true"
+        );
+        return job.find(Severity::Blocked, NAME, message, hint);
+    }
+
+    let returned = if observed.capabilities.questdb.audit_records_returned {
+        choose(
+            "The audit log has records again that the retention had deleted, so the daily deletion pauses. ",
+            "审计日志中又出现了已按保留期删除的记录，所以每日删除已暂停。",
+        )
+    } else {
+        ""
+    };
+    let backup = match saved {
+        Saved::First => choose("A backup is taken first.", "删除前会先备份。"),
+        Saved::No => choose("No backup is taken first.", "删除前不会备份。"),
+        Saved::Impossible => choose(
+            "No backup can be taken first, because the disk is nearly full or the table is damaged.",
+            "磁盘将满或表已损坏，所以删除前无法备份。",
+        ),
+    };
+    let message = tr!(
+        "{returned}This run deletes audit records: at most {which}. {backup}",
+        "{returned}本次运行将删除审计记录：最多删除 {which}。{backup}"
+    );
+    let hint = tr!(
+        "to keep them, lengthen or remove questdb.retention",
+        "要保留它们，请延长或删除 questdb.retention"
+    );
+    job.find(Severity::Warning, QUESTDB_DELETES, message, hint);
 }
 
 /// Reports a table that cannot have a retention, with this severity, or else a failure of the timer.
@@ -198,7 +303,7 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>) {
 }
 
 fn files(inventory: &Inventory) -> Result<[FileWanted; 3], RenderError> {
-    let procedure = procedure(inventory, "delete").map(|mut procedure| {
+    let procedure = procedure(inventory, "daily").map(|mut procedure| {
         procedure.args.remove("days");
         procedure.script()
     });
