@@ -191,7 +191,7 @@ impl<'a> FindingContext<'a> {
             .iter()
             .map(|(command, hosts)| tr!("on {}:\n  {command}", "在 {} 上执行：\n  {command}", join(hosts)))
             .collect();
-        tr!("\nif it is {kept}, {}", "\n如果是 {kept}，{}", all.join("\nand "))
+        tr!("\nif it is {kept}, {}", "\n如果是 {kept}，{}", all.join(choose("\nand ", "\n并")))
     }
 
     fn data_missing(&self) -> Vec<Finding> {
@@ -259,7 +259,8 @@ impl<'a> FindingContext<'a> {
     fn set_aside(&self) -> Vec<Finding> {
         let dir = &self.inventory.etcd.data_dir;
         let finding = |view: &MemberView<'_>| {
-            let names = &view.etcd?.aside;
+            let names: Vec<&String> =
+                view.etcd?.aside.iter().filter(|name| is_set_aside_by_us(name)).collect();
             let paths: Vec<String> = names
                 .iter()
                 .map(|name| recovery_commands::quote_if_needed(&format!("{dir}/{name}")))
@@ -349,4 +350,10 @@ pub(super) fn join(hosts: &[&HostName]) -> String {
             tr!("{} and {last}", "{}、{last}", most.join(", "))
         }
     }
+}
+
+/// `up` names such a folder after its run. Other names are the user's, except those from our hints.
+fn is_set_aside_by_us(name: &str) -> bool {
+    let ending = name.strip_prefix("aside-").unwrap_or_default();
+    ending.len() == 8 && ending.bytes().all(|byte| byte.is_ascii_hexdigit()) || ending.starts_with("by-hand.")
 }

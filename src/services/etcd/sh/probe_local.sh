@@ -10,7 +10,7 @@ if [ -d "$data_dir" ]; then
 		-o -path ./member/wal \
 		-o -path './*/*' -prune \
 		-o -name lost+found -prune \
-		-o -name 'aside-*' -prune -type d -printf 'aside %P\n' \
+		-o -name 'aside-*' -prune -type d \( -uid "$(stat -c %u .)" -o -name 'aside-by-hand.*' \) -printf 'aside %P\n' \
 		-o "$others" ! -name member ! -name proxy -prune \
 		-o ! -name 'aside-*' -printf 'entry %P\n') || exit 1
 fi
