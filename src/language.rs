@@ -62,6 +62,14 @@ pub(crate) fn counted(number: impl Display, english: &str, chinese: &str) -> Str
     if is_chinese() { format!("{number} {chinese}") } else { count(number, english) }
 }
 
+/// A name for a Chinese sentence, with a space on each side where it has a Latin letter. In English it stays as it is.
+pub(crate) fn spaced(name: &str) -> String {
+    let space = |letter: Option<char>| {
+        if is_chinese() && letter.is_some_and(|letter| letter.is_ascii()) { " " } else { "" }
+    };
+    format!("{}{name}{}", space(name.chars().next()), space(name.chars().last()))
+}
+
 pub(crate) fn is_chinese() -> bool {
     IS_CHINESE.get()
 }
@@ -82,8 +90,15 @@ pub fn in_chinese<T>(write: impl FnOnce() -> T) -> T {
 }
 
 fn in_language<T>(is_chinese: bool, write: impl FnOnce() -> T) -> T {
-    let was_chinese = IS_CHINESE.replace(is_chinese);
-    let text = write();
-    set_chinese(was_chinese);
-    text
+    /// Also restores the language after a panic.
+    struct Earlier(bool);
+
+    impl Drop for Earlier {
+        fn drop(&mut self) {
+            set_chinese(self.0);
+        }
+    }
+
+    let _earlier = Earlier(IS_CHINESE.replace(is_chinese));
+    write()
 }

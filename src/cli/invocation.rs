@@ -59,8 +59,8 @@ impl Invocation {
         CURRENT.set(self);
     }
 
-    /// Completes `up --without node-3`.
-    fn complete(&self, command: &str) -> String {
+    /// Completes `up --without node-3`. A host that is named in `prose` is one to bring back, so it is not left out.
+    fn complete(&self, command: &str, prose: &str) -> String {
         let (verb, rest) = command.split_at(command.find(' ').unwrap_or(command.len()));
         if !WITH_INVENTORY.contains(&verb) || rest.contains("--help") || rest.contains("--inventory") {
             return command.to_owned();
@@ -69,12 +69,17 @@ impl Invocation {
         let mut options = rest.split(' ').filter(|word| word.starts_with("--"));
         let is_plain_up =
             verb == "up" && options.all(|option| ["--without", "--bundle", "--yes"].contains(&option));
+        let is_named = |host: &str| {
+            prose.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').any(|word| word == host)
+        };
+        let mut without = self.without.clone();
+        without.retain(|option| !is_named(option.trim_start_matches("--without ")));
         let groups = [
             (&self.inventory, true),
             (&self.bundle, matches!(verb, "up" | "plan" | "check")),
             (&self.plan, is_plain_up),
             (&self.goal, is_plain_up && rest.contains("--without")),
-            (&self.without, verb == "up" && !rest.contains("--adopt")),
+            (&without, verb == "up" && !rest.contains("--adopt")),
         ];
 
         let spaced = format!("{rest} ");
@@ -93,7 +98,12 @@ impl Invocation {
         format!("{verb}{arguments}{added}{options}")
     }
 
+    fn in_hint(&self, hint: &str) -> String {
+        hint.split('\n').map(|line| self.in_line(line)).collect::<Vec<_>>().join("\n")
+    }
+
     fn in_line(&self, line: &str) -> String {
+        let prose = line.split(PROGRAM).next().unwrap_or_default();
         let pieces = line.split('`').enumerate().map(|(index, piece)| {
             let is_command = |(before, _): &(&str, &str)| {
                 if index % 2 == 1 {
@@ -103,7 +113,7 @@ impl Invocation {
                 }
             };
             match piece.split_once(PROGRAM).filter(is_command) {
-                Some((before, command)) => format!("{before}{PROGRAM}{}", self.complete(command)),
+                Some((before, command)) => format!("{before}{PROGRAM}{}", self.complete(command, prose)),
                 None => piece.to_owned(),
             }
         });
@@ -133,9 +143,13 @@ pub(super) fn meant_option(argument: &str) -> Option<String> {
 
 /// A hint whose commands have the options of this run.
 pub(crate) fn with_options(hint: &str) -> String {
-    CURRENT.with_borrow(|invocation| {
-        hint.split('\n').map(|line| invocation.in_line(line)).collect::<Vec<_>>().join("\n")
-    })
+    CURRENT.with_borrow(|invocation| invocation.in_hint(hint))
+}
+
+/// A hint as it is printed after this command line, which starts with the command. Nothing is added if the line is not valid.
+pub fn printed_hint(arguments: &[&str], hint: &str) -> String {
+    let matches = super::program().try_get_matches_from([&["kuboard-ha"], arguments].concat());
+    matches.map(|matches| Invocation::of(&matches)).unwrap_or_default().in_hint(hint)
 }
 
 #[cfg(test)]
@@ -171,6 +185,16 @@ mod tests {
                 "up --without a",
                 "  kuboard-ha up --without a --without b",
                 "  kuboard-ha up --without a --without b",
+            ),
+            (
+                "up --without a --without b",
+                "make a reachable, then run `kuboard-ha up`",
+                "make a reachable, then run `kuboard-ha up --without b`",
+            ),
+            (
+                "up --without a",
+                "恢复 a 的连接，再执行 `kuboard-ha up`",
+                "恢复 a 的连接，再执行 `kuboard-ha up`",
             ),
             ("status a$b", "see: kuboard-ha status", "see: kuboard-ha status 'a$b'"),
             (

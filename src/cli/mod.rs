@@ -14,6 +14,7 @@ pub mod signals;
 pub mod site;
 mod tips;
 
+pub use invocation::printed_hint;
 use std::ffi::OsString;
 use std::io::IsTerminal as _;
 use std::num::NonZeroUsize;
@@ -37,7 +38,7 @@ pub use crate::run::files;
 /// Describe your hosts in one file, then run `kuboard-ha up`. You can repeat it, interrupt it, and continue from another
 /// machine.
 #[derive(Debug, Parser)]
-#[command(name = "kuboard-ha", version = env!("KUBOARD_HA_VERSION"), max_term_width = 100, after_help = EXAMPLES)]
+#[command(name = "kuboard-ha", version = env!("KUBOARD_HA_VERSION"), max_term_width = 100)]
 #[command(arg = Language::option().help_heading(EVERYWHERE).display_order(900))]
 pub struct Cli {
     /// Options of every command.
@@ -57,7 +58,7 @@ pub struct Global {
     /// When to use colours. `auto` respects `NO_COLOR`
     #[arg(long, global = true, value_enum, default_value = "auto", value_name = "WHEN", help_heading = EVERYWHERE)]
     pub color: ColorMode,
-    /// Print single steps. Use it twice for all details, also of known findings
+    /// Print single steps, bookkeeping and the whole status. Use it twice for known findings too
     #[arg(short, long, global = true, action = ArgAction::Count, help_heading = EVERYWHERE)]
     pub verbose: u8,
     /// Print only errors and the result: no progress, warnings or notes
@@ -73,7 +74,7 @@ const EVERYWHERE: &str = "Options of every command";
 
 const EXAMPLES: &str = "\
 Examples:
-  kuboard-ha init > inventory.yaml     write a starter inventory
+  (set -C; kuboard-ha init > inventory.yaml)
   kuboard-ha check                     check the inventory and the hosts
   kuboard-ha plan                      show what `up` would change, and why
   kuboard-ha up                        make the hosts match the inventory
@@ -81,8 +82,7 @@ Examples:
   kuboard-ha status -o json | jq .verdict
 
 Commands read the inventory from their argument, $KUBOARD_HA_INVENTORY, or
-./inventory.yaml.
-`kuboard-ha --help` lists the exit codes.";
+./inventory.yaml.";
 
 /// Runs the command line of this process.
 pub fn run() -> Exit {
@@ -109,7 +109,7 @@ pub fn run() -> Exit {
     let cli = match parsed {
         Ok(cli) => cli,
         Err(error) => {
-            if let Some(tip) = tips::for_mistake(&error) {
+            if let Some(tip) = tips::for_mistake(&error, &arguments) {
                 default_console().fail(&tip);
             } else if language::is_chinese() {
                 print_in_chinese(&error, &arguments);
@@ -153,7 +153,9 @@ fn program() -> clap::Command {
         "{EXAMPLES}\n\nExit codes (if several apply, the first of 3, 4, 5 and 10):\n{}",
         Exit::table()
     );
-    Cli::command().after_long_help(codes)
+    Cli::command()
+        .after_help(format!("{EXAMPLES}\n\n`kuboard-ha --help` lists the exit codes."))
+        .after_long_help(codes)
 }
 
 /// Removes `--help` and `--lang` after `help`, because clap would reject them.

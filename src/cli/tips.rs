@@ -1,20 +1,30 @@
 //! Our commands for the verbs and options of other tools.
 
+use std::ffi::OsString;
+use std::path::Path;
+
 use clap::error::{ContextKind, ErrorKind};
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::site::word;
 use crate::language::tr;
 
+const VERBS: [&str; 8] = ["check", "plan", "up", "down", "status", "backup", "logs", "exec"];
+
 /// The error with a tip, if the user wrote a word of another tool.
-pub(super) fn for_mistake(error: &clap::Error) -> Option<CliError> {
+pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option<CliError> {
     let word = match error.kind() {
         ErrorKind::InvalidSubcommand => error.get(ContextKind::InvalidSubcommand)?.to_string(),
-        ErrorKind::UnknownArgument => {
-            Some(error.get(ContextKind::InvalidArg)?.to_string()).filter(|word| word.starts_with('-'))?
-        }
+        ErrorKind::UnknownArgument => match error.get(ContextKind::InvalidArg)?.to_string() {
+            word if word.starts_with('-') => word,
+            _ => return exec_without_dashes(arguments),
+        },
+        ErrorKind::MissingRequiredArgument => return exec_without_dashes(arguments),
         _ => return None,
     };
+    let verb = arguments.iter().find_map(|word| word.to_str().filter(|word| VERBS.contains(word)));
+    let json = format!("{} -o json", verb.unwrap_or("status"));
     let (purpose, command) = match word.as_str() {
         "apply" | "deploy" | "install" | "create" | "start" | "upgrade" | "scale-out" | "scale-in" => {
             (tr!("to build, change or start the cluster:", "部署、变更或启动集群："), "up")
@@ -37,8 +47,35 @@ pub(super) fn for_mistake(error: &clap::Error) -> Option<CliError> {
             tr!("give the inventory without an option, as in:", "清单直接作为参数，不需要选项，例如："),
             "check FILE",
         ),
-        _ => return None,
+        "--json" | "--format" => (tr!("for JSON:", "输出 JSON："), json.as_str()),
+        "--without" if matches!(verb, Some("plan" | "check")) => (
+            tr!("to see the plan without a host:", "查看排除某台主机后的计划："),
+            "up --dry-run --without HOST",
+        ),
+        "--dry-run" if verb == Some("plan") => {
+            (tr!("`plan` changes nothing:", "`plan` 不做任何变更："), "plan")
+        }
+        _ => return exec_without_dashes(arguments),
     };
     let message = tr!("kuboard-ha has no `{word}` here", "kuboard-ha 在这里不支持 `{word}`");
     Some(CliError::new(Exit::Usage, message).hint(format!("{purpose}\n  kuboard-ha {command}")))
+}
+
+/// The tip for `exec uptime`: the program starts at the first word that is no option of `exec` and no inventory.
+fn exec_without_dashes(arguments: &[OsString]) -> Option<CliError> {
+    let words: Vec<String> = arguments.iter().skip(1).map(|given| word(&given.to_string_lossy())).collect();
+    let verb =
+        words.iter().position(|given| VERBS.contains(&given.as_str())).filter(|at| words[*at] == "exec")?;
+    let is_valid = |at: &usize| {
+        let is_inventory = Path::new(&arguments[at + 1])
+            .extension()
+            .is_some_and(|ending| ending == "yaml" || ending == "yml");
+        let line = [&arguments[..=*at], &["--".into()], &arguments[at + 1..]].concat();
+        !words[*at].starts_with('-') && !is_inventory && super::program().try_get_matches_from(line).is_ok()
+    };
+    let start = (verb + 1..words.len()).find(is_valid).filter(|_| !arguments.contains(&"--".into()))?;
+
+    let message = tr!("`exec` needs `--` before the program", "`exec` 需要在程序前加上 `--`");
+    let command = format!("kuboard-ha {} -- {}", words[..start].join(" "), words[start..].join(" "));
+    Some(CliError::new(Exit::Usage, message).hint(tr!("write:\n  {command}", "请写成：\n  {command}")))
 }

@@ -43,6 +43,7 @@ pub use model::Inventory;
 pub use monitoring::Monitoring;
 pub use problem::{Advice, Problem};
 pub use published::check_secret_value;
+pub(crate) use read::closest;
 pub use service::Service;
 pub use tree::LARGEST;
 pub use validate::is_owned_variable;

@@ -1,14 +1,17 @@
 //! Parsers for single values of the inventory.
 
+mod go;
 mod paths;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use super::problem::ValueError;
+use crate::inventory::import::CHANGE;
 use crate::language::{choose, tr};
 use crate::resource::Sha256Digest;
 
+pub(crate) use go::go_duration;
 pub(crate) use paths::{directory, path};
 
 type Parsed<T> = Result<T, ValueError>;
@@ -293,31 +296,32 @@ fn split_unit(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
-/// A duration as Go writes it: `1h30m`, `500ms`.
-pub(crate) fn go_duration(text: &str) -> Option<Duration> {
-    const UNITS: [(&str, f64); 6] =
-        [("ns", 1e-9), ("us", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let (mut rest, mut seconds) = (text, 0.0);
-    loop {
-        let (number, after) = rest.split_at(rest.find(|c: char| c.is_ascii_alphabetic())?);
-        let (unit, next) =
-            after.split_at(after.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(after.len()));
-        let (_, scale) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
-        if !number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
-            return None;
+/// The address of a host. A port after it is that of SSH.
+pub(crate) fn host_address(text: &str) -> Parsed<IpAddr> {
+    address(text).map_err(|error| match text.parse::<SocketAddr>() {
+        Ok(socket) => {
+            let entry = format!("{{ address: {}, ssh: {{ port: {} }} }}", socket.ip(), socket.port());
+            let hint = tr!(
+                "the port of SSH belongs in `ssh.port`:\n  {entry}",
+                "SSH 的端口写在 `ssh.port` 中：\n  {entry}"
+            );
+            ValueError::new(error.message, hint)
         }
-        seconds += number.parse::<f64>().ok()? * scale;
-        if next.is_empty() {
-            return Duration::try_from_secs_f64(seconds).ok();
-        }
-        rest = next;
-    }
+        Err(_) if text == CHANGE => ValueError::new(
+            error.message,
+            tr!("replace {CHANGE} with the IP address of this host", "请把 {CHANGE} 换成这台主机的 IP 地址"),
+        ),
+        Err(_) => error,
+    })
 }
 
 fn address_hint(text: &str) -> String {
+    if text == CHANGE {
+        return tr!(
+            "replace {CHANGE} with a free address in the network of the hosts",
+            "请把 {CHANGE} 换成主机所在网段中的空闲地址"
+        );
+    }
     let bare = text.trim_start_matches('[').split([']', '%', '/']).next().unwrap_or("");
     if let Ok(address) = bare.parse::<IpAddr>() {
         return tr!("write only the address: `{address}`", "只写地址：`{address}`");

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::model::Inventory;
+use crate::language::choose;
 use crate::resource::HostName;
 
 /// A service; the order is the order of planning.
@@ -31,7 +32,7 @@ impl Service {
         match self {
             Self::Etcd => "etcd",
             Self::Questdb => "QuestDB",
-            Self::EtcdProxy => "the proxy to etcd",
+            Self::EtcdProxy => choose("the proxy to etcd", "etcd 代理"),
             Self::Kuboard => "Kuboard",
             Self::LoadBalancer => "HAProxy",
         }

@@ -2,7 +2,7 @@
 
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Docker, HostFacts, Observed};
-use crate::language::{choose, tr};
+use crate::language::{spaced, tr};
 use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
@@ -72,9 +72,10 @@ impl PlanBuilder<'_> {
                     missing.join(", ")
                 );
                 let finding = Finding::on(host, Severity::Warning, "service.left-over", message);
-                self.find(finding.hint(choose(
-                    "run `kuboard-ha up` again when all of them are reachable",
-                    "等它们都能连接后，再次执行 `kuboard-ha up`",
+                self.find(finding.hint(tr!(
+                    "make {} reachable, then run `kuboard-ha up`",
+                    "恢复 {} 的连接，再执行 `kuboard-ha up`",
+                    missing.join(", ")
                 )));
                 continue;
             }
@@ -93,16 +94,16 @@ impl PlanBuilder<'_> {
     ) -> JobId {
         let title = tr!(
             "stop {} and remove its secrets (its data is kept)",
-            "停止 {} 并删除它的密钥（数据保留）",
-            role.name
+            "停止{}并删除它的密钥（数据保留）",
+            spaced(role.name)
         );
         let procedure = role.procedure(title, secrets);
         let mut job = self.job(&format!("{}.retire", role.stage), role.stage, host);
         job.after(after);
         let reason = Reason::Needed(tr!(
             "the inventory no longer lists this host for {}",
-            "清单不再把这台主机用于 {}",
-            role.name
+            "清单不再为{}列出这台主机",
+            spaced(role.name)
         ));
         job.call(ResourceId::new("service", role.stage), procedure, reason, Risk::Replace, limits::START);
         let retired = job.done();

@@ -185,10 +185,10 @@ impl<'a> PlanBuilder<'a> {
              secrets would lock out replicas, users and the agents of imported clusters.",
             "能连接的主机都没有这个集群的全部密钥。它们可能在 {names} 上，但 kuboard-ha 现在无法读取。生成新密钥会使副本、用户和已导入集群的 agent 都无法接入。"
         );
-        let hint = choose(
-            "make these hosts reachable and run `kuboard-ha up` again. If they are lost, remove them from the inventory: \
+        let hint = tr!(
+            "make {names} reachable and run `kuboard-ha up` again. If they are lost, remove them from the inventory: \
                     then new secrets are generated",
-            "恢复这些主机的连接，再次执行 `kuboard-ha up`。如果主机已丢失，把它们从清单中删除，就会生成新的密钥",
+            "恢复 {names} 的连接，再次执行 `kuboard-ha up`。如果主机已丢失，把它们从清单中删除，就会生成新的密钥",
         );
         self.find(Finding::cluster(severity, "secret.holder-unseen", message).hint(hint));
         true

@@ -11,6 +11,7 @@ mod hang;
 mod inventory;
 mod language;
 mod layers;
+mod mistakes;
 mod monitoring;
 mod no_host;
 mod readme;

@@ -110,7 +110,7 @@ pub(super) fn known(name: &str, hosts: &BTreeMap<HostName, Host>) -> Result<Host
 
 fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Host {
     if !matches!(node.shape, Shape::Map(_)) {
-        let address = scalar_at(reading, node, path, scalar::address).unwrap_or(BROKEN);
+        let address = scalar_at(reading, node, path, scalar::host_address).unwrap_or(BROKEN);
         return Host {
             address,
             agent_address: address.to_string(),
@@ -121,7 +121,7 @@ fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Ho
     let section = SectionReader::open(reading, node, path);
     let hint =
         choose("write the IP address on which other hosts reach it", "请填写其他主机访问它所用的 IP 地址");
-    let address = section.required_value("address", scalar::address, hint).unwrap_or(BROKEN);
+    let address = section.required_value("address", scalar::host_address, hint).unwrap_or(BROKEN);
     let agent_address = section.value("agent_address", scalar::endpoint);
     let interface = section.value("interface", scalar::interface);
     let mut own = SshKeys::default();

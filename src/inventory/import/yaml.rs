@@ -6,6 +6,7 @@ use super::setting::Setting;
 use super::value::FileValue;
 use super::{READABLE, host_tree, mistake, rke, role_groups};
 use crate::inventory::problem::Problem;
+use crate::language::tr;
 
 pub(super) fn read(text: &str) -> Result<Installation, Problem> {
     let YamlDocuments { complete, problem } = documents::parse(text, 1);
@@ -20,6 +21,17 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
 
 /// `None` if this document lists no machines.
 fn installation(tree: &FileValue) -> Option<Result<Installation, Problem>> {
+    if let Some(tool) = unread_tool(tree) {
+        let message = tr!(
+            "this is a file of {tool}, which `init` does not read",
+            "这是 {tool} 的文件，`init` 不读取这种文件"
+        );
+        let hint = tr!(
+            "start with the output of `kuboard-ha init`, and copy the addresses into it",
+            "请从 `kuboard-ha init` 的输出开始，把地址填进去"
+        );
+        return Some(Err(mistake(1, message, hint)));
+    }
     let content = tree.get(&["spec"]).unwrap_or(tree);
     let installation = match (content.get(&["hosts"]), content.get(&["roleGroups"])) {
         (Some(hosts), Some(groups)) => role_groups::read(content, hosts, groups),
@@ -34,6 +46,20 @@ fn installation(tree: &FileValue) -> Option<Result<Installation, Problem>> {
     };
     let cluster = tree.text_at(&["metadata", "name"]).map(str::to_owned);
     Some(installation.map(|installation| Installation { cluster, ..installation }))
+}
+
+/// The tool of a document that lists hosts or describes a cluster in a form that `init` does not read.
+fn unread_tool(tree: &FileValue) -> Option<&'static str> {
+    let group = tree.text_at(&["apiVersion"])?.split('/').next()?;
+    match group {
+        "k0sctl.k0sproject.io" => Some("k0sctl"),
+        "k0s.k0sproject.io" => Some("k0s"),
+        "apps.sealos.io" => Some("sealos"),
+        "kubeone.k8c.io" | "kubeone.io" => Some("KubeOne"),
+        "kubeadm.k8s.io" => Some("kubeadm"),
+        "kind.x-k8s.io" => Some("kind"),
+        _ => None,
+    }
 }
 
 /// The port of the console in the settings of KubeSphere, which KubeKey appends to its own.

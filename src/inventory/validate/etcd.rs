@@ -55,12 +55,17 @@ fn members(count: usize, report: &Report) {
         3 | 5 | 7 => {}
         _ if count.is_multiple_of(2) && count <= 8 => {
             let loss = count - majority;
-            let losses = if loss == 0 { "none".to_owned() } else { loss.to_string() };
-            let message = tr!(
-                "{count} etcd members are no safer than {}: both survive the loss of {losses}",
-                "{count} 个 etcd 成员并不比 {} 个更安全：两者都只能容忍 {losses} 个故障",
-                count - 1
-            );
+            let fewer = count - 1;
+            let message = match loss {
+                0 => tr!(
+                    "{count} etcd members are no safer than {fewer}: both survive the loss of none",
+                    "{count} 个 etcd 成员并不比 {fewer} 个更安全：两者都不能容忍任何故障"
+                ),
+                _ => tr!(
+                    "{count} etcd members are no safer than {fewer}: both survive the loss of {loss}",
+                    "{count} 个 etcd 成员并不比 {fewer} 个更安全：两者都只能容忍 {loss} 个故障"
+                ),
+            };
             let hint = match count {
                 2 => choose(
                     "use 3 members to survive the loss of one, or a single member",

@@ -3,7 +3,7 @@
 use super::backup_file::{artifact, keep_open};
 use super::old_host::OldHost;
 use super::preview::Preview;
-use super::restore::RestoreOptions;
+use super::restore::{RestoreOptions, unknown_source};
 use super::{BackupFile, Ending, OperationError, Phase, Platform, RefusalKind};
 use crate::facts::Facts;
 use crate::facts::backup::Backup;
@@ -96,6 +96,9 @@ pub(super) async fn check(
         deployment.findings.push(finding.clone());
         let planning = platform.plan(&deployment, &facts);
         return Ok(CheckedMigration { decision, facts, planning });
+    }
+    if let Some(error) = unknown_source(inventory, options.source, old) {
+        return Err(error);
     }
     let mut preview = Preview::new(platform);
     let mut predicted = facts.clone();

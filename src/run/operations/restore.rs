@@ -5,9 +5,9 @@ use std::path::Path;
 use super::migrate;
 use super::old_host::OldHost;
 use super::{BackupFile, Ending, NamedHost, OperationError, Phase, Platform, RefusalKind};
-use crate::facts::Facts;
 use crate::facts::backup::BackupFormat;
-use crate::inventory::Inventory;
+use crate::facts::{Facts, HostState};
+use crate::inventory::{Inventory, closest};
 use crate::language::{choose, tr};
 use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Planning;
@@ -177,6 +177,40 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
         )
         .hint(hint));
     }
+    if fitting.is_empty() && means_newest(text) {
+        let error = tr!("there is no backup named {text}", "没有名为 {text} 的备份");
+        return Err(OperationError::new(RefusalKind::Usage, error).hint(tr!(
+            "for the newest backup:\n  kuboard-ha up --restore {NEWEST}\nfor a host with this name, write USER@{text}",
+            "恢复最新的备份：\n  kuboard-ha up --restore {NEWEST}\n如果指的是叫这个名字的主机，请写 USER@{text}"
+        )));
+    }
     let other = || NamedHost::parse(text).map_or(Source::Backup, Source::Machine);
     Ok(fitting.pop().map_or_else(other, |(source, _)| source))
+}
+
+/// Such a word is not tried as the name of a host.
+fn means_newest(text: &str) -> bool {
+    let word = text.to_ascii_lowercase();
+    let synonyms = ["latest", "lastest", "last", "new", "recent", "auto", "backup", "最新"];
+    synonyms.contains(&word.as_str()) || strsim::damerau_levenshtein(&word, NEWEST) <= 1
+}
+
+/// The error for a source that could only be a host, and does not answer.
+pub(super) fn unknown_source(inventory: &Inventory, source: &str, old: &OldHost) -> Option<OperationError> {
+    let HostState::Unreachable { why, hint, answered } = old.facts.hosts.get(&old.name)? else { return None };
+    let error = tr!(
+        "{source} is no backup, file or reachable host ({why})",
+        "{source} 不是备份、文件或能连接的主机（{why}）"
+    );
+
+    let host = closest(source, inventory.hosts.keys().map(HostName::as_str)).filter(|host| *host != source);
+    let meant =
+        if Path::new(source).is_file() { Some(format!("./{source}")) } else { host.map(str::to_owned) };
+    let mut hints = Vec::from_iter(meant.map(|meant| tr!("did you mean {meant}?", "是不是想写 {meant}？")));
+    hints.extend(hint.clone().filter(|_| *answered));
+    hints.push(tr!(
+        "to list the backups:\n  kuboard-ha backup --list",
+        "列出备份：\n  kuboard-ha backup --list"
+    ));
+    Some(OperationError::new(RefusalKind::Unreachable, error).hint(hints.join("\n")))
 }

@@ -107,13 +107,14 @@ pub enum Edit {
     ReplacedMember,
     Version,
     Tls,
+    Setting,
     OtherEtcd,
     QuestdbHost,
     QuestdbDirectory,
     KuboardDirectory,
 }
 
-pub const EDITS: [Edit; 16] = [
+pub const EDITS: [Edit; 17] = [
     Edit::None,
     Edit::ClusterName,
     Edit::HostName,
@@ -126,6 +127,7 @@ pub const EDITS: [Edit; 16] = [
     Edit::ReplacedMember,
     Edit::Version,
     Edit::Tls,
+    Edit::Setting,
     Edit::OtherEtcd,
     Edit::QuestdbHost,
     Edit::QuestdbDirectory,
@@ -192,6 +194,7 @@ impl Operator {
             Edit::Version => {
                 json!({ "etcd": { "version": if etcd["version"] == "3.6.14" { "3.5.33" } else { "3.6.14" } } })
             }
+            Edit::Setting => json!({ "etcd": { "settings": { "ETCD_SNAPSHOT_COUNT": "50000" } } }),
             Edit::Tls => json!({ "etcd": { "tls": if etcd["tls"] == "all" { "none" } else { "all" } } }),
         };
         self.set(&patch).unwrap();

@@ -1,5 +1,6 @@
 //! Reads a hint as an operator does, and takes the first way out that it shows.
 
+use kuboard_ha::resource::HostName;
 use serde_json::Value;
 
 use super::super::rules::Command;
@@ -13,7 +14,8 @@ pub enum Advice {
     /// Give this key its earlier value, then run `up`.
     PutBack(String),
     Rename(String, String),
-    Run(Command),
+    /// Run the command, and leave these hosts out.
+    Run(Command, Vec<HostName>),
 }
 
 pub fn advice(hint: &str) -> Option<Advice> {
@@ -35,17 +37,23 @@ pub fn advice(hint: &str) -> Option<Advice> {
         if line.contains("then") && !line.starts_with("run ") {
             return None;
         }
-        line.split('`').find_map(command).map(Advice::Run)
+        line.split('`').find_map(command)
     })
 }
 
-fn command(text: &str) -> Option<Command> {
+fn command(text: &str) -> Option<Advice> {
     let words = text.trim().strip_prefix("kuboard-ha ")?.split_whitespace().take_while(|word| *word != "#");
-    match words.collect::<Vec<_>>()[..] {
+    let mut words: Vec<&str> = words.collect();
+    let mut without = Vec::new();
+    while let Some(at) = words.iter().position(|word| *word == "--without") {
+        without.extend(words.drain(at..at + 2).nth(1).map(HostName::new));
+    }
+    let command = match words[..] {
         ["up"] => Some(Command::Up),
         ["up", "--restore", source] if source != "FILE" => Some(Command::Restore(source.to_owned())),
         ["up", "--restore", source, "--again"] => Some(Command::RestoreAgain(source.to_owned())),
         ["up", "--abandon-restore"] => Some(Command::Abandon),
         _ => None,
-    }
+    };
+    Some(Advice::Run(command?, without))
 }

@@ -61,6 +61,11 @@ fn stopped_and_uninstalled_clusters_have_a_way_out() {
 }
 
 #[test]
+fn hint_does_not_leave_out_the_host_that_it_brings_back() {
+    check(&[Case(CLUSTERS[0], State::HostDown, Edit::Setting, Request::Up)]);
+}
+
+#[test]
 fn change_that_needs_all_members_is_refused_before_it_begins() {
     check(&[Edit::Version, Edit::Tls].map(|edit| Case(CLUSTERS[0], State::HostDown, edit, Request::Up)));
 }
@@ -216,11 +221,11 @@ impl Operator {
         Some(self.judge(&outcome).and_then(|advice| {
             let Some(advice) = advice else {
                 self.check_success(request, &outcome, &mut unedited)?;
-                return self.follow(Advice::Run(Command::Up));
+                return self.follow(Advice::Run(Command::Up, Vec::new()));
             };
 
             // A refusal changes nothing, so many cases continue alike.
-            let mut put_back = || unedited.follow(Advice::Run(Command::Up));
+            let mut put_back = || unedited.follow(Advice::Run(Command::Up, Vec::new()));
             once(&ENDINGS, format!("{cluster} {state:?}"), &mut put_back)
                 .map_err(|why| format!("with the old inventory: {why}"))?;
             once(&ENDINGS, format!("{cluster} {state:?} {edit:?} {advice:?}"), || self.follow(advice))
@@ -250,12 +255,14 @@ impl Operator {
         };
         require(site.jobs.is_empty(), &format!("{code} comes after changes"))?;
 
-        let hint = hint.as_deref().unwrap_or_default();
+        let mut arguments = vec!["up"];
+        arguments.extend(outcome.facts.without.iter().flat_map(|host| ["--without", host.as_str()]));
+        let hint = &kuboard_ha::cli::printed_hint(&arguments, hint.as_deref().unwrap_or_default());
         let needs_host =
             site.world.unreachable.keys().any(|host| hint.contains(&format!("{host} reachable")));
         self.history.note(hint);
         let gives_up = needs_host || NOT_POSSIBLE.contains(&code.as_str());
-        let advice = advice(hint).or(gives_up.then_some(Advice::Run(Command::Up)));
+        let advice = advice(hint).or(gives_up.then_some(Advice::Run(Command::Up, Vec::new())));
         advice.map(Some).ok_or(format!("{code} shows no way out"))
     }
 
@@ -328,12 +335,16 @@ impl Operator {
                     self.set(&serde_json::json!({}))?;
                 }
                 Advice::Rename(new, old) => self.rename(&new, &old),
-                Advice::Run(advised) => command = advised,
+                Advice::Run(advised, without) => {
+                    (command, self.history.site.without_ssh) = (advised, without)
+                }
             }
 
             let outcome = self.history.execute(&command);
+            self.history.site.without_ssh.clear();
             match self.judge(&outcome)? {
                 Some(next) => advice = next,
+                None if !outcome.facts.without.is_empty() => advice = Advice::Run(Command::Up, Vec::new()),
                 None => return self.check_end(),
             }
         }
