@@ -1,14 +1,14 @@
 //! Every folder in `plan_cases/` is a case: `case.json` says what machines are like and what is wanted of them,
 //! `plan.txt` is the expected plan. To add a case, add its folder with `case.json` and run with `UPDATE_EXPECT=1`. Every
 //! plan is linted as well, and must be the same and wholly translated in Chinese. `messages.txt` has the text of all findings, preconditions and reasons, so that a changed word
-//! changes one file.
+//! changes one file. `questions.txt` has the last screens before a confirmation.
 //!
 //! - `inventory`: a file of the case or a sample, `with` a merge patch on it: what is wanted.
 //! - `base`: `bare` machines, or ones that `up` left `running` with the inventory `was` (the same file unless said),
 //!   `was-with` a merge patch on it.
 //! - `events`: what happened since (see `world/events.rs`), in order.
 //! - `goal`: `rotate-secrets`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`, `accept-data-loss`,
-//!   `prepare` or `restore SOURCE`; otherwise the hosts match the inventory.
+//!   `down`, `uninstall`, `delete-data`, `prepare` or `restore SOURCE`; otherwise the hosts match the inventory.
 //! - `member`: the host whose data `restore` saves as SOURCE first.
 //! - `show`: only jobs with this in their name are listed, the others counted.
 //! - `patch`: a merge patch on the facts that a look gives then, for what no event says.
@@ -20,6 +20,8 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
+use kuboard_ha::cli::output::question::question;
+use kuboard_ha::cli::output::text::{Canvas, columns};
 use kuboard_ha::facts::Facts;
 use kuboard_ha::in_chinese;
 use kuboard_ha::inventory::Inventory;
@@ -30,18 +32,19 @@ use kuboard_ha::planner::{lint::lint, plan};
 use regex::Regex;
 use world::cache::Cache;
 
-/// The inventory, the facts and the plan of a case.
-fn planned(path: &Path) -> Arc<(Inventory, Facts, Planning)> {
-    static CASES: Cache<Arc<(Inventory, Facts, Planning)>> = Cache::empty();
+/// The inventory, the facts, the goal and the plan of a case.
+fn planned(path: &Path) -> Arc<(Inventory, Facts, Goal, Planning)> {
+    static CASES: Cache<Arc<(Inventory, Facts, Goal, Planning)>> = Cache::empty();
     CASES.get(path, || {
         let (inventory, facts) = world::cases::facts(path);
-        let planning = plan(&inventory, &facts, &world::cases::goal(path));
-        Arc::new((inventory, facts, planning))
+        let goal = world::cases::goal(path);
+        let planning = plan(&inventory, &facts, &goal);
+        Arc::new((inventory, facts, goal, planning))
     })
 }
 
 fn case(path: &Path) -> datatest_stable::Result<()> {
-    let (inventory, facts, planning) = &*planned(path);
+    let (inventory, facts, goal, planning) = &*planned(path);
     let mut shown = without_standing_notes(inventory, planning.clone());
     let mut rest = String::new();
     if let Some(prefix) = world::cases::read(path)["show"].as_str() {
@@ -51,11 +54,73 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     }
     let found = listing(&shown) + &rest;
     expect_file![std::path::absolute(path.with_file_name("plan.txt"))?].assert_eq(&found);
-    let mut breaches = lint(inventory, facts, planning);
-    breaches.extend(in_chinese(|| {
-        untranslated(&plan(inventory, facts, &world::cases::goal(path)), planning, facts)
-    }));
+    // The lint expects that nothing is left for `up`.
+    let mut breaches =
+        if matches!(goal, Goal::Down(_)) { Vec::new() } else { lint(inventory, facts, planning) };
+    breaches.extend(in_chinese(|| untranslated(&plan(inventory, facts, goal), planning, facts)));
+    breaches.extend(incomplete_question(goal, inventory, facts, planning));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+const SCREEN: Canvas = Canvas { width: 80, colour: false, terminal: true };
+
+fn asks(planning: &Planning) -> bool {
+    !planning.is_blocked() && planning.plan.risk() > Risk::None
+}
+
+/// What the last screen before a confirmation lacks, in both languages.
+fn incomplete_question(
+    goal: &Goal,
+    inventory: &Inventory,
+    facts: &Facts,
+    planning: &Planning,
+) -> Vec<String> {
+    if !asks(planning) {
+        return Vec::new();
+    }
+    let check = |planning: &Planning, about_logins: &str| {
+        let screen = question(inventory, goal, facts, planning, &SCREEN);
+        let fits = screen.lines().count() <= 24 && screen.lines().all(|line| columns(line) <= 80);
+        let flat = |text: &str| text.split_whitespace().collect::<String>();
+
+        let replacing = planning
+            .plan
+            .steps()
+            .filter(|(_, step)| step.risk == Risk::Replace && !matches!(goal, Goal::Down(_)));
+        let mut needed: Vec<String> = replacing
+            .filter(|(_, step)| !step.is_minor())
+            .take(3)
+            .map(|(_, step)| step_title(step))
+            .collect();
+        let restores = planning.findings.iter().filter(|finding| finding.code == "backup.restore");
+        needed.extend(restores.map(|finding| finding.message.clone()));
+        needed.extend(inventory.kuboard.is_present().then(|| about_logins.to_owned()));
+        needed.retain(|text| !flat(&screen).contains(&flat(text)));
+        (!fits || !needed.is_empty())
+            .then(|| format!("the question is too large, or lacks {needed:?}:\n{screen}"))
+    };
+    let chinese = in_chinese(|| check(&plan(inventory, facts, goal), "登录"));
+    check(planning, "log in").into_iter().chain(chinese).collect()
+}
+
+/// Each different question, with the first case that asks it.
+fn questions(path: &Path) -> datatest_stable::Result<()> {
+    let (mut found, mut seen) = (String::new(), BTreeSet::new());
+    for case in world::cases::all() {
+        let (inventory, facts, goal, planning) = &*planned(&case);
+        let screen = question(inventory, goal, facts, planning, &SCREEN);
+        let words: BTreeSet<String> = screen
+            .split_whitespace()
+            .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+            .map(str::to_owned)
+            .collect();
+        if asks(planning) && seen.insert(words) {
+            let name = case.parent().and_then(Path::file_name).unwrap_or_default();
+            let _ = writeln!(found, "# {}{}\n", name.display(), screen.trim_end());
+        }
+    }
+    expect_file![std::path::absolute(path)?].assert_eq(&found);
+    Ok(())
 }
 
 /// The texts of a plan that are not wholly Chinese. It must do the same as the English plan.
@@ -86,7 +151,7 @@ fn untranslated(chinese: &Planning, english: &Planning, facts: &Facts) -> Vec<St
 
 static ENGLISH: LazyLock<Regex> = LazyLock::new(|| {
     let word = "(?:[Tt]he|an?|is|are|was|has|have|it|its|not|no|of|and|or|on|in|with|for|that|then|by)";
-    Regex::new(&format!(r"(?-u:\b)(?:{word} [a-z]{{2,}}|[a-z]{{2,}} {word} )")).unwrap()
+    Regex::new(&format!(r"(?-u:\b)(?:{word} [a-z]{{2,}}|[a-z]{{2,}} {word} |(?:and|or|then) )")).unwrap()
 });
 
 /// What a plan does to the hosts, and the codes of its findings.
@@ -153,7 +218,7 @@ fn messages(path: &Path) -> datatest_stable::Result<()> {
         texts.entry(heading).or_default().entry(words.collect::<Vec<_>>().join(" ")).or_insert(text);
     };
     for case in world::cases::all() {
-        let (_, _, planning) = &*planned(&case);
+        let (.., planning) = &*planned(&case);
         for finding in &planning.findings {
             add(finding.code.clone(), finding_text(finding));
         }
@@ -208,4 +273,5 @@ fn findings_on_bare_hosts(inventory: &Inventory) -> Vec<Finding> {
 datatest_stable::harness! {
     { test = case, root = "tests/plan_cases", pattern = r"case\.json$" },
     { test = messages, root = "tests/plan_cases", pattern = r"messages\.txt$" },
+    { test = questions, root = "tests/plan_cases", pattern = r"questions\.txt$" },
 }

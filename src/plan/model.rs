@@ -156,6 +156,12 @@ impl Step {
     pub fn is_minor(&self) -> bool {
         matches!(self.action, Action::Await(_) | Action::Record { .. })
     }
+
+    /// Whether it only keeps the records of kuboard-ha. A record that decides about data is more than that.
+    pub(crate) fn is_bookkeeping(&self) -> bool {
+        let is_record = matches!(self.action, Action::Record { .. } | Action::Forget { .. });
+        self.risk == Risk::None && (is_record || self.resource.as_str().starts_with("manifest:"))
+    }
 }
 
 /// Why a step is needed.

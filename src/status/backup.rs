@@ -188,7 +188,7 @@ fn problem(
     newest: Option<u64>,
     failure: Option<&Failure>,
 ) -> Option<String> {
-    let why = failure.map(|failure| format!(": {}", failure.text)).unwrap_or_default();
+    let why = failure.map(|failure| tr!(": {}", "：{}", failure.text)).unwrap_or_default();
     let has_failed = failure.is_some_and(|failure| failure.needs_attention);
     match newest {
         Some(seconds) if seconds > 2 * interval(inventory) => {

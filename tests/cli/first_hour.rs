@@ -74,6 +74,8 @@ fn failed_login_is_one_finding_that_ends_with_a_command() {
         for command in
             ["check", "plan", "up", "status --check", "backup --list", "down -y", "logs", "exec -y -- true"]
         {
+            // Its verdict follows the hint.
+            let last = if command.starts_with("status") { "kuboard " } else { last };
             let english = folder.run(command, 4);
             assert_one_screen(&english, last);
             assert!(english.contains("Cannot log in to 3 of 3 hosts"), "{english}");

@@ -14,6 +14,7 @@ mod layers;
 mod mistakes;
 mod monitoring;
 mod no_host;
+mod one_screen;
 mod readme;
 mod released;
 mod reviewed_plans;

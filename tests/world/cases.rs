@@ -7,6 +7,7 @@ use kuboard_ha::facts::service::Backup;
 use kuboard_ha::inventory::Inventory;
 use kuboard_ha::plan::goal::{BackupArchive, Goal, Rotation};
 use kuboard_ha::resource::{Artifact, HostName, Sha256Digest};
+use kuboard_ha::run::operations::down::{self, DownOptions};
 use kuboard_ha::secret::{Fingerprint, SecretId};
 use serde_json::Value;
 
@@ -57,7 +58,7 @@ pub fn world(path: &Path) -> World {
 }
 
 /// What the plan of a case is for: `"goal": "rotate-secrets"`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`,
-/// `accept-data-loss`, `prepare` or `restore SOURCE`.
+/// `accept-data-loss`, `down`, `uninstall`, `delete-data`, `prepare` or `restore SOURCE`.
 pub fn goal(path: &Path) -> Goal {
     let case = read(path);
     let id = "5eed".to_owned();
@@ -69,6 +70,12 @@ pub fn goal(path: &Path) -> Goal {
         Some("abandon-restore") => Goal::AbandonRestore,
         Some("accept-data-loss") => Goal::AcceptDataLoss,
         Some("back-up") => Goal::BackUp,
+        Some(extent @ ("down" | "uninstall" | "delete-data")) => {
+            let inventory = world(path).inventory;
+            let delete_data = (extent == "delete-data").then_some(inventory.cluster.as_str());
+            let options = DownOptions { uninstall: extent == "uninstall", delete_data, started_by: "a user" };
+            down::phase(&inventory, &options).expect("the name is that of the cluster").goal
+        }
         Some("prepare") => Goal::Prepare { beside: case["beside"].as_str().map(HostName::new) },
         Some(goal) => match goal.strip_prefix("restore ") {
             Some(source) => {

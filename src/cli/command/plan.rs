@@ -86,5 +86,6 @@ pub(super) fn print(planned: &PlannedSite, diff: bool, console: &Console) -> Res
         return console.document_with_findings(&PlanDocument::new(cluster, planning), &site.inventory);
     }
     let notices = &console.notices(&site.inventory, facts, planning);
+    let planning = &console.shown(planning);
     console.result(&PlanView { cluster, planning, notices, facts, diff }.render(console.canvas()))
 }

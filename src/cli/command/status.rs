@@ -13,7 +13,7 @@ use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::output::history_view::{HistoryDocument, history_view};
 use crate::cli::output::login_view::login_view;
-use crate::cli::output::status_view::status_view;
+use crate::cli::output::status_view::{full_status_view, status_view, unbuilt_view};
 use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
 use crate::event::Silent;
@@ -22,7 +22,7 @@ use crate::host::fleet::ConnectLimits;
 use crate::plan::model::Planning;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits};
 use crate::services::etcd::FsyncSource;
-use crate::status::{Verdict, metrics, status};
+use crate::status::{ClusterState, Status, Verdict, metrics, status};
 
 /// Hosts that do not answer delay the status by 4 s. If other hosts are slow too, this machine may be the slow one, and they
 /// get 6 s more.
@@ -133,7 +133,13 @@ fn print(
         return Ok(status.verdict);
     }
     let notices = console.notices(&site.inventory, facts, planning);
-    let view = status_view(&status, &notices, console.canvas());
+    let view = if console.is_verbose() {
+        full_status_view(&status, &notices, console.canvas())
+    } else if is_unbuilt(&status, facts) {
+        unbuilt_view(&status.cluster, console.canvas())
+    } else {
+        status_view(&status, &notices, console.canvas())
+    };
     console.result(&if redraw {
         // Overwriting each line does not flicker, unlike clearing the screen first.
         format!("\x1b[H{}\x1b[J", view.replace('\n', "\x1b[K\n"))
@@ -141,6 +147,14 @@ fn print(
         view
     })?;
     Ok(status.verdict)
+}
+
+/// Whether all hosts answer, and none has a record or data of a cluster.
+fn is_unbuilt(status: &Status, facts: &Facts) -> bool {
+    let is_new = |host| facts.host(host).is_some_and(|observed| observed.manifest.is_empty());
+    facts.hosts.keys().all(is_new)
+        && status.running.is_none()
+        && status.etcd.as_ref().is_none_or(|etcd| etcd.verdict == ClusterState::Fresh)
 }
 
 async fn watch(site: Site, global: &Global, console: &Console) -> Result<Exit, CliError> {

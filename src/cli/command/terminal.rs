@@ -3,12 +3,11 @@
 use std::io::BufRead as _;
 
 use crate::cli::engine::Cancel;
-use crate::cli::language::tr;
 use crate::cli::output::console::Console;
-use crate::cli::output::down_view::consequence;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::Notices;
-use crate::cli::output::plan_view::{PlanView, disruption};
+use crate::cli::output::plan_view::PlanView;
+use crate::cli::output::question::question;
 use crate::cli::site::Site;
 use crate::codes::{ETCD_TLS_WAITS, IMPORT_WAITS};
 use crate::event::{Event, EventSink as _};
@@ -97,13 +96,10 @@ impl Terminal<'_> {
         let cluster = &self.site.inventory.cluster;
         // The findings are already on the screen.
         let notices = &Notices::default();
-        let view = PlanView { cluster, planning, notices, facts, diff: false };
-        self.screen.console.say(&view.render(self.screen.console.stderr_canvas()));
-        let consequence = match self.site.goal.down() {
-            Some(extent) => consequence(cluster, extent),
-            None => disruption(&planning.plan),
-        };
-        self.screen.console.say(&tr!("\n{consequence} Continue? [y/N] ", "\n{consequence}是否继续？[y/N] "));
+        let (console, shown) = (self.screen.console, &self.screen.console.shown(planning));
+        let canvas = console.stderr_canvas();
+        console.say(&PlanView { cluster, planning: shown, notices, facts, diff: false }.render(canvas));
+        console.say(&question(&self.site.inventory, &self.site.goal, facts, planning, canvas));
         answer(self.screen.console, self.screen.cancel).await
     }
 }

@@ -5,7 +5,11 @@ use crate::plan::model::{Action, ContainerChange, Job, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
 use crate::shell::TITLE;
 
+/// Empty if the job only keeps records.
 pub(super) fn achievement(job: &Job) -> String {
+    if job.steps.iter().all(Step::is_bookkeeping) {
+        return String::new();
+    }
     let main = job.steps.iter().max_by_key(|step| (step.risk, weight(&step.action)));
     by_name(job.id.name()).map(str::to_owned).or_else(|| main.map(by_step)).unwrap_or_default()
 }
@@ -29,7 +33,6 @@ fn by_name(job: &str) -> Option<&'static str> {
         "backup.schedule" => choose("backups scheduled", "已启用定时备份"),
         "access.outgoing" => choose("rules for local connections updated", "已更新本机连接的规则"),
         "recovery.units" => choose("automatic restarts configured", "已配置自动重启"),
-        "findings.record" => choose("findings marked as shown", "已记录显示过的提示"),
         _ => return None,
     })
 }

@@ -130,6 +130,19 @@ impl Console {
         Notices::new(inventory, facts, planning, detail)
     }
 
+    /// The plan as people see it. Without `-v` it has no bookkeeping, unless that is all.
+    pub(crate) fn shown(&self, planning: &Planning) -> Planning {
+        let mut shown = planning.clone();
+        if !self.is_verbose() && !planning.plan.steps().all(|(_, step)| step.is_bookkeeping()) {
+            shown.plan.jobs.iter_mut().for_each(|job| job.steps.retain(|step| !step.is_bookkeeping()));
+        }
+        shown
+    }
+
+    pub(crate) fn is_verbose(&self) -> bool {
+        self.options.verbose > 0
+    }
+
     /// Properties of stdout, for results.
     pub fn canvas(&self) -> &Canvas {
         &self.stdout

@@ -8,6 +8,8 @@ use crate::cli::output::plan_view::PlanView;
 use crate::cli::output::text::{Canvas, Tone, clean, columns, listed};
 use crate::cli::site::Site;
 use crate::facts::Facts;
+use crate::inventory::Inventory;
+use crate::inventory::model::Audit;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
@@ -69,14 +71,28 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
         ),
     };
     let mut text = format!("{}  {command}\n", canvas.wrapped(&text));
-    if !request.is_rolling && !hosts.is_empty() {
-        let warning = tr!(
-            "If it reboots a host or stops a service, use --rolling, so that users keep working.",
-            "如果它会重启主机或停止服务，请使用 --rolling，以免影响用户。"
-        );
-        text += &canvas.wrapped(&canvas.paint(Tone::Warn, warning));
+    if !hosts.is_empty() {
+        text += &logins(&site.inventory, request, &hosts)
+            .map(|sentence| canvas.wrapped(&sentence))
+            .unwrap_or_default();
     }
     text
+}
+
+/// What the command means for users.
+fn logins(inventory: &Inventory, request: &ExecRequest, hosts: &[HostName]) -> Option<String> {
+    if !request.is_rolling {
+        return Some(tr!(
+            "If it reboots a host or stops a service, users may be unable to log in. --rolling avoids that.",
+            "如果它会重启主机或停止服务，用户可能无法登录。--rolling 可以避免这种情况。"
+        ));
+    }
+    let audit_log = inventory.questdb.as_ref().filter(|_| inventory.kuboard.audit == Audit::Strict);
+    match audit_log.map(|questdb| &questdb.host).filter(|host| hosts.contains(host)) {
+        _ if !inventory.kuboard.is_present() => None,
+        Some(host) => Some(tr!("Users cannot log in while {host} is down.", "{host} 停机期间用户无法登录。")),
+        None => Some(tr!("Users can log in meanwhile.", "执行期间用户可以登录。")),
+    }
 }
 
 /// The plan of a dry run.

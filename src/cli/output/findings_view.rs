@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use regex::Regex;
+
 use crate::cli::invocation::with_options;
 use crate::cli::language::tr;
 use crate::cli::output::login_view::{has_login, is_login, observed_only};
@@ -109,10 +111,10 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
             let margin = if number == 0 { label.clone() } else { " ".repeat(INDENT) };
             let _ = writeln!(text, "{margin}{line}");
         }
-        let document = document(shared.finding)
+        let document = document(shared.first)
             .map(|_| tr!("`kuboard-ha plan` prints it at the end", "见 `kuboard-ha plan` 输出的末尾"));
         let hint = document.as_deref().or(shared.finding.hint.as_deref());
-        let indent = if is_login(shared.finding) { 3 } else { INDENT };
+        let indent = if is_login(shared.first) { 3 } else { INDENT };
         for line in hint.iter().flat_map(|hint| hint_lines(hint, canvas.width - indent - 6)) {
             let _ = writeln!(text, "{}{line}", " ".repeat(indent));
         }
@@ -124,7 +126,7 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
 pub fn long_hints(findings: &[Finding], canvas: &Canvas) -> String {
     let mut text = String::new();
     for shared in share(findings) {
-        if let Some(hint) = document(shared.finding) {
+        if let Some(hint) = document(shared.first) {
             let title = canvas.paint(Tone::Strong, &shared.finding.code);
             let _ = write!(text, "\n{title}\n{}\n", clean(hint.trim_end()));
         }
@@ -176,28 +178,52 @@ fn hint_lines(hint: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// A finding with all hosts that have it.
+/// A finding with all hosts that have it. If their texts differ in the name of the host, it has [`ANY_HOST`] in its place.
 struct SharedFinding<'a> {
-    finding: &'a Finding,
+    finding: Finding,
+    first: &'a Finding,
     hosts: Vec<&'a HostName>,
+}
+
+const ANY_HOST: &str = "HOST";
+
+/// The finding with [`ANY_HOST`] for the name of its host. Commands keep the name, so that they can be copied.
+fn for_any_host(finding: &Finding) -> Option<Finding> {
+    let name =
+        Regex::new(&format!(r"(?-u:\b){}(?-u:\b)", regex::escape(finding.host.as_ref()?.as_str()))).ok()?;
+    let in_line = |line: &str| {
+        if line.starts_with(' ') { line.to_owned() } else { name.replace_all(line, ANY_HOST).into_owned() }
+    };
+    let in_text = |text: &str| text.split('\n').map(in_line).collect::<Vec<_>>().join("\n");
+    let (message, hint) = (in_text(&finding.message), finding.hint.as_deref().map(in_text));
+    Some(Finding { host: None, message, hint, ..finding.clone() })
 }
 
 fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
+        let is_equal = |other: &Finding| (&other.message, &other.hint) == (&finding.message, &finding.hint);
         let same = all.iter_mut().find(|shared| {
-            let other = shared.finding;
+            let other = shared.first;
             other.host.is_some()
                 && finding.host.is_some()
-                && (other.severity, &other.code, &other.message, &other.hint)
-                    == (finding.severity, &finding.code, &finding.message, &finding.hint)
+                && (other.severity, &other.code) == (finding.severity, &finding.code)
+                && (is_equal(other) || for_any_host(other) == for_any_host(finding))
         });
-        match same {
-            Some(shared) => shared.hosts.extend(&finding.host),
-            None => all.push(SharedFinding { finding, hosts: finding.host.iter().collect() }),
+        let Some(shared) = same else {
+            all.push(SharedFinding {
+                finding: finding.clone(),
+                first: finding,
+                hosts: finding.host.iter().collect(),
+            });
+            continue;
+        };
+        shared.hosts.extend(&finding.host);
+        if let Some(general) = for_any_host(finding).filter(|_| !is_equal(shared.first)) {
+            shared.finding = general;
         }
     }
-    all.sort_by_key(|shared| (is_login(shared.finding), shared.finding.severity));
+    all.sort_by_key(|shared| (is_login(shared.first), shared.finding.severity));
     all
 }
 
@@ -248,6 +274,27 @@ mod tests {
                      temporary files. [host.noexec]
         "#]]
         .assert_eq(&findings_view(&findings, &Canvas { width: 70, ..Canvas::PLAIN }));
+    }
+
+    #[test]
+    fn findings_that_differ_in_the_name_of_their_host_are_printed_once() {
+        let on = |host: &str, command: &str| {
+            Finding::on(&HostName::new(host), Severity::Blocked, "a.b", format!("It fails on {host}."))
+                .hint(format!("on {host}:\n  {command}"))
+        };
+        let findings = [on("n1", "ls"), on("n10", "ls"), on("n2", "ping n2"), on("n3", "ping n3")];
+        expect_test::expect![[r#"
+            blocked  n1 n10: It fails on HOST. [a.b]
+                     hint: on HOST:
+                             ls
+            blocked  n2: It fails on n2. [a.b]
+                     hint: on n2:
+                             ping n2
+            blocked  n3: It fails on n3. [a.b]
+                     hint: on n3:
+                             ping n3
+        "#]]
+        .assert_eq(&findings_view(&findings, &TERMINAL));
     }
 
     #[test]

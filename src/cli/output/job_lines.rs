@@ -11,7 +11,7 @@ use crate::resource::HostName;
 /// The jobs that have started and have no line yet.
 #[derive(Default)]
 pub(super) struct JobLines {
-    /// By job. Without one, a job has a line for each change.
+    /// By job. Without one, a job has a line for each change, and with an empty one it has none.
     pub achievements: BTreeMap<String, String>,
     running: BTreeMap<String, RunningJob>,
 }
@@ -53,7 +53,8 @@ impl JobLines {
                 }
             }
             Event::JobFinished { job, .. } => {
-                let ended = self.running.remove(job).zip(self.achievements.get(job));
+                let ended =
+                    self.running.remove(job).zip(self.achievements.get(job).filter(|text| !text.is_empty()));
                 return Vec::from_iter(
                     ended.map(|(job, achieved)| (job.host, format!("{achieved} ({})", elapsed(job.elapsed)))),
                 );

@@ -23,6 +23,7 @@ pub mod outcome_view;
 pub mod plain;
 pub mod plan_view;
 pub mod progress;
+pub mod question;
 pub mod report;
 pub mod status_view;
 mod terminal_writer;

@@ -1,11 +1,13 @@
-//! A plan as text: a headline, the steps by stage and host with their reasons, then the findings.
+//! A plan as text: a headline, the steps in their order with their reasons, then the findings.
 
+mod order;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use self::order::Group;
 use crate::cli::language::{counted, is_chinese, tr};
 use crate::cli::output::diff_view::diff_view;
 use crate::cli::output::findings_view::{Notices, long_hints};
@@ -14,7 +16,8 @@ use crate::cli::output::text::{
     Canvas, Tone, clean_line, columns, hosts_match, listed, names, service_name, wrap,
 };
 use crate::facts::Facts;
-use crate::plan::model::{Job, JobId, Plan, Planning, Reason, Risk, Severity, Step};
+use crate::language::spaced;
+use crate::plan::model::{Plan, Planning, Reason, Risk, Severity, Step};
 use crate::plan::title::step_title;
 use crate::resource::HostName;
 use crate::services::Service;
@@ -47,17 +50,19 @@ impl PlanView<'_> {
     pub(crate) fn body(&self, canvas: &Canvas) -> String {
         let mut text = String::new();
         let plan = &self.planning.plan;
-        for stage in &plan.stages {
-            let jobs: Vec<&Job> = plan.jobs.iter().filter(|job| job.stage == stage.id).collect();
-            if !jobs.is_empty() {
-                let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, &stage.title));
-                self.stage(&mut text, &jobs, canvas);
+        if !self.planning.is_blocked() {
+            let groups = order::groups(plan);
+            for section in groups.chunk_by(|one, other| one.stage == other.stage) {
+                let stage = plan.stages.iter().find(|stage| stage.id == *section[0].stage);
+                let title = stage.map_or("", |stage| &stage.title);
+                let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, title));
+                self.section(&mut text, section, canvas);
             }
-        }
-        let busy: BTreeSet<_> = plan.jobs.iter().map(|job| &job.host).collect();
-        let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
-        if !plan.is_empty() && !idle.is_empty() {
-            text.push_str(&tr!("\nNo changes on {}.\n", "\n{} 没有变更。\n", names(idle)));
+            let busy = busy_hosts(plan);
+            let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
+            if !plan.is_empty() && !idle.is_empty() {
+                text.push_str(&tr!("\nNo changes on {}.\n", "\n{} 没有变更。\n", names(idle)));
+            }
         }
         let notices = self.notices.render(canvas);
         if !notices.is_empty() {
@@ -77,25 +82,20 @@ impl PlanView<'_> {
             };
             let blocked = canvas
                 .paint(Tone::Bad, tr!("blocked by {}", "被 {}阻止", counted(number, "finding", "个问题")));
-            let incomplete = if plan.is_empty() {
-                String::new()
-            } else {
-                tr!(" This plan is incomplete.", "这份计划不完整。")
-            };
             return tr!(
-                "{cluster}: {blocked}; nothing would be changed.{incomplete}",
-                "{cluster}：{blocked}；不会做任何变更。{incomplete}"
+                "{cluster}: {blocked}; nothing would be changed.",
+                "{cluster}：{blocked}；不会做任何变更。"
             );
         }
         let hosts = self.facts.hosts.len();
         if plan.is_empty() {
             return tr!("{cluster}: nothing to do, {}", "{cluster}：无需变更，{}", hosts_match(hosts));
         }
-        let busy: BTreeSet<_> = plan.jobs.iter().map(|job| &job.host).collect();
+        let busy = busy_hosts(plan);
         let steps = counted(plan.step_count(), "step", "个步骤");
         let services: Vec<String> = Service::ALL
             .into_iter()
-            .filter(|service| plan.jobs.iter().any(|job| Service::of(job) == Some(*service)))
+            .filter(|service| plan.steps().any(|(job, _)| Service::of(job) == Some(*service)))
             .map(service_title)
             .collect();
         let purpose = if services.is_empty() {
@@ -115,13 +115,12 @@ impl PlanView<'_> {
         )
     }
 
-    fn stage(&self, text: &mut String, jobs: &[&Job], canvas: &Canvas) {
-        let groups = group(jobs, &Order::of(&self.planning.plan));
+    fn section(&self, text: &mut String, groups: &[Group<'_>], canvas: &Canvas) {
         // The column of the reasons. Longer titles have their reason on the next line if necessary.
         let titles = groups.iter().flat_map(|group| &group.rows).map(|row| columns(&row.title));
         let column = titles.filter(|title| *title <= (canvas.width - 6) * 3 / 5).max().unwrap_or(0);
         let mut last_place = "";
-        for group in &groups {
+        for group in groups {
             if group.place != last_place {
                 let _ = writeln!(text, "  {}", wrap(&group.place, canvas.width - 2).join("\n  "));
                 last_place = &group.place;
@@ -136,6 +135,10 @@ impl PlanView<'_> {
     }
 }
 
+fn busy_hosts(plan: &Plan) -> BTreeSet<&HostName> {
+    plan.steps().map(|(job, _)| &job.host).collect()
+}
+
 pub(super) fn service_title(service: Service) -> String {
     match service {
         Service::LoadBalancer if is_chinese() => "负载均衡".to_owned(),
@@ -143,8 +146,8 @@ pub(super) fn service_title(service: Service) -> String {
     }
 }
 
-/// What the plan restarts, replaces or removes, in sentences.
-pub fn disruption(plan: &Plan) -> String {
+/// What the plan restarts, in a sentence.
+pub(super) fn restarts(plan: &Plan) -> Option<String> {
     let mut restarts: BTreeMap<Option<Service>, BTreeSet<&HostName>> = BTreeMap::new();
     for (job, _) in plan.steps().filter(|(_, step)| step.risk == Risk::Restart) {
         restarts.entry(Service::of(job)).or_default().insert(&job.host);
@@ -153,13 +156,17 @@ pub fn disruption(plan: &Plan) -> String {
         .into_iter()
         .map(|(service, hosts)| {
             let name = service.map_or_else(|| tr!("other services", "其他服务"), service_title);
-            tr!("{name} on {}", "{}上的 {name}", counted(hosts.len(), "host", "台主机"))
+            let name = spaced(&name);
+            let name = name.trim_end();
+            tr!("{name} on {}", "{}上的{name}", counted(hosts.len(), "host", "台主机"))
         })
         .collect();
-    let mut sentences = Vec::new();
-    if !restarts.is_empty() {
-        sentences.push(tr!("Restarts or reloads {}.", "将重启或重新加载 {}。", listed(&restarts)));
-    }
+    (!restarts.is_empty()).then(|| tr!("Restarts or reloads {}.", "将重启或重新加载 {}。", listed(&restarts)))
+}
+
+/// What the plan restarts, replaces or removes, in sentences.
+pub fn disruption(plan: &Plan) -> String {
+    let mut sentences = Vec::from_iter(restarts(plan));
     match plan.steps().filter(|(_, step)| step.risk == Risk::Replace).count() {
         0 => {}
         1 => sentences.push(tr!(
@@ -232,87 +239,5 @@ impl StepRow {
         for line in lines {
             let _ = writeln!(text, "{}{}", " ".repeat(column + 8), dim(&line));
         }
-    }
-}
-
-/// Jobs of several hosts with the same rows.
-struct Group<'a> {
-    what: &'a str,
-    jobs: Vec<&'a Job>,
-    rows: Vec<StepRow>,
-    place: String,
-}
-
-fn group<'a>(jobs: &[&'a Job], order: &Order<'a>) -> Vec<Group<'a>> {
-    let mut groups: Vec<Group<'a>> = Vec::new();
-    for job in jobs {
-        let rows: Vec<StepRow> = job.steps.iter().map(StepRow::of).collect();
-        let what = job.id.name();
-        let same = groups.iter_mut().find(|group| {
-            group.what == what && group.rows == rows && group.jobs.iter().all(|other| other.host != job.host)
-        });
-        match same {
-            Some(group) => group.jobs.push(job),
-            None => groups.push(Group { what, jobs: vec![job], rows, place: String::new() }),
-        }
-    }
-    let mut placed: Vec<Group<'a>> = Vec::new();
-    for mut group in groups {
-        group.place = order.place(&group.jobs);
-        // Next to another group of the same hosts, unless a job in between must run first.
-        let earliest =
-            placed.iter().rposition(|other| order.is_after(&group, other)).map_or(0, |last| last + 1);
-        let neighbour = placed.iter().rposition(|other| other.place == group.place).map(|at| at + 1);
-        let at = neighbour.filter(|at| *at >= earliest).unwrap_or(placed.len());
-        placed.insert(at, group);
-    }
-    placed
-}
-
-/// All jobs that must run before each job, also indirectly.
-struct Order<'a> {
-    before: BTreeMap<&'a JobId, BTreeSet<&'a JobId>>,
-}
-
-impl<'a> Order<'a> {
-    fn of(plan: &'a Plan) -> Self {
-        let mut before: BTreeMap<&JobId, BTreeSet<&JobId>> = BTreeMap::new();
-        for job in &plan.jobs {
-            let mut all: BTreeSet<&JobId> = job.after.iter().collect();
-            for direct in &job.after {
-                all.extend(before.get(direct).into_iter().flatten());
-            }
-            before.insert(&job.id, all);
-        }
-        Self { before }
-    }
-
-    /// Whether a job of the group waits for a job of the other.
-    fn is_after(&self, group: &Group<'_>, other: &Group<'_>) -> bool {
-        group.jobs.iter().any(|job| {
-            let before = self.before.get(&job.id);
-            before.is_some_and(|before| other.jobs.iter().any(|other| before.contains(&other.id)))
-        })
-    }
-
-    /// `etcd1 etcd2 etcd3` if the jobs run in parallel, `etcd2, then etcd3, then etcd1` if they run one after another.
-    fn place(&self, jobs: &[&Job]) -> String {
-        let mut waves: Vec<Vec<&HostName>> = Vec::new();
-        let mut wave_of: BTreeMap<&JobId, usize> = BTreeMap::new();
-        for job in jobs {
-            let earlier = self.before.get(&job.id);
-            let wave = earlier
-                .into_iter()
-                .flatten()
-                .filter_map(|id| wave_of.get(id))
-                .max()
-                .map_or(0, |latest| latest + 1);
-            wave_of.insert(&job.id, wave);
-            if waves.len() <= wave {
-                waves.resize(wave + 1, Vec::new());
-            }
-            waves[wave].push(&job.host);
-        }
-        waves.iter().map(|hosts| names(hosts.iter())).collect::<Vec<_>>().join(&tr!(", then ", "，然后 "))
     }
 }

@@ -1,8 +1,10 @@
-//! The status on one screen: the verdict, its reasons, then each service.
+//! The status on one screen: the verdict, its reasons, each service, then the verdict again with the next command.
 
 mod backups;
 mod balancer;
 mod clusters;
+mod findings;
+mod next;
 #[cfg(test)]
 mod tests;
 
@@ -11,23 +13,52 @@ use std::fmt::Write as _;
 
 use indicatif::HumanBytes;
 
+pub(crate) use self::next::unbuilt_view;
 use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
-use crate::cli::output::login_view::is_login;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
 use crate::inventory::EtcdTls;
-use crate::plan::model::{Finding, Severity};
-use crate::planner::shown::is_always_shown;
-use crate::services::load_balancer::is_about_certificate;
 use crate::status::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict};
 
 /// More differences are only counted, so that the status fits on one screen.
 const DRIFT_LINES: usize = 8;
 const LABEL: usize = 10;
 
-/// The status as text, ending with a line end.
+/// Of 24: the prompt needs one.
+const ROWS: usize = 23;
+
+/// What a view leaves out to fit on one screen. Each level includes those before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Omit {
+    Nothing,
+    Differences,
+    Warnings,
+    HealthyRows,
+    /// The reasons at the top have the same information.
+    AllRows,
+    /// Only the codes of findings that block are left.
+    Blockers,
+}
+
+/// The status as text, ending with a line end. On a terminal, details are left out until it fits on one screen.
 pub fn status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> String {
-    let view = View { status, notices, canvas };
+    let mut text = full_status_view(status, notices, canvas);
+    for omit in [Omit::Differences, Omit::Warnings, Omit::HealthyRows, Omit::AllRows, Omit::Blockers] {
+        if canvas.terminal
+            && text.lines().map(|line| columns(line).div_ceil(canvas.width).max(1)).sum::<usize>() > ROWS
+        {
+            text = render(&View { status, notices, canvas, omit });
+        }
+    }
+    text
+}
+
+pub(crate) fn full_status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> String {
+    render(&View { status, notices, canvas, omit: Omit::Nothing })
+}
+
+fn render(view: &View<'_>) -> String {
+    let status = view.status;
     let mut text = String::new();
     view.verdict(&mut text);
     if status.is_stopped_on_purpose() || status.hosts.values().all(|host| !host.reachable) {
@@ -46,17 +77,18 @@ pub fn status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> Strin
         view.drift(&mut text);
     }
     view.findings(&mut text);
-    text
+    text + &view.last_line()
 }
 
 struct View<'a> {
     status: &'a Status,
     notices: &'a Notices,
     canvas: &'a Canvas,
+    omit: Omit,
 }
 
 impl View<'_> {
-    fn verdict(&self, text: &mut String) {
+    fn headline(&self) -> String {
         let (tone, word) = match self.status.verdict {
             Verdict::Healthy => (Tone::Good, tr!("healthy", "健康")),
             Verdict::Degraded => (Tone::Warn, tr!("degraded", "降级")),
@@ -64,9 +96,18 @@ impl View<'_> {
             Verdict::Down => (Tone::Bad, tr!("down", "不可用")),
         };
         let name = self.canvas.paint(Tone::Strong, &self.status.cluster);
-        text.push_str(&tr!("{name} is {}\n", "{name} 的状态：{}\n", self.canvas.paint(tone, word)));
+        tr!("{name} is {}", "{name} 的状态：{}", self.canvas.paint(tone, word))
+    }
+
+    /// Whether a member or replica has a row of its own.
+    fn has_row(&self, healthy: Option<bool>) -> bool {
+        self.omit < if healthy == Some(true) { Omit::HealthyRows } else { Omit::AllRows }
+    }
+
+    fn verdict(&self, text: &mut String) {
+        let _ = writeln!(text, "{}", self.headline());
         for reason in &self.status.reasons {
-            let lines = wrap(&explained(reason), self.canvas.width - 4);
+            let lines = wrap(&clean_line(reason), self.canvas.width - 4);
             let _ = writeln!(text, "  - {}", lines.join("\n    "));
         }
         if let Some(who) = &self.status.running {
@@ -156,7 +197,7 @@ impl View<'_> {
         };
         self.line(text, "etcd", &line);
         let wide = etcd.members.iter().map(|member| columns(&member.name)).max().unwrap_or(0);
-        for member in &etcd.members {
+        for member in etcd.members.iter().filter(|member| self.has_row(member.healthy)) {
             let (tone, word) = health(member.healthy);
             let mut row = vec![
                 self.canvas.cell(None, &clean_line(&member.name), wide),
@@ -164,7 +205,7 @@ impl View<'_> {
                 self.facts_of(etcd, member),
             ];
             if let Some(why) = &member.why {
-                row.push(explained(why));
+                row.push(clean_line(why));
             }
             row.retain(|cell| !cell.is_empty());
             self.line(text, "", &row.join("  "));
@@ -186,10 +227,10 @@ impl View<'_> {
                 "{all}中 {healthy} 个健康；不由 kuboard-ha 管理"
             ),
         );
-        for member in &etcd.members {
+        for member in etcd.members.iter().filter(|member| self.has_row(member.healthy)) {
             let mut row = format!("{}  {}", member.address, self.health(member.healthy));
             if let Some(why) = &member.why {
-                let _ = write!(row, "  {}", explained(why));
+                let _ = write!(row, "  {}", clean_line(why));
             }
             self.line(text, "", &row);
         }
@@ -223,7 +264,7 @@ impl View<'_> {
             let _ = write!(line, "  {version}");
         }
         if let Some(why) = &questdb.why {
-            let _ = write!(line, ": {}", explained(why));
+            let _ = write!(line, ": {}", clean_line(why));
         }
         self.line(text, "QuestDB", &line);
     }
@@ -238,7 +279,7 @@ impl View<'_> {
             &tr!("{healthy} of {all} healthy; {}", "{all}中 {healthy} 个健康；{}", kuboard.url),
         );
         let wide = kuboard.replicas.iter().map(|replica| columns(replica.host.as_str())).max().unwrap_or(0);
-        for replica in &kuboard.replicas {
+        for replica in kuboard.replicas.iter().filter(|replica| self.has_row(replica.healthy)) {
             let (tone, word) = health(replica.healthy);
             let mut row = format!(
                 "{}  {}  {}",
@@ -247,7 +288,7 @@ impl View<'_> {
                 replica.url
             );
             for extra in replica.image.iter().chain(&replica.why) {
-                let _ = write!(row, "  {}", explained(extra));
+                let _ = write!(row, "  {}", clean_line(extra));
             }
             self.line(text, "", &row);
         }
@@ -305,7 +346,8 @@ impl View<'_> {
             counted(drift.len(), "difference", "处")
         );
         self.line(text, &tr!("drift", "差异"), &line);
-        if self.status.etcd.as_ref().is_some_and(|etcd| etcd.verdict == ClusterState::Fresh) {
+        let is_fresh = self.status.etcd.as_ref().is_some_and(|etcd| etcd.verdict == ClusterState::Fresh);
+        if is_fresh || self.omit >= Omit::Differences {
             return;
         }
         let shown = &drift[..drift.len() - more];
@@ -322,37 +364,6 @@ impl View<'_> {
         }
         if more > 0 {
             self.line(text, "", &tr!("and {more} more", "另有 {more} 处"));
-        }
-    }
-
-    /// Prints findings that block, and those about the certificate or a public key. Others are only counted, so that the status fits on one
-    /// screen.
-    fn findings(&self, text: &mut String) {
-        let hosts = || self.status.hosts.values();
-        let needs_login =
-            hosts().all(|host| !host.reachable) || hosts().any(|host| !host.reachable && host.answered);
-        let is_shown = |finding: &&Finding| {
-            if is_login(finding) {
-                return needs_login;
-            }
-            self.status.is_separate_blocker(finding)
-                || is_about_certificate(finding)
-                || is_always_shown(finding)
-        };
-        let (shown, others): (Vec<&Finding>, Vec<&Finding>) =
-            self.notices.findings.iter().partition(is_shown);
-        let warnings = others.iter().filter(|finding| finding.severity == Severity::Warning).count();
-        if warnings > 0 {
-            self.line(
-                text,
-                &tr!("warnings", "警告"),
-                &tr!("{warnings} new; see `kuboard-ha check`", "{warnings} 条新警告；见 `kuboard-ha check`"),
-            );
-        }
-        let findings: Vec<Finding> = shown.into_iter().cloned().collect();
-        let notices = Notices { findings, known: self.notices.known.clone() }.render(self.canvas);
-        if !notices.is_empty() {
-            let _ = write!(text, "\n{notices}");
         }
     }
 
@@ -373,11 +384,6 @@ fn health(healthy: Option<bool>) -> (Tone, String) {
 /// `2 of 3 members healthy`.
 fn healthy_of(healthy: usize, all: &str) -> String {
     tr!("{healthy} of {all} healthy", "{all}中 {healthy} 个健康")
-}
-
-/// A reason from the status on one line, in the language of the output.
-fn explained(reason: &str) -> String {
-    clean_line(reason)
 }
 
 fn encryption(tls: &EtcdTlsStatus) -> String {

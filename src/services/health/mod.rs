@@ -6,6 +6,7 @@ mod availability;
 mod drains;
 mod guards;
 mod links;
+mod logins;
 mod probe;
 mod public_password;
 mod replica;
@@ -26,6 +27,7 @@ use crate::services::{etcd, kuboard};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use availability::availability;
+pub(crate) use logins::{Logins, logins};
 pub(crate) use probe::requests;
 
 pub(crate) const STAGE: &str = "health";

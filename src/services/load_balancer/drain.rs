@@ -12,7 +12,7 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
-use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
+use crate::plan::model::{Action, Job, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::{Procedure, TITLE};
@@ -259,4 +259,12 @@ pub(super) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
         END => observed.manifest.remove(&call.args["entry"]),
         _ => None,
     };
+}
+
+pub(crate) fn begins_drain(job: &Job) -> bool {
+    job.id.name().starts_with(DRAIN)
+}
+
+pub(crate) fn ends_drain(job: &Job) -> bool {
+    job.id.name().starts_with(END)
 }

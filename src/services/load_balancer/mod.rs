@@ -35,7 +35,8 @@ pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
 pub(crate) use certificate::chain_expiry;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub(crate) use drain::{
-    Drain, can_take_address, drained, end_drains, hand_over_address, holds_address, resume, stands_by,
+    Drain, begins_drain, can_take_address, drained, end_drains, ends_drain, hand_over_address, holds_address,
+    resume, stands_by,
 };
 pub use external::external_configuration;
 pub(crate) use files::FULL_HAPROXY;

@@ -3,9 +3,12 @@
 use std::fmt::Write as _;
 use std::fs::File;
 
+use kuboard_ha::cli::output::question::question;
+use kuboard_ha::cli::output::text::Canvas;
 use kuboard_ha::facts::Facts;
 use kuboard_ha::facts::backup::{Backup, BackupFormat};
 use kuboard_ha::host::cancel::Cancel;
+use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Job, Plan, Planning, Risk};
 use kuboard_ha::planner::plan;
 use kuboard_ha::resource::HostName;
@@ -39,7 +42,7 @@ impl Platform for Site {
     }
 
     async fn run(&mut self, phase: &Phase) -> Result<Outcome, RunError> {
-        let mut pipeline = Pipeline { yes: self.yes || phase.is_confirmed, heeds: self.heeds };
+        let mut pipeline = Pipeline { yes: self.yes || phase.is_confirmed, heeds: self.heeds, phase };
         phase.converge(&mut Connected { site: self, phase }, &mut pipeline, &Cancel::new()).await
     }
 
@@ -80,14 +83,20 @@ impl Platform for Site {
     }
 }
 
-/// Confirms like `up` without a terminal.
-struct Pipeline {
+/// Confirms like `up` without a terminal, and checks the question that a terminal would show.
+struct Pipeline<'a> {
+    phase: &'a Phase,
     yes: bool,
     heeds: &'static [&'static str],
 }
 
-impl Operator for Pipeline {
-    async fn confirm(&mut self, planning: &Planning, _: &Facts) -> bool {
+impl Operator for Pipeline<'_> {
+    async fn confirm(&mut self, planning: &Planning, facts: &Facts) -> bool {
+        let Phase { inventory, goal, .. } = self.phase;
+        let screen = question(inventory, goal, facts, planning, &Canvas { width: 80, ..Canvas::PLAIN });
+        let has_users = inventory.kuboard.is_present() || *goal == Goal::MoveOut;
+        assert!(screen.lines().count() <= 24 && (!has_users || screen.contains(" log in ")), "{screen}");
+
         let is_warned = planning.findings.iter().any(|finding| self.heeds.contains(&finding.code.as_str()));
         self.yes && !is_warned || planning.plan.risk() < Risk::Replace
     }

@@ -139,14 +139,7 @@ fn the_second_change_of_a_file_is_compared_with_the_first() {
 #[test]
 fn a_blocked_plan_ends_with_the_finding() {
     expect_test::expect![[r#"
-        kuboard: blocked by 1 finding; nothing would be changed. This plan is
-        incomplete.
-
-        etcd: the store
-          etcd1
-            ! remove the member etcd3  its disk was replaced
-
-        No changes on etcd2 etcd3 kuboard-1 kuboard-2 lb-1 lb-2 questdb.
+        kuboard: blocked by 1 finding; nothing would be changed.
 
         blocked  etcd3: /var/lib/etcd holds the data of another cluster (id 9c2f).
                  Starting on it would mix two clusters. [etcd.foreign-data]

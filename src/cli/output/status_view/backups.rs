@@ -1,7 +1,8 @@
 //! The backups, their off-site copies and those of the audit log.
 
 use crate::cli::language::tr;
-use crate::cli::output::status_view::{View, explained};
+use crate::cli::output::status_view::View;
+use crate::cli::output::text::clean_line;
 use crate::cli::output::text::{Tone, names};
 use crate::services::backup::age;
 use crate::status::NONE_REACHED;
@@ -20,12 +21,12 @@ impl View<'_> {
 
         let is_complete = self.status.hosts.values().all(|host| host.reachable);
         let line = match (backups.age, backups.problem()) {
-            (_, Some(problem)) => self.canvas.paint(Tone::Warn, explained(&problem)),
+            (_, Some(problem)) => self.canvas.paint(Tone::Warn, clean_line(&problem)),
             (Some(seconds), None) => {
                 let failure = backups
                     .failure
                     .as_ref()
-                    .map(|why| tr!("; the last attempt failed: {}", "；最近一次失败：{}", explained(why)));
+                    .map(|why| tr!("; the last attempt failed: {}", "；最近一次失败：{}", clean_line(why)));
                 tr!(
                     "the newest is {} old; on {}{}",
                     "最新的是 {}前的；位于 {}{}",
@@ -36,7 +37,7 @@ impl View<'_> {
             }
             (None, None) if !is_complete && backups.failure.is_none() => NONE_REACHED.to_string(),
             (None, None) => match (&backups.failure, backups.first_due) {
-                (Some(why), _) => tr!("none yet: {}", "还没有：{}", explained(why)),
+                (Some(why), _) => tr!("none yet: {}", "还没有：{}", clean_line(why)),
                 (None, Some(seconds)) => {
                     tr!("none yet; {}", "还没有；{}", first_due_text(seconds))
                 }
@@ -45,7 +46,7 @@ impl View<'_> {
         };
         self.line(text, &tr!("backups", "备份"), &line);
         for further in backups.further() {
-            let summary = explained(&further.observed_summary(is_complete));
+            let summary = clean_line(&further.observed_summary(is_complete));
             let line = match further.problem() {
                 Some(_) => self.canvas.paint(Tone::Warn, summary),
                 None => summary,

@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use crate::cli::language::{counted, tr};
-use crate::cli::output::status_view::{View, explained};
+use crate::cli::output::status_view::View;
+use crate::cli::output::text::clean_line;
 use crate::cli::output::text::{Tone, names};
 use crate::language::choose;
 use crate::status::PortStatus;
@@ -76,7 +77,7 @@ impl View<'_> {
             let failing: Vec<String> = failing
                 .map(|machine| {
                     let why = machine.why.as_deref().unwrap_or(choose("unknown reason", "原因未知"));
-                    format!("{}: {}", machine.machine, explained(why))
+                    format!("{}: {}", machine.machine, clean_line(why))
                 })
                 .collect();
             if !failing.is_empty() {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::cli::language::{counted, tr};
-use crate::cli::output::status_view::{View, explained};
+use crate::cli::output::status_view::View;
 use crate::cli::output::text::{Tone, clean_line, columns};
 use crate::services::kuboard::MISSING_AGENTS;
 use crate::status::{ReplicaStatus, Status};
@@ -16,7 +16,7 @@ impl View<'_> {
             let failing: Vec<String> = cluster
                 .apiservers
                 .iter()
-                .filter_map(|(url, why)| Some(format!("{url}: {}", explained(why.as_deref()?))))
+                .filter_map(|(url, why)| Some(format!("{url}: {}", clean_line(why.as_deref()?))))
                 .collect();
             let state = match (cluster.imported, &cluster.version) {
                 (Some(false), _) => self.canvas.paint(Tone::Warn, tr!("not imported", "未导入")),

@@ -8,6 +8,7 @@ use crate::facts::service::ConnectedAgents;
 use crate::inventory::Inventory;
 use crate::inventory::sample::{external, forward, manual, single};
 use crate::plan::model::Planning;
+use crate::plan::model::{Finding, Severity};
 use crate::plan::samples::{fresh, rolling};
 use crate::resource::HostName;
 use crate::status::sample::{alone, cut, well};
@@ -36,6 +37,7 @@ fn a_healthy_cluster() {
         backups   none yet
         hosts     8 of 8 reachable; debian 12 amd64
         drift     none
+        kuboard is healthy. Nothing to do.
     "#]]
     .assert_eq(&shown(&inventory, &well(&inventory), &Planning::default(), 80));
 }
@@ -70,6 +72,7 @@ fn chinese_rows_have_the_same_columns() {
                   etcd3  unit:etcd.service   so that it takes the new setting
                   etcd1  file:/etc/etcd.env  ETCD_SNAPSHOT_COUNT 10000 -> 50000
                   etcd1  unit:etcd.service   so that it takes the new setting
+        kuboard 的状态：降级。启动 etcd2，或者执行：kuboard-ha up --without etcd2
     "#]]
     .assert_eq(&text);
     assert!(text.lines().all(|line| columns(line) <= 80));
@@ -97,6 +100,7 @@ fn members_of_an_external_etcd_are_listed() {
         backups   none yet
         hosts     2 of 2 reachable; debian 12 amd64
         drift     none
+        kuboard is degraded. Next: kuboard-ha check
     "#]]
     .assert_eq(&shown(&inventory, &facts, &Planning::default(), 80));
     for host in &inventory.kuboard.hosts {
@@ -132,6 +136,7 @@ fn machines_behind_forwarded_ports_are_counted() {
                       refused or host down
         hosts     2 of 2 reachable; debian 12 amd64
         drift     none
+        kubesphere is degraded. Next: kuboard-ha check
     "#]]
     .assert_eq(&shown(&inventory, &facts, &Planning::default(), 80));
 }
@@ -173,6 +178,8 @@ fn two_of_three_members_are_down() {
         backups   none that the reachable hosts know
         hosts     6 of 8 reachable, missing etcd2 etcd3; debian 12 amd64
         drift     none on the reachable hosts
+        kuboard is down. Start etcd2 etcd3, or run:
+          kuboard-ha up --without etcd2 --without etcd3
     "#]]
     .assert_eq(&shown(&inventory, &facts, &Planning::default(), 80));
 }
@@ -202,6 +209,7 @@ fn a_changed_setting_is_drift() {
                   etcd3  unit:etcd.service   so that it takes the new setting
                   etcd1  file:/etc/etcd.env  ETCD_SNAPSHOT_COUNT 10000 -> 50000
                   etcd1  unit:etcd.service   so that it takes the new setting
+        kuboard is degraded. Next: kuboard-ha up
     "#]]
     .assert_eq(&shown(&inventory, &well(&inventory), &rolling(), 140));
 }
@@ -221,6 +229,7 @@ fn one_machine() {
         backups   none yet
         hosts     1 of 1 reachable; debian 12 amd64
         drift     none
+        kuboard is healthy. Nothing to do.
     "#]]
     .assert_eq(&shown(&inventory, &well(&inventory), &Planning::default(), 100));
 }
@@ -240,6 +249,7 @@ fn many_differences_are_counted() {
         backups   unknown: no host answers
         hosts     0 of 8 reachable
         warnings  1 new; see `kuboard-ha check`
+        kuboard is down. Follow the hint, then run: kuboard-ha check
     "#]]
     .assert_eq(&text);
     assert!(text.lines().count() <= 40);
@@ -259,7 +269,7 @@ fn a_certificate_that_expires_soon_is_printed_and_an_expired_one_is_degraded() {
     assert!(soon.starts_with("kuboard is healthy\n"), "{soon}");
     let text =
         "\nwarning  The certificate in chain.pem … [balancer.certificate-ends]\n         hint: renew it\n";
-    assert!(soon.ends_with(text), "{soon}");
+    assert!(soon.contains(text), "{soon}");
     let expired = with("balancer.certificate-date");
     let reason = "kuboard is degraded\n  - browsers warn about the certificate of `load_balancer.tls`\n";
     assert!(expired.starts_with(reason), "{expired}");

@@ -1,0 +1,142 @@
+//! The last screen before a confirmation: what is replaced or lost, and whether users can log in meanwhile.
+
+use crate::cli::output::down_view::consequence;
+use crate::cli::output::outcome_view::hang;
+use crate::cli::output::plan_view::{restarts, service_title};
+use crate::cli::output::text::{Canvas, Tone, clean_line, names};
+use crate::codes::{BACKUP_RESTORE, QUESTDB_BEGINS_EMPTY, QUESTDB_DELETES};
+use crate::facts::Facts;
+use crate::inventory::Inventory;
+use crate::language::{spaced, tr};
+use crate::plan::goal::Goal;
+use crate::plan::model::{Action, Plan, Planning, Reason, Risk};
+use crate::plan::title::step_title;
+use crate::resource::HostName;
+use crate::services::health::{Logins, logins};
+
+/// The height of a small terminal.
+const ROWS: usize = 24;
+
+/// The findings that say what a run replaces or loses, the most important first.
+const DECISIVE: [&str; 18] = [
+    BACKUP_RESTORE,
+    "moving.plan",
+    "down.deletes-data",
+    "etcd.data-lost",
+    "etcd.exchanged",
+    "etcd.adoption",
+    QUESTDB_DELETES,
+    QUESTDB_BEGINS_EMPTY,
+    "backup.secrets",
+    "secret.agent-key-rotation",
+    "secret.rotation",
+    "etcd.no-margin",
+    "down.no-backup",
+    "down.forwarded-ports",
+    "questdb.upgrade",
+    "kuboard.url-changed",
+    "kubernetes.agents",
+    "host.unknown-caller",
+];
+
+/// The text that ends with the question. It has at most 24 lines.
+pub fn question(
+    inventory: &Inventory,
+    goal: &Goal,
+    facts: &Facts,
+    planning: &Planning,
+    canvas: &Canvas,
+) -> String {
+    let mut ending = match goal.down() {
+        Some(extent) => canvas.wrapped(&consequence(&inventory.cluster, extent)),
+        None => restarts(&planning.plan).map(|sentence| canvas.wrapped(&sentence)).unwrap_or_default(),
+    };
+    if let Some(logins) = logins(inventory, goal, facts, planning) {
+        let tone = if logins == Logins::Work { Tone::Good } else { Tone::Bad };
+        ending += &canvas.wrapped(&canvas.paint(tone, sentence(logins)));
+    }
+    ending += &tr!("Continue? [y/N] ", "是否继续？[y/N] ");
+
+    // `down` has a step for each unit and file, and its sentence covers them.
+    let steps = if goal.down().is_some() { Vec::new() } else { losses(&planning.plan, canvas) };
+    let warnings = warnings(planning, canvas);
+    let room = ROWS.saturating_sub(ending.lines().count() + 1);
+    let warnings = fitted(&warnings, room.saturating_sub(steps.concat().lines().count().min(room / 3)));
+    let mut text = fitted(&steps, room - warnings.lines().count()) + &warnings;
+    if text.is_empty() && goal.down().is_none() {
+        text = tr!("Nothing is replaced or lost.\n", "不会替换或丢失任何内容。\n");
+    }
+    format!("\n{text}{ending}")
+}
+
+fn sentence(logins: Logins) -> String {
+    match logins {
+        Logins::Work => tr!("Users can log in meanwhile.", "执行期间用户可以登录。"),
+        Logins::Pause(service) => tr!(
+            "Users cannot log in while {} restarts.",
+            "重启{}期间用户无法登录。",
+            spaced(&service_title(service))
+        ),
+        Logins::Stop => {
+            tr!("Users cannot log in until this run has ended.", "本次运行结束之前用户无法登录。")
+        }
+        Logins::Fail => {
+            tr!(
+                "Users cannot log in now, and not before this run has repaired that.",
+                "用户现在无法登录，要等本次运行修复之后才可以。"
+            )
+        }
+        Logins::End => tr!("Users cannot log in from now on.", "此后用户无法登录。"),
+    }
+}
+
+/// One paragraph for each step that replaces or removes something, with all hosts that have it.
+fn losses(plan: &Plan, canvas: &Canvas) -> Vec<String> {
+    let mut all: Vec<(String, Vec<&HostName>)> = Vec::new();
+    for (job, step) in plan.steps().filter(|(_, step)| step.risk == Risk::Replace) {
+        let what = clean_line(&match (&step.action, &step.reason) {
+            // Such a record stands for a decision, which its reason names.
+            (Action::Record { .. }, reason) => reason.to_string(),
+            (_, Reason::Missing) => step_title(step),
+            (_, reason) => tr!("{} ({reason})", "{}（{reason}）", step_title(step)),
+        });
+        match all.iter_mut().find(|(known, _)| *known == what) {
+            Some((_, hosts)) if hosts.contains(&&job.host) => {}
+            Some((_, hosts)) => hosts.push(&job.host),
+            None => all.push((what, vec![&job.host])),
+        }
+    }
+    let paragraph =
+        |(what, hosts): (String, Vec<&HostName>)| marked(&format!("{}: {what}", names(hosts)), canvas);
+    all.into_iter().map(paragraph).collect()
+}
+
+fn warnings(planning: &Planning, canvas: &Canvas) -> Vec<String> {
+    let of_code = |code| planning.findings.iter().filter(move |finding| finding.code == code);
+    let mut paragraphs: Vec<String> = DECISIVE
+        .into_iter()
+        .flat_map(of_code)
+        .map(|finding| canvas.wrapped(&clean_line(&finding.message)))
+        .collect();
+    paragraphs.dedup();
+    paragraphs
+}
+
+fn marked(paragraph: &str, canvas: &Canvas) -> String {
+    let mut text = String::new();
+    hang(&mut text, "! ", paragraph, Some(Tone::Bad), canvas);
+    text
+}
+
+/// The first paragraphs that fit into `rows`, and the number of the others.
+fn fitted(paragraphs: &[String], rows: usize) -> String {
+    let mut text = paragraphs.concat();
+    let mut shown = paragraphs.len();
+    while shown > 0 && text.lines().count() > rows {
+        shown -= 1;
+        let more = paragraphs.len() - shown;
+        text = paragraphs[..shown].concat()
+            + &tr!("  and {more} more, see above\n", "  另有 {more} 项，见上文\n");
+    }
+    text
+}

@@ -1,0 +1,66 @@
+//! The findings in the status.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use super::{Omit, View};
+use crate::cli::output::findings_view::Notices;
+use crate::cli::output::login_view::is_login;
+use crate::cli::output::text::Canvas;
+use crate::language::tr;
+use crate::plan::model::{Finding, Severity};
+use crate::planner::shown::is_always_shown;
+use crate::services::load_balancer::is_about_certificate;
+
+impl View<'_> {
+    /// Prints findings that block, and urgent warnings. Other warnings are only counted.
+    pub(super) fn findings(&self, text: &mut String) {
+        let is_shown = |finding: &&Finding| match finding {
+            _ if is_login(finding) => self.needs_login(),
+            _ if self.status.is_separate_blocker(finding) => self.omit < Omit::Blockers,
+            _ => is_urgent(finding) && self.omit < Omit::Warnings,
+        };
+        let (shown, others): (Vec<&Finding>, Vec<&Finding>) =
+            self.notices.findings.iter().partition(is_shown);
+
+        let blockers =
+            codes(&others, |finding| !is_login(finding) && self.status.is_separate_blocker(finding));
+        if !blockers.is_empty() {
+            self.line(text, &tr!("blocked", "阻止"), &blockers.join(", "));
+        }
+        let mut warnings = codes(&others, |finding| !finding.blocks() && is_urgent(finding));
+        let new = others
+            .iter()
+            .filter(|finding| finding.severity == Severity::Warning && !is_urgent(finding))
+            .count();
+        warnings.extend((new > 0).then(|| tr!("{new} new", "{new} 条新警告")));
+        if !warnings.is_empty() {
+            let line = tr!("{}; see `kuboard-ha check`", "{}；见 `kuboard-ha check`", warnings.join(", "));
+            self.line(text, &tr!("warnings", "警告"), &line);
+        }
+
+        let findings: Vec<Finding> = shown.into_iter().cloned().collect();
+        let known = if self.omit < Omit::Warnings { self.notices.known.clone() } else { BTreeSet::new() };
+        // The last line names the next command, so the reference to `explain` is left out.
+        let notices = Notices { findings, known }.render(&Canvas { terminal: false, ..*self.canvas });
+        if !notices.is_empty() {
+            let gap = if self.omit < Omit::HealthyRows { "\n" } else { "" };
+            let _ = write!(text, "{gap}{notices}");
+        }
+    }
+
+    /// Whether a login must be repaired before anything else is known.
+    pub(super) fn needs_login(&self) -> bool {
+        let hosts = || self.status.hosts.values();
+        hosts().all(|host| !host.reachable) || hosts().any(|host| !host.reachable && host.answered)
+    }
+}
+
+fn codes(findings: &[&Finding], is_meant: impl Fn(&Finding) -> bool) -> Vec<String> {
+    let codes = findings.iter().filter(|finding| is_meant(finding)).map(|finding| finding.code.clone());
+    Vec::from_iter(codes.collect::<BTreeSet<_>>())
+}
+
+fn is_urgent(finding: &Finding) -> bool {
+    is_about_certificate(finding) || is_always_shown(finding)
+}

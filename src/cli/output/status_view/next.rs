@@ -1,0 +1,68 @@
+//! The last line of the status: the verdict and the next command.
+
+use std::fmt::Write as _;
+
+use super::{Omit, View};
+use crate::cli::invocation::with_options;
+use crate::cli::output::text::{Canvas, Tone, columns, names};
+use crate::language::{choose, tr};
+use crate::resource::HostName;
+use crate::status::Verdict;
+
+impl View<'_> {
+    pub(super) fn last_line(&self) -> String {
+        let verdict = self.headline();
+        let Some((advice, command)) = self.next() else {
+            return tr!("{verdict}. Nothing to do.\n", "{verdict}。无需处理。\n");
+        };
+        let sentence = tr!("{verdict}. {advice}:", "{verdict}。{advice}：");
+        let command = with_options(&format!("  kuboard-ha {command}"));
+        if columns(&sentence) + columns(&command) <= self.canvas.width {
+            format!("{sentence}{}{}\n", choose(" ", ""), command.trim_start())
+        } else {
+            format!("{}{command}\n", self.canvas.wrapped(&sentence))
+        }
+    }
+
+    /// What to do, and the command for it.
+    fn next(&self) -> Option<(String, String)> {
+        let status = self.status;
+        let next = |command: &str| Some((tr!("Next", "下一步"), command.to_owned()));
+        let missing: Vec<&HostName> =
+            status.hosts.iter().filter(|(_, host)| !host.reachable).map(|(name, _)| name).collect();
+        let blocker = status.findings.iter().find(|finding| status.is_separate_blocker(finding));
+
+        if status.running.is_some() {
+            Some((tr!("To follow the run", "跟踪这次运行"), "status --watch".to_owned()))
+        } else if self.needs_login() {
+            Some((tr!("Follow the hint, then run", "按建议处理后执行"), "check".to_owned()))
+        } else if blocker.is_some() && self.omit == Omit::Blockers {
+            Some((tr!("For the findings and their hints", "查看问题和建议"), "check".to_owned()))
+        } else if let Some(blocker) = blocker.filter(|_| !status.is_stopped_on_purpose()) {
+            Some((
+                tr!("Follow the hint. For more", "请按建议处理。详情"),
+                format!("explain {}", blocker.code),
+            ))
+        } else if !missing.is_empty() {
+            let mut command = "up".to_owned();
+            for host in &missing {
+                let _ = write!(command, " --without {host}");
+            }
+            Some((tr!("Start {}, or run", "启动 {}，或者执行", names(missing)), command))
+        } else if status.verdict == Verdict::Healthy {
+            None
+        } else if status.drift.is_empty() && !status.is_stopped_on_purpose() {
+            next("check")
+        } else {
+            next("up")
+        }
+    }
+}
+
+/// The status of hosts on which `up` has never run.
+pub(crate) fn unbuilt_view(cluster: &str, canvas: &Canvas) -> String {
+    let cluster = canvas.paint(Tone::Strong, cluster);
+    let line =
+        tr!("{cluster} is not built yet. Next: kuboard-ha up", "{cluster} 尚未部署。下一步：kuboard-ha up");
+    with_options(&line) + "\n"
+}

@@ -1,0 +1,85 @@
+//! Whether users can log in while a plan runs.
+
+use super::availability;
+use crate::codes::BACKUP_RESTORE;
+use crate::facts::Facts;
+use crate::inventory::model::Audit;
+use crate::inventory::{Inventory, Service};
+use crate::plan::availability::{Availability, Serves, ServiceState, State};
+use crate::plan::goal::Goal;
+use crate::plan::model::{Action, Job, Planning, Risk, Step, UnitChange};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Logins {
+    Work,
+    /// They fail while this service restarts, because no other host can take its place.
+    Pause(Service),
+    /// They fail until the run has ended.
+    Stop,
+    /// They fail already.
+    Fail,
+    /// They fail after the run too.
+    End,
+}
+
+/// `None` if the inventory has no Kuboard.
+pub(crate) fn logins(
+    inventory: &Inventory,
+    goal: &Goal,
+    facts: &Facts,
+    planning: &Planning,
+) -> Option<Logins> {
+    if *goal == Goal::MoveOut {
+        return Some(Logins::Stop);
+    }
+    if !inventory.kuboard.is_present() {
+        return None;
+    }
+    if goal.down().is_some() {
+        return Some(Logins::End);
+    }
+    if planning.findings.iter().any(|finding| finding.code == BACKUP_RESTORE) {
+        return Some(Logins::Stop);
+    }
+
+    let mut services = availability(inventory, facts);
+    let is_down = |service| services.hosts(service).all(|(_, state)| state.serves() == Serves::Nobody);
+    if is_down(Service::Kuboard) || inventory.etcd.is_present() && is_down(Service::Etcd) {
+        return Some(Logins::Fail);
+    }
+    for job in &planning.plan.jobs {
+        let Some(service) = Service::of(job) else { continue };
+        if job.steps.iter().any(stops_service) && is_needed(inventory, &services, service, job) {
+            return Some(Logins::Pause(service));
+        }
+        if job.steps.iter().any(|step| matches!(step.action, Action::Await(_))) {
+            let works = ServiceState { own: State::Works, faults: Vec::new() };
+            services.services.entry((service, job.host.clone())).and_modify(|state| *state = works);
+        }
+    }
+    Some(Logins::Work)
+}
+
+/// Whether a step stops something on its own host. A reload keeps all connections.
+fn stops_service(step: &Step) -> bool {
+    let stops = match &step.action {
+        Action::Unit { change, .. } => *change != UnitChange::Reload,
+        Action::Container { .. } => true,
+        Action::Call(_) => {
+            ["container:", "unit:", "service:"].iter().any(|kind| step.resource.as_str().starts_with(kind))
+        }
+        _ => false,
+    };
+    stops && step.risk > Risk::None
+}
+
+fn is_needed(inventory: &Inventory, services: &Availability, service: Service, job: &Job) -> bool {
+    let service = match service {
+        Service::Questdb => return inventory.kuboard.audit == Audit::Strict,
+        // A replica is as available as its proxy.
+        Service::EtcdProxy => Service::Kuboard,
+        other => other,
+    };
+    services.of(service, &job.host).serves() > Serves::Nobody
+        && services.can_spare(service, &job.host).is_err()
+}
