@@ -72,7 +72,7 @@ impl World {
             answering: BTreeMap::new(),
             alarms: Vec::new(),
             manual_token: etcd.by_hand,
-            aside: etcd.aside.iter().enumerate().map(|(index, _)| format!("aside-{index}")).collect(),
+            aside: etcd.aside.iter().enumerate().map(|(index, _)| format!("aside-{index:08x}")).collect(),
             complaints: etcd.complaint.iter().cloned().collect(),
         };
         let (Some(log), Some(process)) = (&etcd.log, &etcd.process) else { return facts };
