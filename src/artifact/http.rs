@@ -7,14 +7,17 @@ use std::{env, fs, io};
 
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
-use reqwest::header::{CONTENT_RANGE, HeaderMap, RANGE, RETRY_AFTER};
-use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, StatusCode, Url};
+use reqwest::header::{AUTHORIZATION, CONTENT_RANGE, HeaderMap, LOCATION, RANGE, RETRY_AFTER};
+use reqwest::redirect::Policy;
+use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, Response, StatusCode, Url};
 
 use super::cache::FetchLimits;
 use super::error::FetchFailure;
 use crate::language::{choose, tr};
 
 const LARGEST_CA_FILE: u64 = 16 << 20;
+
+const MOST_REDIRECTS: usize = 10;
 
 /// The client for all downloads; reqwest reads proxies from the environment.
 #[derive(Clone)]
@@ -44,6 +47,7 @@ impl Http {
                 .user_agent(concat!("kuboard-ha/", env!("CARGO_PKG_VERSION")))
                 .connect_timeout(limits.connect)
                 .read_timeout(limits.read)
+                .redirect(Policy::none())
         };
         let (client, tls_error) = match client_with_certificates(builder()) {
             Ok(client) => (client, None),
@@ -64,13 +68,34 @@ impl Http {
     /// Like [`Self::get`], for a request with more headers.
     pub(super) async fn send(
         &self,
-        mut request: RequestBuilder,
+        request: RequestBuilder,
         from: u64,
     ) -> Result<HttpResponse, FetchFailure> {
-        if from > 0 {
-            request = request.header(RANGE, format!("bytes={from}-"));
+        self.accept(self.follow(request, from).await?, from)
+    }
+
+    /// The response after all redirects, with any status. The login of the request goes only to its origin. reqwest would send it
+    /// again after a redirect within another server.
+    pub(super) async fn follow(&self, request: RequestBuilder, from: u64) -> Result<Response, FetchFailure> {
+        let failure = |error| classify(&error, self.read);
+        let request = if from > 0 { request.header(RANGE, format!("bytes={from}-")) } else { request };
+        let mut request = request.build().map_err(failure)?;
+        let (origin, headers) = (request.url().origin(), request.headers().clone());
+
+        for _ in 0..=MOST_REDIRECTS {
+            let response = self.client.execute(request).await.map_err(failure)?;
+            let Some(url) = redirect(&response) else { return Ok(response) };
+            let mut headers = headers.clone();
+            if url.origin() != origin {
+                headers.remove(AUTHORIZATION);
+            }
+            request = self.client.get(url).headers(headers).build().map_err(failure)?;
         }
-        let response = request.send().await.map_err(|error| self.failure(&error))?;
+        Err(FetchFailure::Redirects)
+    }
+
+    /// The body of a response to a request from byte `from`, or why the server has refused it.
+    pub(super) fn accept(&self, response: Response, from: u64) -> Result<HttpResponse, FetchFailure> {
         let status = response.status();
         let (start, total) = match status {
             StatusCode::OK => (0, response.content_length()),
@@ -81,10 +106,6 @@ impl Http {
         };
         let body = response.bytes_stream().map_ok(Vec::from).boxed();
         Ok(HttpResponse { body, read: self.read, start, total })
-    }
-
-    pub(super) fn failure(&self, error: &reqwest::Error) -> FetchFailure {
-        classify(error, self.read)
     }
 }
 
@@ -126,6 +147,11 @@ fn client_without_certificates(builder: ClientBuilder) -> Result<Client, FetchFa
     builder.tls_certs_only([]).build().map_err(|error| FetchFailure::Tls { why: root_cause(&error) })
 }
 
+fn redirect(response: &Response) -> Option<Url> {
+    let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection())?;
+    response.url().join(str::from_utf8(location.as_bytes()).ok()?).ok()
+}
+
 fn refusal(status: StatusCode, headers: &HeaderMap) -> FetchFailure {
     match status {
         StatusCode::NOT_FOUND | StatusCode::GONE => FetchFailure::NotFound,
@@ -159,9 +185,6 @@ fn classify(error: &reqwest::Error, read: Duration) -> FetchFailure {
         } else {
             FetchFailure::Timeout { what, after: read }
         };
-    }
-    if error.is_redirect() {
-        return FetchFailure::Redirects;
     }
     if error.is_builder() {
         return FetchFailure::Address { why };

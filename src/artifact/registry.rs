@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use oci_spec::distribution::Reference;
 use reqwest::header::{ACCEPT, WWW_AUTHENTICATE};
-use reqwest::{RequestBuilder, Url};
+use reqwest::{RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -171,15 +171,18 @@ impl RemoteImage {
             root: Vec::new(),
         };
 
-        image.log_in().await?;
+        let answer = image.http.follow(image.http.client.get(&image.base), 0).await?;
+        image.log_in(&answer).await?;
         image.root = image.manifest(reference.digest().or(reference.tag()).unwrap_or("latest")).await?;
         Ok(image)
     }
 
-    /// See <https://distribution.github.io/distribution/spec/auth/token/>.
-    async fn log_in(&self) -> Result<(), PullError> {
-        let answer =
-            self.http.client.get(&self.base).send().await.map_err(|error| self.http.failure(&error))?;
+    /// Answers the challenge of a response: <https://distribution.github.io/distribution/spec/auth/token/>. Only the registry may name
+    /// the server that gets the password, so a challenge after a redirect to another origin is ignored.
+    async fn log_in(&self, answer: &Response) -> Result<(), PullError> {
+        if !Url::parse(&self.base).is_ok_and(|base| base.origin() == answer.url().origin()) {
+            return Ok(());
+        }
         let headers = answer.headers().get_all(WWW_AUTHENTICATE).iter();
         let challenges: Vec<_> = headers
             .filter_map(|header| http_auth::parse_challenges(header.to_str().ok()?).ok())
@@ -236,13 +239,13 @@ impl RemoteImage {
         }
     }
 
-    /// A token can expire during a long download.
+    /// A token can expire during a long download, and some registries ask for one only for private images.
     async fn get(&self, path: &str, from: u64) -> Result<HttpResponse, FetchFailure> {
-        let answer = self.http.send(self.request(path), from).await;
-        if matches!(answer, Err(FetchFailure::Status { status: 401, .. })) && self.log_in().await.is_ok() {
+        let answer = self.http.follow(self.request(path), from).await?;
+        if answer.status() == StatusCode::UNAUTHORIZED && self.log_in(&answer).await.is_ok() {
             return self.http.send(self.request(path), from).await;
         }
-        answer
+        self.http.accept(answer, from)
     }
 
     /// The digest that the name has in the registry.

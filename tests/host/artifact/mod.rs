@@ -5,6 +5,7 @@
 mod bundle_registry;
 mod bundle_use;
 mod bundler;
+mod credentials;
 mod environment;
 mod failures;
 mod fetching;
