@@ -30,7 +30,7 @@ const NEXT: Text = Text(
 const LISTED: usize = 20;
 
 /// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
-const REVISIONS: [&[&str]; 4] = [
+const REVISIONS: [&[&str]; 5] = [
     &[
         "/etc/haproxy/haproxy.cfg",
         "/etc/keepalived/keepalived.conf",
@@ -68,6 +68,8 @@ const REVISIONS: [&[&str]; 4] = [
         "/opt/kuboard-ha/questdb/retention",
         units::RETENTION.file,
     ],
+    // With SELinux.
+    &[units::ETCD_WATCH.file, units::OUTGOING.file, units::PORTS.file],
 ];
 
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.

@@ -68,7 +68,8 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     );
     // Users may have created this unit from the hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
-    match files(job.inventory(), job.host_name()) {
+    let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
+    match files(job.inventory(), job.host_name(), has_selinux) {
         Ok(files) => {
             for file in files {
                 job.file(file);
@@ -79,14 +80,14 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     job.reloaded_units(PORTS_UNIT);
 }
 
-fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], RenderError> {
+fn files(inventory: &Inventory, host: &HostName, has_selinux: bool) -> Result<[FileWanted; 2], RenderError> {
     let services = Service::RESTRICTED.into_iter().filter(|service| !service.hosts(inventory).is_empty());
     let lists: Vec<_> =
         services.map(|service| (service.access_file(), service.restricted_ports(inventory))).collect();
     let address = inventory.address(host);
     let own = format!("{} daddr {address}", if address.is_ipv4() { "ip" } else { "ip6" });
     let script = render(template!("access/filter-ports"), &context! { own, lists => Serde(lists) })?;
-    let unit = render(units::PORTS.template, &context! { script => SCRIPT })?;
+    let unit = render(units::PORTS.template, &context! { script => SCRIPT, has_selinux })?;
     Ok([FileWanted::new(SCRIPT, 0o755, script), FileWanted::new(UNIT_FILE, 0o644, unit)])
 }
 

@@ -212,7 +212,8 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     let script = script(&rules, loopback_port)?;
     provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
     recovery::write(job, SCRIPT, script);
-    recovery::write(job, OUTGOING.file, render(OUTGOING.template, &context! { script => SCRIPT })?);
+    let values = context! { script => SCRIPT, has_selinux => observed.system.has_selinux() };
+    recovery::write(job, OUTGOING.file, render(OUTGOING.template, &values)?);
     job.enabled(OUTGOING.name);
     job.reloaded_units(OUTGOING.name);
 

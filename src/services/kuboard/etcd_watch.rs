@@ -53,7 +53,7 @@ fn is_needed(inventory: &Inventory) -> bool {
     inventory.etcd.hosts.len() > 1 && !inventory.uses_etcd_proxy()
 }
 
-fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], RenderError> {
+fn files(inventory: &Inventory, host: &HostName, has_selinux: bool) -> Result<[FileWanted; 2], RenderError> {
     let members = inventory.etcd.hosts.iter();
     let addresses: Vec<String> = members.map(|member| inventory.address(member).to_string()).collect();
     let values = context! {
@@ -67,6 +67,7 @@ fn files(inventory: &Inventory, host: &HostName) -> Result<[FileWanted; 2], Rend
         env_file => ENV_FILE,
         error_file => ERROR_FILE,
         script => SCRIPT,
+        has_selinux,
     };
     Ok([
         FileWanted::new(SCRIPT, 0o644, render(template!("kuboard/etcd-watch"), &values)?),
@@ -79,7 +80,8 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     if !is_needed(job.inventory()) {
         return;
     }
-    let files = match files(job.inventory(), job.host_name()) {
+    let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
+    let files = match files(job.inventory(), job.host_name(), has_selinux) {
         Ok(files) => files,
         Err(error) => return job.defect("kuboard.template", &error),
     };
