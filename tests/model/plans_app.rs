@@ -428,3 +428,17 @@ fn permissions_of_a_data_directory_are_corrected_in_place() {
     assert_eq!(actions(job(&planning, "questdb.prepare@questdb")), ["make-dir"]);
     assert_eq!(planning.plan.risk(), Risk::None);
 }
+
+#[test]
+fn new_docker_from_the_archive_keeps_its_images_below_data_root() {
+    let case = std::path::Path::new("tests/plan_cases/docker-archive-on-noexec/case.json");
+    let (inventory, facts) = world::cases::facts(case);
+    let mut facts = serde_json::to_value(facts).unwrap();
+    let settings =
+        serde_json::json!({ "capabilities": { "docker_settings": { "data_root": "/data/docker" } } });
+    world::merge(&mut facts["hosts"]["kuboard-1"]["reached"], &settings);
+
+    let planning = plan(&inventory, &serde_json::from_value(facts).unwrap(), &Goal::Converge);
+
+    assert!(serde_json::to_string(&planning.plan).unwrap().contains("/data/docker/containerd/daemon"));
+}

@@ -20,7 +20,7 @@ use crate::inventory::Inventory;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::services::Service;
-use crate::services::kuboard::docker_folder;
+use crate::services::kuboard::docker_folders;
 
 use super::network;
 use installed::Placed;
@@ -40,7 +40,7 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
             services.map(|service| Placed { service, profile: service.profile(inventory, host) }).collect();
         let Some(observed) = facts.host(host).filter(|_| !services.is_empty()) else { continue };
         if let Some(placed) = services.iter_mut().find(|placed| placed.service == Service::Kuboard) {
-            placed.profile.folders.extend(docker_folder(inventory, observed));
+            placed.profile.folders.extend(docker_folders(inventory, observed));
         }
         let services = space::with_docker_root(services, observed);
         system::find(inventory, host, &services, observed, &mut findings);

@@ -68,7 +68,7 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
             inventory.kuboard.url
         );
         let hint = choose(
-            "import these clusters again after `kuboard-ha up`, or keep the old kuboard.url",
+            "apply the YAML of their agents again after `kuboard-ha up`, or keep the old kuboard.url",
             "在 `kuboard-ha up` 之后重新应用这些集群中 agent 的 YAML，或者保留原来的 kuboard.url",
         );
         builder.find(Finding::cluster(Severity::Warning, "kuboard.url-changed", message).hint(hint));

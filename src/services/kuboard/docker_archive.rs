@@ -33,10 +33,11 @@ pub(super) const UNIT_FILE: &str = units::DOCKER.file;
 pub(crate) const CONTAINERD_UNIT: &str = units::CONTAINERD.name;
 const CONTAINERD_FILE: &str = units::CONTAINERD.file;
 const CONFIGURATION: &str = "/opt/kuboard-ha/docker/containerd.toml";
+const OWN_CONTAINERD: &str = "/var/lib/docker/containerd";
 /// The files that a start of Docker reads.
 pub(super) const STAMP: [&str; 3] = [UNIT_FILE, CONTAINERD_FILE, CONFIGURATION];
-/// It fixes CVE-2026-41567 and CVE-2026-41568: <https://github.com/docker/docs/pull/25088>.
-const OLDEST_SAFE: ProgramVersion = ProgramVersion(29, 5, 1);
+/// 29.7.0 fixes CVE-2026-17106 in `docker cp`: <https://github.com/docker/docs/pull/25662>. 29.7.1 cannot pull on RHEL 8.
+const OLDEST_SAFE: ProgramVersion = ProgramVersion(29, 7, 2);
 
 /// Adds what to observe.
 pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
@@ -47,7 +48,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     requests.links.insert(CLIENT.to_owned());
     requests.directories.insert(DEFAULT_ROOT.to_owned());
     requests.paths.insert(HOME.to_owned());
-    requests.paths.insert(CONTAINERD_ROOT.to_owned());
+    requests.paths.extend([CONTAINERD_ROOT, OWN_CONTAINERD].map(str::to_owned));
     for arch in [Arch::Amd64, Arch::Arm64] {
         let artifacts = kept_docker_artifacts(inventory, arch).chain(docker_artifact(inventory, arch));
         requests.installs.extend(artifacts.map(|artifact| directory(&artifact)));
@@ -103,18 +104,36 @@ fn unusable_package(observed: &HostFacts) -> Option<String> {
     }
 }
 
-/// The folder that Docker needs beside its data directory: that of the programs, or that of a packaged containerd.
-pub(crate) fn folder(inventory: &Inventory, observed: &HostFacts) -> Option<Folder> {
+/// The folders that Docker needs beside its data directory: that of the programs, and that of a containerd on another disk.
+pub(crate) fn folders(inventory: &Inventory, observed: &HostFacts) -> Vec<Folder> {
     if !is_used(inventory, observed) {
-        return has_images_elsewhere(observed).then(|| super::profile::images(CONTAINERD_ROOT));
+        return Vec::from_iter(
+            has_images_elsewhere(observed).then(|| super::profile::images(CONTAINERD_ROOT)),
+        );
     }
-    Some(Folder {
+    let programs = Folder {
         path: HOME.to_owned(),
         needs: 300 * MIB,
         grows_to: 600 * MIB,
         programs: true,
         ..Folder::default()
-    })
+    };
+    let is_elsewhere = containerd_parent(observed) == DEFAULT_ROOT && observed.docker_root() != DEFAULT_ROOT;
+    [programs].into_iter().chain(is_elsewhere.then(|| super::profile::images(OWN_CONTAINERD))).collect()
+}
+
+/// The directory below which our containerd keeps the images of Docker 29. It follows `data-root` only at the installation, because
+/// the images would stay behind.
+fn containerd_parent(observed: &HostFacts) -> &str {
+    let is_plain =
+        |path: &&str| path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte));
+    let parent = match observed.own_text(CONFIGURATION) {
+        Some(text) => {
+            text.lines().find_map(|line| line.strip_prefix("root = \"")?.strip_suffix("/containerd/daemon\""))
+        }
+        None => Some(observed.docker_root()).filter(|_| !is_installed(observed)),
+    };
+    parent.filter(is_plain).unwrap_or(DEFAULT_ROOT)
 }
 
 /// Whether a packaged Docker may keep its images on another disk than its data directory.
@@ -133,6 +152,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     // The preflight reports an unknown architecture.
     let Some(arch) = observed.system.arch else { return };
     let why = unusable_package(observed).filter(|_| !is_installed(observed));
+    let parent = containerd_parent(observed).to_owned();
     let has_new_root = !is_installed(observed)
         && observed.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
     let artifact = match wanted_artifact(job.inventory(), observed, arch) {
@@ -176,7 +196,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
         job.stage_artifact(&artifact);
         job.install(&artifact, &directory, &[], None);
     }
-    match files(&directory, version >= Some(DOCKER_29)) {
+    match files(&directory, &parent, version >= Some(DOCKER_29)) {
         Ok(files) => {
             for file in files {
                 job.file(file);
@@ -190,9 +210,10 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     job.reloaded_units(CONTAINERD_UNIT);
 }
 
-fn files(directory: &str, has_containerd_2: bool) -> Result<[FileWanted; 3], RenderError> {
+fn files(directory: &str, parent: &str, has_containerd_2: bool) -> Result<[FileWanted; 3], RenderError> {
     let values = context! {
         directory,
+        parent,
         has_containerd_2,
         path => "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         socket => "/run/docker/containerd/containerd.sock",
@@ -244,7 +265,7 @@ mod tests {
 
     #[test]
     fn units_are_the_golden_files() {
-        let files = files("/opt/kuboard-ha/docker/28.5.2-ea90cfd1", false).unwrap();
+        let files = files("/opt/kuboard-ha/docker/28.5.2-ea90cfd1", DEFAULT_ROOT, false).unwrap();
         let text: String = files.iter().map(|file| file.content.masked() + "\n").collect();
         let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/kuboard/docker-archive.txt");
         expect_test::expect_file![golden].assert_eq(&text);

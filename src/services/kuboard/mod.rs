@@ -37,7 +37,7 @@ pub use causes::cause;
 pub(crate) use causes::{NO_ETCD, missing_rules};
 pub(crate) use causes_pull::{pull_cause, registry_unreachable};
 pub use check::retire;
-pub(crate) use docker_archive::folder as docker_folder;
+pub(crate) use docker_archive::folders as docker_folders;
 pub use effects::effects;
 pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};
 pub use missing_agents::{MISSING as MISSING_AGENTS, is_settled};
