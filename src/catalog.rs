@@ -117,6 +117,37 @@ const ETCD_3_6_FIXES: &[(u32, &str)] = &[
 /// Earlier releases cannot always determine their storage version, which an upgrade and a rollback wait for.
 const ETCD_3_6_REFUSED_BELOW: u32 = 5;
 
+/// The minor versions of etcd that kuboard-ha runs. No `match` on it has a `_`, so the compiler names each place for a new one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Minor {
+    V3_5,
+    V3_6,
+}
+
+impl Minor {
+    const ALL: [Self; 2] = [Self::V3_5, Self::V3_6];
+
+    /// `None` unless the text is a release of a known minor version.
+    pub(crate) fn of(version: &str) -> Option<Self> {
+        EtcdVersion::parse(version)?.known_minor()
+    }
+
+    /// The newest release that the lab runs.
+    pub(crate) fn newest(self) -> EtcdVersion {
+        match self {
+            Self::V3_5 => EtcdVersion { minor: 5, patch: 33 },
+            Self::V3_6 => EtcdVersion { minor: 6, patch: 14 },
+        }
+    }
+
+    fn digests(self) -> &'static [(u32, &'static str, &'static str)] {
+        match self {
+            Self::V3_5 => ETCD,
+            Self::V3_6 => ETCD_3_6,
+        }
+    }
+}
+
 /// A release `3.MINOR.PATCH` of etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EtcdVersion {
@@ -133,25 +164,8 @@ impl EtcdVersion {
         Some(Self { minor: plain_number(minor)?, patch: plain_number(patch)? })
     }
 
-    pub(crate) fn is_3_6(self) -> bool {
-        self.minor == 6
-    }
-
-    pub(crate) fn is_supported(self) -> bool {
-        !self.digests().is_empty()
-    }
-
-    /// The newest release with the same minor version that the lab runs.
-    pub(crate) fn newest(self) -> Self {
-        Self { patch: if self.is_3_6() { 14 } else { 33 }, ..self }
-    }
-
-    fn digests(self) -> &'static [(u32, &'static str, &'static str)] {
-        match self.minor {
-            5 => ETCD,
-            6 => ETCD_3_6,
-            _ => &[],
-        }
+    pub(crate) fn known_minor(self) -> Option<Minor> {
+        Minor::ALL.into_iter().find(|known| known.newest().minor == self.minor)
     }
 }
 
@@ -179,18 +193,18 @@ pub struct Advisory {
 
 /// The known bugs of an etcd version; `None` for the newest known release of 3.5 and 3.6, and for other minor versions.
 pub fn advisory(version: &str) -> Option<Advisory> {
-    let version = EtcdVersion::parse(version).filter(|version| version.is_supported())?;
-    let (fixes, refused_below) = if version.is_3_6() {
-        (ETCD_3_6_FIXES, ETCD_3_6_REFUSED_BELOW)
-    } else {
-        (ETCD_FIXES, ETCD_REFUSED_BELOW)
+    let version = EtcdVersion::parse(version)?;
+    let minor = version.known_minor()?;
+    let (fixes, refused_below) = match minor {
+        Minor::V3_5 => (ETCD_FIXES, ETCD_REFUSED_BELOW),
+        Minor::V3_6 => (ETCD_3_6_FIXES, ETCD_3_6_REFUSED_BELOW),
     };
     let reasons: Vec<String> = fixes
         .iter()
         .filter(|(fixed, _)| *fixed > version.patch)
         .map(|(fixed, what)| format!("{what} (fixed in 3.{}.{fixed})", version.minor))
         .collect();
-    let newest = version.newest();
+    let newest = minor.newest();
     if reasons.is_empty() || newest <= version {
         return None;
     }
@@ -210,23 +224,22 @@ pub fn etcd_patch(version: &str) -> Option<u32> {
 
 /// The newest tested release of etcd 3.5.
 pub fn newest_etcd() -> String {
-    EtcdVersion { minor: 5, patch: 0 }.newest().to_string()
+    Minor::V3_5.newest().to_string()
 }
 
-/// The newest tested release of etcd 3.6.
-pub(crate) fn newest_etcd_3_6() -> String {
-    EtcdVersion { minor: 6, patch: 0 }.newest().to_string()
-}
-
-/// Whether this is a release of etcd 3.6.
-pub(crate) fn is_etcd_3_6(version: &str) -> bool {
-    EtcdVersion::parse(version).is_some_and(EtcdVersion::is_3_6)
+/// Whether older members must run another release before this one.
+pub(crate) fn has_intermediate_release(version: &str) -> bool {
+    match Minor::of(version) {
+        Some(Minor::V3_6) => true,
+        Some(Minor::V3_5) | None => false,
+    }
 }
 
 /// The digest of upstream's etcd release.
 pub fn etcd_digest(version: &str, arch: Arch) -> Option<Sha256Digest> {
     let version = EtcdVersion::parse(version)?;
-    let (_, amd64, arm64) = version.digests().iter().find(|(known, ..)| *known == version.patch)?;
+    let (_, amd64, arm64) =
+        version.known_minor()?.digests().iter().find(|(known, ..)| *known == version.patch)?;
     Sha256Digest::parse(match arch {
         Arch::Amd64 => amd64,
         Arch::Arm64 => arm64,
@@ -320,7 +333,7 @@ mod tests {
     fn lab_uses_newest_etcd() {
         let lab = include_str!("../examples/lab/lib/prepare.sh");
         assert!(lab.contains(&format!("\netcd_later_version={}\n", newest_etcd())), "{}", newest_etcd());
-        assert!(lab.contains(&format!("\netcd_next_version={}\n", newest_etcd_3_6())));
+        assert!(lab.contains(&format!("\netcd_next_version={}\n", Minor::V3_6.newest())));
     }
 
     #[test]
@@ -333,7 +346,7 @@ mod tests {
         assert_eq!(manual.better, newest_etcd());
         assert_eq!(advisory("3.5.28").unwrap().reason.matches("fixed in").count(), 2);
         assert!(advisory("3.6.4").unwrap().refused && !advisory("3.6.5").unwrap().refused);
-        assert_eq!(advisory("3.6.8").unwrap().better, newest_etcd_3_6());
+        assert_eq!(advisory("3.6.8").unwrap().better, Minor::V3_6.newest().to_string());
         for affected in ["3.5.32", "3.6.13"] {
             assert!(advisory(affected).unwrap().reason.contains("TLS listeners"), "{affected}");
         }

@@ -2,7 +2,7 @@
 
 use super::model::{Download, Etcd, Inventory, Kuboard, Questdb, QuestdbFlavour};
 use crate::catalog::{
-    DOCKER_VERSION, docker_digest, docker_versions, etcd_digest, image_tag, is_etcd_3_6,
+    DOCKER_VERSION, docker_digest, docker_versions, etcd_digest, has_intermediate_release, image_tag,
     questdb_no_jre_digest,
 };
 use crate::language::tr;
@@ -40,7 +40,8 @@ pub fn etcd_artifact(etcd: &Etcd, arch: Arch) -> Result<Artifact, NoDigest> {
 
 /// The release of etcd 3.5 that comes between older data and 3.6; `None` if the inventory has 3.5.
 pub(crate) fn intermediate_etcd(etcd: &Etcd, arch: Arch) -> Option<Result<Artifact, NoDigest>> {
-    let via = is_etcd_3_6(&etcd.version).then(|| etcd.upgrade_via.clone().unwrap_or_default())?;
+    let via =
+        has_intermediate_release(&etcd.version).then(|| etcd.upgrade_via.clone().unwrap_or_default())?;
     Some(other_etcd(etcd, &via.version, Some(&via.download), arch))
 }
 

@@ -7,13 +7,15 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use super::model::{Download, Inventory, QuestdbFlavour};
-use crate::catalog::{DOCKER_VERSION, docker_versions, image_repository, is_etcd_3_6, newest_etcd};
+use crate::catalog::{
+    DOCKER_VERSION, docker_versions, has_intermediate_release, image_repository, newest_etcd,
+};
 use crate::language::choose;
 use crate::resource::{Arch, Sha256Digest};
 
 /// Huawei Cloud's copy of etcd's releases.
 const CN_ETCD: &str = "https://mirrors.huaweicloud.com/etcd/v{version}/etcd-v{version}-linux-{arch}.tar.gz";
-/// A cache of GitHub, as a prefix (`DaoCloud/public-binary-files-mirror`). No mirror of QuestDB itself is known.
+/// A cache of GitHub and download.docker.com, as a prefix (`DaoCloud/public-binary-files-mirror`). No mirror of QuestDB itself is known.
 const CN_GITHUB: &str = "https://files.m.daocloud.io/";
 /// Aliyun's copy of download.docker.com.
 const CN_DOCKER: &str =
@@ -119,7 +121,8 @@ impl Inventory {
 
     /// The download of the 3.5 release before 3.6; `None` if the inventory has 3.5.
     fn intermediate_download(&mut self) -> Option<&mut Download> {
-        is_etcd_3_6(&self.etcd.version).then(|| &mut self.etcd.upgrade_via.get_or_insert_default().download)
+        has_intermediate_release(&self.etcd.version)
+            .then(|| &mut self.etcd.upgrade_via.get_or_insert_default().download)
     }
 
     /// The name of Kuboard's image in the registry of `mirror`; `None` without a mirror, and for images that it does not have.
@@ -135,10 +138,15 @@ pub(crate) fn is_official(image: &str) -> bool {
     ["eipwork/kuboard", "docker.io/eipwork/kuboard"].contains(&image_repository(image))
 }
 
-/// The address to try if `source` lacks the file. Huawei Cloud copies new releases of etcd late.
+/// The address to try if `source` lacks the file. Huawei Cloud copies new releases of etcd late, and Aliyun has refused Docker's archive.
 pub(crate) fn second_source(source: &str) -> Option<String> {
-    let file = source.strip_prefix(CN_ETCD.split("v{").next()?)?;
-    Some(format!("{CN_GITHUB}github.com/etcd-io/etcd/releases/download/{file}"))
+    let origins = [
+        (CN_ETCD.split("v{"), "github.com/etcd-io/etcd/releases/download/"),
+        (CN_DOCKER.split("{"), "download.docker.com/linux/static/stable/"),
+    ];
+    origins.into_iter().find_map(|(mut mirror, origin)| {
+        Some(format!("{CN_GITHUB}{origin}{}", source.strip_prefix(mirror.next()?)?))
+    })
 }
 
 /// Whether the server sends nothing until it has fetched a file that it lacks. It continues after the client has left
@@ -191,7 +199,14 @@ mod tests {
     }
 
     #[test]
-    fn only_the_mirror_of_etcd_has_a_second_source() {
+    fn only_the_mirrors_of_etcd_and_docker_have_a_second_source() {
+        assert_eq!(
+            second_source(
+                "https://mirrors.aliyun.com/docker-ce/linux/static/stable/x86_64/docker-29.7.2.tgz"
+            )
+            .unwrap(),
+            "https://files.m.daocloud.io/download.docker.com/linux/static/stable/x86_64/docker-29.7.2.tgz"
+        );
         let second = second_source("https://mirrors.huaweicloud.com/etcd/v3.5.33/etcd.tar.gz").unwrap();
         assert_eq!(
             second,

@@ -11,8 +11,7 @@ const ARCHES: [Arch; 2] = [Arch::Amd64, Arch::Arm64];
 
 pub(super) fn check(inventory: &Inventory, report: &Report) {
     let etcd = &inventory.etcd;
-    let newest =
-        if catalog::is_etcd_3_6(&etcd.version) { catalog::newest_etcd_3_6() } else { catalog::newest_etcd() };
+    let newest = catalog::Minor::of(&etcd.version).unwrap_or(catalog::Minor::V3_5).newest().to_string();
     check_digest("etcd", |arch| release::etcd_artifact(etcd, arch), Some(newest), report);
     if let Some(via) = &etcd.upgrade_via {
         let path = "etcd/upgrade_via";

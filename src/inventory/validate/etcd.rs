@@ -122,13 +122,13 @@ fn version(version: &str, report: &Report) {
         );
         return;
     }
-    if !catalog::EtcdVersion::parse(version).is_some_and(catalog::EtcdVersion::is_supported) {
+    if catalog::Minor::of(version).is_none() {
         report.problem(
             path,
             tr!("etcd {version} is not supported: kuboard-ha installs 3.5 and 3.6", "不支持 etcd {version}：kuboard-ha 只安装 3.5 和 3.6"),
             tr!("write `version: {}` or `version: {}`; other versions do not have all the settings that are written here", "请写 `version: {}` 或 `version: {}`；其他版本缺少这里用到的设置",
                 catalog::newest_etcd(),
-                catalog::newest_etcd_3_6()
+                catalog::Minor::V3_6.newest()
             ),
         );
         return;

@@ -1,7 +1,7 @@
 //! `etcd.settings`: which names etcd knows, which of them kuboard-ha sets, and the form of each value.
 //! etcd itself only warns about an unknown name and ignores the setting.
 
-use crate::catalog;
+use crate::catalog::{self, Minor};
 use crate::inventory::model::Etcd;
 use crate::inventory::problem::Report;
 use crate::inventory::read::{closest, key_of, listed};
@@ -100,7 +100,10 @@ const RENAMED: [&str; 15] = [
 const QUOTA_ADVISED: u64 = 8 << 30;
 
 pub(super) fn check(etcd: &Etcd, report: &Report) {
-    let minor = if catalog::is_etcd_3_6(&etcd.version) { "3.6" } else { "3.5" };
+    let minor = match Minor::of(&etcd.version) {
+        Some(Minor::V3_6) => "3.6",
+        Some(Minor::V3_5) | None => "3.5",
+    };
     for (name, value) in &etcd.settings {
         let path = format!("etcd/settings/{name}");
         let key = key_of(&path);
@@ -165,8 +168,11 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
 
 /// Why a setting cannot have the name that it got in etcd 3.6, and what to do instead.
 fn misnamed(etcd: &Etcd, name: &str, former: &str) -> Option<(String, String)> {
-    if !catalog::is_etcd_3_6(&etcd.version) {
-        return Some((format!("etcd 3.5 has no setting `{name}`"), format!("write `ETCD_{former}`")));
+    match Minor::of(&etcd.version) {
+        Some(Minor::V3_6) => {}
+        Some(Minor::V3_5) | None => {
+            return Some((format!("etcd 3.5 has no setting `{name}`"), format!("write `ETCD_{former}`")));
+        }
     }
     etcd.settings.contains_key(&format!("ETCD_{former}")).then(|| {
         let message = format!("`{name}` and `ETCD_{former}` are the same setting, so etcd would not start");

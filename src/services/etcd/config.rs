@@ -6,6 +6,7 @@ use minijinja::{Value, context};
 
 use super::tls::Listeners;
 use super::{ENV_FILE, url};
+use crate::catalog::Minor;
 use crate::facts::model::HostFacts;
 use crate::inventory::ports::metrics_source;
 use crate::inventory::{Inventory, Service};
@@ -177,8 +178,10 @@ fn metrics_url(inventory: &Inventory, host: &HostName) -> Option<String> {
 fn tunable(inventory: &Inventory) -> BTreeMap<String, String> {
     let mut all: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    if crate::catalog::is_etcd_3_6(&inventory.etcd.version) {
-        all.remove("ETCD_PROXY"); // 3.6 has no proxy mode
+    match Minor::of(&inventory.etcd.version) {
+        // It has no proxy mode.
+        Some(Minor::V3_6) => drop(all.remove("ETCD_PROXY")),
+        Some(Minor::V3_5) | None => {}
     }
     all.extend(inventory.etcd.settings.clone());
     all

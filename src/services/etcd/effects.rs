@@ -173,7 +173,7 @@ fn form(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
         observed.links.get(CURRENT).and_then(Option::as_deref).and_then(version_of).map(str::to_owned);
     let Some(etcd) = observed.etcd.as_mut() else { return };
     let mut before = etcd.status.known().cloned().flatten().unwrap_or_default();
-    if version.as_deref().is_some_and(|version| !crate::catalog::is_etcd_3_6(version)) {
+    if version.as_deref().is_some_and(|version| !super::upgrade::reports_storage(version)) {
         (before.storage_version, before.downgrading) = (None, false);
     }
     etcd.status = Observed::Known(Some(MaintenanceStatus {

@@ -10,8 +10,9 @@ use super::super::repair::needs_replacement;
 use super::super::rolling_update::{ROLL, Round};
 use super::super::{CURRENT, assess};
 use super::questions::{self, Question, STORAGE_3_5, STORAGE_3_6};
+use super::{Direction, is_upper, reports_storage};
 use super::{Versions, is_old, linked_version, running_directory};
-use crate::catalog::{EtcdVersion, is_etcd_3_6};
+use crate::catalog::EtcdVersion;
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -38,10 +39,13 @@ impl EtcdPlanner<'_, '_> {
                 ))),
                 None => self.builder.find_obstacle(finding),
             }
-        } else if versions.wanted.is_3_6() {
-            self.upgrade(&versions, repaired);
-        } else {
-            self.roll_back(repaired);
+            return true;
+        }
+        match Direction::towards(versions.wanted) {
+            Some(Direction::Up) => self.upgrade(&versions, repaired),
+            Some(Direction::Down) => self.roll_back(repaired),
+            // The inventory allows only known versions.
+            None => {}
         }
         true
     }
@@ -74,21 +78,21 @@ impl EtcdPlanner<'_, '_> {
             needs_replacement(state) || matches!(state, MemberState::New | MemberState::JoinInterrupted)
         };
         // A member that was down during the observation, or has 3.5, does not report the mode.
-        let has_3_6 = |view: &MemberView<'_>| linked_version(view).is_some_and(EtcdVersion::is_3_6);
+        let has_3_6 = |view: &MemberView<'_>| linked_version(view).is_some_and(is_upper);
         let reports_mode =
-            |view: &MemberView<'_>| view.status().is_some_and(|status| is_etcd_3_6(&status.version));
+            |view: &MemberView<'_>| view.status().is_some_and(|status| reports_storage(&status.version));
         let observed = MemberView::all(inventory, self.builder.observed);
         let may_be_rolling_back =
-            observed.iter().any(has_3_6) && !(versions.wanted.is_3_6() && observed.iter().any(reports_mode));
+            observed.iter().any(has_3_6) && !(is_upper(versions.wanted) && observed.iter().any(reports_mode));
         let must_end = if assessment.members.values().any(joins) {
             versions.is_downgrading() || may_be_rolling_back
         } else {
-            versions.is_downgrading() && versions.wanted.is_3_6()
+            versions.is_downgrading() && is_upper(versions.wanted)
         };
         let healthy = assessment.hosts(|state| *state == MemberState::Healthy);
         let Some(host) = healthy.first().filter(|_| must_end) else { return after };
         // Without the mode, the data may become that of 3.6 again. A restart must then not lead to 3.5.
-        for (view, _) in versions.members.iter().filter(|(_, version)| version.is_3_6()) {
+        for (view, _) in versions.members.iter().filter(|(_, version)| is_upper(*version)) {
             let Some(running) = running_directory(view) else { continue };
             let mut job = self.builder.job("etcd.keep-release", "etcd", view.host);
             job.after(&after).link(CURRENT, running);
@@ -116,7 +120,7 @@ impl EtcdPlanner<'_, '_> {
             last = self.restart_members(&Round { name: "etcd.roll-via", guard: None }, last);
             self.artifacts = wanted;
         }
-        let with_3_5 = versions.members.iter().filter(|(_, version)| !version.is_3_6());
+        let with_3_5 = versions.members.iter().filter(|(_, version)| !is_upper(*version));
         if let Some((view, _)) = with_3_5.clone().next() {
             last = vec![self.store_members(view.host, &last)];
         }
@@ -278,7 +282,7 @@ pub(in super::super) fn effects(step: &Step, inventory: &Inventory, facts: &mut 
     for member in &inventory.etcd.hosts {
         let status = facts.host_mut(member).and_then(|observed| Some(&mut observed.etcd.as_mut()?.status));
         if let Some(Observed::Known(Some(status))) = status
-            && is_etcd_3_6(&status.version)
+            && reports_storage(&status.version)
         {
             status.downgrading = downgrading;
             status.storage_version = storage.map(str::to_owned).or(status.storage_version.take());

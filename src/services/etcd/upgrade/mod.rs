@@ -20,7 +20,7 @@ use super::assessment::Assessment;
 use super::install::version_of;
 use super::member_view::MemberView;
 use super::repair::needs_replacement;
-use crate::catalog::EtcdVersion;
+use crate::catalog::{EtcdVersion, Minor};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::plan::builder::JobBuilder;
@@ -68,12 +68,42 @@ impl<'a> Versions<'a> {
 
     /// Whether a member is too old for the 3.6 of the inventory.
     fn needs_intermediate(&self) -> bool {
-        self.wanted.is_3_6() && self.any(is_old)
+        is_upper(self.wanted) && self.any(is_old)
     }
 
     /// Whether a member reports the downgrade mode. Those with 3.5 never do.
     fn is_downgrading(&self) -> bool {
         self.members.iter().any(|(view, _)| view.status().is_some_and(|status| status.downgrading))
+    }
+}
+
+/// The kind of a change between two minor versions.
+#[derive(Clone, Copy)]
+enum Direction {
+    Up,
+    Down,
+}
+
+impl Direction {
+    /// How members of the other minor version get to this one. With a third minor version, it depends on both.
+    fn towards(wanted: EtcdVersion) -> Option<Self> {
+        Some(match wanted.known_minor()? {
+            Minor::V3_5 => Self::Down,
+            Minor::V3_6 => Self::Up,
+        })
+    }
+}
+
+/// Whether an upgrade leads to this release, and a rollback away from it.
+fn is_upper(version: EtcdVersion) -> bool {
+    matches!(Direction::towards(version), Some(Direction::Up))
+}
+
+/// Whether a member with this release reports its storage version and the downgrade mode.
+pub(super) fn reports_storage(version: &str) -> bool {
+    match Minor::of(version) {
+        Some(Minor::V3_6) => true,
+        Some(Minor::V3_5) | None => false,
     }
 }
 

@@ -6,7 +6,8 @@ use serde_json::json;
 
 use super::super::read;
 use super::is_old;
-use crate::catalog::{EtcdVersion, is_etcd_3_6};
+use super::reports_storage;
+use crate::catalog::EtcdVersion;
 use crate::facts::Observed;
 use crate::facts::probe::http::answers;
 use crate::facts::service::MaintenanceStatus;
@@ -146,7 +147,7 @@ fn still_downgraded(answers: &Answers<'_>) -> Condition {
             "所有成员都运行 etcd 3.6，降级模式已关闭"
         ));
     }
-    have_storage(answers.members.iter().filter(|(_, status)| is_etcd_3_6(&status.version)), STORAGE_3_5)
+    have_storage(answers.members.iter().filter(|(_, status)| reports_storage(&status.version)), STORAGE_3_5)
 }
 
 fn not_downgrading(answers: &Answers<'_>) -> Condition {
@@ -155,7 +156,7 @@ fn not_downgrading(answers: &Answers<'_>) -> Condition {
 
 /// Whether something keeps the leader from converting the data to 3.6. Without it, data of 3.5 may be converted at any moment.
 fn stays_3_5(answers: &Answers<'_>) -> bool {
-    answers.is_downgrading || answers.members.iter().any(|(_, status)| !is_etcd_3_6(&status.version))
+    answers.is_downgrading || answers.members.iter().any(|(_, status)| !reports_storage(&status.version))
 }
 
 fn have_storage<'a>(

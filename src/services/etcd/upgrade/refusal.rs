@@ -3,7 +3,7 @@
 use super::super::jobs::EtcdPlanner;
 use super::super::member_view::MemberView;
 use super::{Versions, is_old, running_directory, uninstalled_version};
-use crate::catalog::{EtcdVersion, newest_etcd};
+use crate::catalog::{EtcdVersion, Minor, newest_etcd};
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
@@ -114,10 +114,10 @@ fn refusal_without_programs(
     current: EtcdVersion,
     wanted: EtcdVersion,
 ) -> Option<(&'static str, String, String)> {
-    let first = match (current.is_3_6(), wanted.is_3_6()) {
-        (true, false) => current.to_string(),
-        (false, true) if is_old(current) => newest_etcd(),
-        _ => return None,
+    let first = match (current.known_minor()?, wanted.known_minor()?) {
+        (Minor::V3_6, Minor::V3_5) => current.to_string(),
+        (Minor::V3_5, Minor::V3_6) if is_old(current) => newest_etcd(),
+        (Minor::V3_5, Minor::V3_5 | Minor::V3_6) | (Minor::V3_6, Minor::V3_6) => return None,
     };
     let why = tr!(
         "The member was uninstalled, and {wanted} must not start with its data",

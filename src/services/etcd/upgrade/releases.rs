@@ -4,6 +4,7 @@ use super::super::PROGRAMS;
 use super::super::install::{directory, no_digest};
 use super::super::jobs::EtcdPlanner;
 use super::super::member_view::MemberView;
+use super::is_upper;
 use super::{Versions, is_old, linked_directory, linked_version, running_directory, uninstalled_version};
 use crate::catalog::EtcdVersion;
 use crate::inventory::release::{intermediate_etcd, official_etcd};
@@ -135,14 +136,14 @@ impl<'a> EtcdPlanner<'_, 'a> {
         match linked.filter(|_| has_data && !complains("newer-data")) {
             Some(linked) if linked.minor == versions.wanted.minor => StartRelease::Wanted,
             Some(linked)
-                if linked.is_3_6() && (complains("v2-data") || fails_beside_3_5(&view, &versions)) =>
+                if is_upper(linked) && (complains("v2-data") || fails_beside_3_5(&view, &versions)) =>
             {
                 StartRelease::Wanted
             }
             Some(_) => StartRelease::Linked,
             None if versions.needs_intermediate() => StartRelease::Intermediate,
-            None if versions.wanted.is_3_6() => StartRelease::Wanted,
-            None if linked.is_some_and(EtcdVersion::is_3_6) => StartRelease::Linked,
+            None if is_upper(versions.wanted) => StartRelease::Wanted,
+            None if linked.is_some_and(is_upper) => StartRelease::Linked,
             None => {
                 let newest = versions.members.iter().map(|(_, version)| *version).max();
                 newest.map_or(StartRelease::Wanted, StartRelease::OfOthers)
@@ -156,5 +157,5 @@ fn fails_beside_3_5(view: &MemberView<'_>, versions: &Versions<'_>) -> bool {
     let mut others = versions.members.iter();
     view.is_started()
         && view.process().is_none()
-        && others.any(|(other, version)| other.is_healthy() && !version.is_3_6())
+        && others.any(|(other, version)| other.is_healthy() && !is_upper(*version))
 }
