@@ -68,7 +68,14 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         ));
     }
     if let Some(line) = line_with(output, &MISSING).or_else(|| unresolved(output)) {
-        let mirror = if image.starts_with(CN_IMAGE) { format!("\n{others}") } else { String::new() };
+        let mirror = if image.starts_with(CN_IMAGE) {
+            tr!(
+                "\nthis mirror is known to have the tag v3.5.2.7:\n  kuboard: {{ image: eipwork/kuboard:v3.5.2.7 }}\n{others}",
+                "\n已知这个镜像源有标签 v3.5.2.7：\n  kuboard: {{ image: eipwork/kuboard:v3.5.2.7 }}\n{others}"
+            )
+        } else {
+            String::new()
+        };
         return Some(Cause::new(
             "docker.image-missing",
             tr!("The image {image} does not exist: {}.", "镜像 {image} 不存在：{}。", plain(line)),
