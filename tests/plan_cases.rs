@@ -29,6 +29,7 @@ use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Action, Finding, Planning, Reason, Risk, Severity, Step};
 use kuboard_ha::plan::title::step_title;
 use kuboard_ha::planner::{lint::lint, plan};
+use kuboard_ha::shell::{SUPPLIED, TITLE, UNLESS};
 use regex::Regex;
 use world::cache::Cache;
 
@@ -59,7 +60,38 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
         if matches!(goal, Goal::Down(_)) { Vec::new() } else { lint(inventory, facts, planning) };
     breaches.extend(in_chinese(|| untranslated(&plan(inventory, facts, goal), planning, facts)));
     breaches.extend(incomplete_question(goal, inventory, facts, planning));
+    breaches.extend(unused_arguments(inventory));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+/// Probes run without `set -u`, so a misspelt argument would be empty without an error.
+fn unused_arguments(inventory: &Inventory) -> Vec<String> {
+    let mut procedures = Vec::new();
+    for host in inventory.hosts.keys() {
+        let requests = kuboard_ha::services::requests(inventory, host);
+        procedures.extend(requests.probes.into_iter().map(|probe| probe.procedure));
+        procedures.extend(requests.http.into_iter().filter_map(|request| Some(request.next?.0)));
+    }
+
+    let mut unused = Vec::new();
+    for procedure in procedures {
+        let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+        // In `$((a + b))`, names have no `$`.
+        let is_used = |name: &str| {
+            procedure.text.split('$').skip(1).any(|after| match after.strip_prefix("((") {
+                Some(sum) => sum
+                    .lines()
+                    .take(1)
+                    .flat_map(|line| line.split(|letter| !is_name(letter)))
+                    .any(|word| word == name),
+                None => after.trim_start_matches('{').split(|letter| !is_name(letter)).next() == Some(name),
+            })
+        };
+        let names =
+            procedure.args.keys().filter(|name| ![SUPPLIED, TITLE, UNLESS].contains(name) && !is_used(name));
+        unused.extend(names.map(|name| format!("the probe {} does not use ${name}", procedure.name)));
+    }
+    unused
 }
 
 const SCREEN: Canvas = Canvas { width: 80, colour: false, terminal: true };

@@ -42,7 +42,6 @@ fn procedure(inventory: &Inventory, mode: &str) -> Option<Procedure> {
     let mut procedure = probe(inventory, NAME, include_str!("retention.sh"))?;
     procedure.args.extend([
         ("table", TABLE.to_owned()),
-        ("dir", inventory.questdb.as_ref()?.data_dir.clone()),
         ("days", days.to_string()),
         ("mode", mode.to_owned()),
     ]);

@@ -1,4 +1,4 @@
-# Finds the audit records that have expired. Arguments: address port user database password (the secret's id) table dir days, and
+# Finds the audit records that have expired. Arguments: address port user database password (the secret's id) table data_dir days, and
 # mode: `count` prints them, `confirmed` deletes them, but none from the day `bound` on, and `daily` is for the timer.
 ask() { pgwire_login "$address" "$port" "$user" "$database" "$1" "$wait" <"$STATE/secrets/$password"; }
 lacks() {
@@ -21,7 +21,7 @@ YEAR) start=%Y-01-01 ;;
 *) lacks 'partitions by hour, day, month or year' ;;
 esac
 
-limit() { date -u -d "@$(($1 - days * 86400))" "+$start"; }
+limit() { date -u -d "@$((-days * 86400 + $1))" "+$start"; }
 earlier() { printf '%s\n' "$@" | sort | head -n 1; }
 older_than() { echo "\"$column\" < '${1}T00:00:00.000000Z'"; }
 count() { ask "select count() from $table where $(older_than "$1")"; }
@@ -68,14 +68,14 @@ fi
 
 # A folder is named after the start of its partition, such as 2026-10 or 2026-10-20T08, with an optional version.
 has_expired_files() {
-	find "$dir/db/$table/" -maxdepth 1 -printf '%P\n' | awk -F . -v before="$before" '
+	find "$data_dir/db/$table/" -maxdepth 1 -printf '%P\n' | awk -F . -v before="$before" '
 		/^[0-9T-]+(\.[0-9]+)?$/ && substr($1, 1, 10) < substr(before, 1, length($1)) { found = 1 }
 		END { exit !found }'
 }
 
 # QuestDB keeps the files of a partition while it has a reader, and a query that failed on a missing folder stays one until a
 # restart. Only a disk with less than 1 GiB left is worth that pause of the audit log.
-free=$(($(stat -f -c '%a * %S' "$dir")))
+free=$(($(stat -f -c '%a * %S' "$data_dir")))
 for second in $(seq 60); do
 	ask "vacuum partitions $table" >/dev/null 2>&1 || :
 	if [ "$free" -ge $((1 << 30)) ] || ! has_expired_files; then break; fi
