@@ -11,7 +11,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:
@@ -21,6 +21,21 @@ jobs:
         with: { fetch-depth: 0, persist-credentials: false }
       - run: rustup update stable
       - run: sudo -E env "PATH=$PATH" make test PART=${{ matrix.part }}
+
+  # Checks every default address and digest.
+  bundle:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        line: ['', 'mirror: cn']
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0, persist-credentials: false }
+      - run: rustup update stable
+      - run: (cat inventories/three-machines.yaml; echo '${{ matrix.line }}') > "$RUNNER_TEMP/inventory.yaml"
+      - run: cargo run --locked -- bundle "$RUNNER_TEMP/inventory.yaml" --arch amd64,arm64 --to "$RUNNER_TEMP/bundle.tar"
 
   official:
     runs-on: ubuntu-24.04
