@@ -6,6 +6,7 @@
 //! (`version/components.json`, v3.1.9), and those of 28.5.2 and 29.7.2 are pinned alike by more than five unrelated public
 //! projects, the latter for example by lkshrk/auto-code-env.
 
+use crate::language::{Text, choose, tr};
 use crate::resource::{Arch, Sha256Digest};
 
 /// The digests of etcd 3.5 as `(patch, amd64, arm64)`.
@@ -83,35 +84,37 @@ const DOCKER: &[(&str, &str, &str)] = &[
 ];
 
 /// `(fixed in patch, bug)`, from etcd's CHANGELOG-3.5: bugs that lose or corrupt data, or are security holes.
-const ETCD_FIXES: &[(u32, &str)] = &[
-    (3, "a crash may leave a member with inconsistent data"),
-    (4, "a member with authentication enabled panics on start"),
-    (5, "a single member may lose acknowledged writes"),
-    (6, "a crash during defragmentation may corrupt the revision"),
-    (7, "a torn last WAL record is not repaired"),
-    (8, "CVE-2021-28235: passwords leak through the debug interface"),
-    (9, "CVE-2023-32082: lease keys are readable without permission"),
-    (10, "HTTP/2 rapid reset exhausts the server"),
-    (13, "watch events may be lost"),
-    (14, "the revision may decrease after a panic"),
-    (17, "a transaction may be applied in part"),
-    (23, "a snapshot applied during defragmentation may corrupt the database"),
-    (26, "a promoted member may be forgotten"),
-    (28, "CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed"),
-    (30, "a dead member cannot be replaced without removing it first"),
-    (33, "GHSA-6vch-q96h-7gc3: a security hole in TLS listeners"),
+#[rustfmt::skip]
+const ETCD_FIXES: &[(u32, Text)] = &[
+    (3, Text("a crash may leave a member with inconsistent data", "崩溃可能使成员的数据不一致")),
+    (4, Text("a member with authentication enabled panics on start", "启用认证的成员启动时会 panic")),
+    (5, Text("a single member may lose acknowledged writes", "单个成员可能丢失已确认的写入")),
+    (6, Text("a crash during defragmentation may corrupt the revision", "碎片整理时崩溃可能损坏 revision")),
+    (7, Text("a torn last WAL record is not repaired", "不会修复写了一半的最后一条 WAL 记录")),
+    (8, Text("CVE-2021-28235: passwords leak through the debug interface", "CVE-2021-28235：密码会经调试接口泄露")),
+    (9, Text("CVE-2023-32082: lease keys are readable without permission", "CVE-2023-32082：无需权限即可读取租约的键")),
+    (10, Text("HTTP/2 rapid reset exhausts the server", "HTTP/2 快速重置会耗尽服务器资源")),
+    (13, Text("watch events may be lost", "watch 事件可能丢失")),
+    (14, Text("the revision may decrease after a panic", "panic 之后 revision 可能变小")),
+    (17, Text("a transaction may be applied in part", "事务可能只执行一部分")),
+    (23, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
+    (26, Text("a promoted member may be forgotten", "已提升的成员可能被遗忘")),
+    (28, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
+    (30, Text("a dead member cannot be replaced without removing it first", "不先移除宕机的成员就无法替换它")),
+    (33, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
 ];
 
 /// Upstream does not recommend 3.5.0 to 3.5.2 for production.
 const ETCD_REFUSED_BELOW: u32 = 3;
 
 /// The same as [`ETCD_FIXES`], from CHANGELOG-3.6.
-const ETCD_3_6_FIXES: &[(u32, &str)] = &[
-    (4, "a member that was promoted from a learner may fail to start"),
-    (5, "a snapshot applied during defragmentation may corrupt the database"),
-    (9, "CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed"),
-    (11, "a dead member cannot be replaced without removing it first"),
-    (14, "GHSA-6vch-q96h-7gc3: a security hole in TLS listeners"),
+#[rustfmt::skip]
+const ETCD_3_6_FIXES: &[(u32, Text)] = &[
+    (4, Text("a member that was promoted from a learner may fail to start", "由 learner 提升的成员可能无法启动")),
+    (5, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
+    (9, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
+    (11, Text("a dead member cannot be replaced without removing it first", "不先移除宕机的成员就无法替换它")),
+    (14, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
 ];
 
 /// Earlier releases cannot always determine their storage version, which an upgrade and a rollback wait for.
@@ -202,16 +205,18 @@ pub fn advisory(version: &str) -> Option<Advisory> {
     let reasons: Vec<String> = fixes
         .iter()
         .filter(|(fixed, _)| *fixed > version.patch)
-        .map(|(fixed, what)| format!("{what} (fixed in 3.{}.{fixed})", version.minor))
+        .map(|(fixed, what)| {
+            tr!("{what} (fixed in 3.{}.{fixed})", "{what}（3.{}.{fixed} 已修复）", version.minor)
+        })
         .collect();
     let newest = minor.newest();
     if reasons.is_empty() || newest <= version {
         return None;
     }
     // Only the three oldest bugs are named: a longer list would not be read.
-    let bugs = reasons.iter().take(3).cloned().collect::<Vec<_>>().join("; ");
+    let bugs = reasons.iter().take(3).cloned().collect::<Vec<_>>().join(choose("; ", "；"));
     let reason = match reasons.len().checked_sub(3) {
-        Some(more) if more > 0 => format!("{bugs}; and {more} more"),
+        Some(more) if more > 0 => tr!("{bugs}; and {more} more", "{bugs}；另有 {more} 项"),
         _ => bugs,
     };
     Some(Advisory { refused: version.patch < refused_below, reason, better: newest.to_string() })

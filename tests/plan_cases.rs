@@ -13,6 +13,8 @@
 //! - `show`: only jobs with this in their name are listed, the others counted.
 //! - `patch`: a merge patch on the facts that a look gives then, for what no event says.
 
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -85,6 +85,16 @@ pub fn size(bytes: u64) -> String {
 
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let title = evidence.profile.title;
+    if evidence.printed(&["not enough space in "]).is_some() {
+        return Some(Cause::new(
+            DISK_FULL,
+            choose("The disk has too little free space for a backup.", "磁盘的剩余空间不足以保存备份。"),
+            choose(
+                "free some space on this host. `kuboard-ha explain disk.full` says what you may delete",
+                "请在这台主机上腾出空间。哪些内容可以删除，见 `kuboard-ha explain disk.full`",
+            ),
+        ));
+    }
     if let Some(line) = evidence.line(&[
         "no space left",
         "[28] could not",

@@ -141,12 +141,12 @@ pub(crate) fn is_official(image: &str) -> bool {
 /// The address to try if `source` lacks the file. Huawei Cloud copies new releases of etcd late, and Aliyun has refused Docker's archive.
 pub(crate) fn second_source(source: &str) -> Option<String> {
     let origins = [
-        (CN_ETCD.split("v{"), "github.com/etcd-io/etcd/releases/download/"),
-        (CN_DOCKER.split("{"), "download.docker.com/linux/static/stable/"),
+        (CN_ETCD.split("v{").next()?, "github.com/etcd-io/etcd/releases/download/"),
+        (CN_DOCKER.split('{').next()?, "download.docker.com/linux/static/stable/"),
     ];
-    origins.into_iter().find_map(|(mut mirror, origin)| {
-        Some(format!("{CN_GITHUB}{origin}{}", source.strip_prefix(mirror.next()?)?))
-    })
+    origins
+        .into_iter()
+        .find_map(|(mirror, origin)| Some(format!("{CN_GITHUB}{origin}{}", source.strip_prefix(mirror)?)))
 }
 
 /// Whether the server sends nothing until it has fetched a file that it lacks. It continues after the client has left

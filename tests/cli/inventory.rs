@@ -90,6 +90,21 @@ fn cases_give_the_expected_problems() {
 }
 
 #[test]
+fn advice_of_all_cases_is_chinese() {
+    let folder = root().join("tests/inventory_cases");
+    let is_chinese = |text: &str| text.contains(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
+    let mut english = Vec::new();
+    for file in yaml_files(&folder) {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let advice = kuboard_ha::in_chinese(|| load_at(&folder, &text)).map(|loaded| loaded.advice);
+        let texts =
+            advice.into_iter().flatten().flat_map(|advice| advice.hint.into_iter().chain([advice.message]));
+        english.extend(texts.filter(|text| !is_chinese(text)));
+    }
+    assert!(english.is_empty(), "{english:#?}");
+}
+
+#[test]
 fn samples_load_and_their_releases_are_known() {
     let files = yaml_files(&root().join("inventories"));
     assert_eq!(files.len(), 12, "there is one sample for each topology");

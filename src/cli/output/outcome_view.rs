@@ -288,7 +288,7 @@ fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
         row(&tr!("sign in", "登录"), &sign_in(site, &facts.without));
     }
     for (installer, line) in &installers {
-        row(installer, &line);
+        row(installer, line);
     }
     if let Some(backup) = site.goal.restore().and_then(|request| undo(&site.inventory, facts, &request.id)) {
         let command = format!("{} --restore {}", site.command("up"), backup.name);

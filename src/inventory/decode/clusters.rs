@@ -6,6 +6,7 @@ use crate::inventory::kubeconfig::{self, Access, KubernetesCluster};
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, key_of};
 use crate::inventory::{UrlError, WebUrl, scalar};
+use crate::language::{choose, tr};
 use crate::resource::shown_address;
 
 const FORM: &str =
@@ -60,8 +61,8 @@ fn advise_certificate(reading: Reading<'_>, name: &str, path: &str) {
     reading.report.advise(
         format!("{path}/kubeconfig"),
         "kubernetes.token-only",
-        format!("the kubeconfig of {name} has a token but no usable client certificate: Kuboard probably cannot open this cluster"),
-        "use a kubeconfig with a client certificate, or remove this entry and import the cluster with a token on Kuboard's web page",
+        tr!("the kubeconfig of {name} has a token but no usable client certificate: Kuboard probably cannot open this cluster", "{name} 的 kubeconfig 只有 token，没有可用的客户端证书：Kuboard 很可能打不开这个集群"),
+        choose("use a kubeconfig with a client certificate, or remove this entry and import the cluster with a token on Kuboard's web page", "请使用带客户端证书的 kubeconfig；或者删除这一项，在 Kuboard 的页面上用 token 导入"),
     );
 }
 

@@ -62,7 +62,10 @@ pub(super) fn pem(
                 return Err(ValueError::new(format!("`{text}` is not valid PEM: {cause}"), hint));
             }
             // HAProxy starts with the certificates before the flaw, so a cluster may run with this file.
-            let message = format!("not all certificates in {text} can be read: {cause}");
+            let message = tr!(
+                "not all certificates in {text} can be read: {cause}",
+                "{text} 中有证书无法读取：{cause}"
+            );
             reading.report.advise(section.at(key), "inventory.incomplete-pem", message, hint);
         }
         Ok((path, pem))

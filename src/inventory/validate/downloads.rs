@@ -5,6 +5,7 @@ use crate::inventory::model::{Download, Inventory, QuestdbFlavour, Transfer};
 use crate::inventory::problem::Report;
 use crate::inventory::read::title;
 use crate::inventory::release::{self, NoDigest};
+use crate::language::{choose, tr};
 use crate::resource::{Arch, Artifact};
 
 const ARCHES: [Arch; 2] = [Arch::Amd64, Arch::Arm64];
@@ -125,8 +126,14 @@ fn advise_own_build(inventory: &Inventory, download: &Download, report: &Report)
             report.advise(
                 format!("etcd/download/sha256/{arch}"),
                 "etcd.own-build",
-                format!("this is not the digest of the official etcd {version} release for {arch}"),
-                "keep it if this is your own build; otherwise remove `sha256`",
+                tr!(
+                    "this is not the digest of the official etcd {version} release for {arch}",
+                    "这不是 etcd {version} 官方发行版（{arch}）的摘要"
+                ),
+                choose(
+                    "keep it if this is your own build; otherwise remove `sha256`",
+                    "如果是自行编译的版本，请保留；否则请删除 `sha256`",
+                ),
             );
         }
     }

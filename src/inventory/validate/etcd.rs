@@ -22,11 +22,10 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         report.advise(
             "etcd/clients",
             "etcd.clients",
-            format!(
-                "clients at {} need no password for etcd: they can read and change every kubeconfig that Kuboard stores",
+            tr!("clients at {} need no password for etcd: they can read and change every kubeconfig that Kuboard stores", "{} 上的客户端访问 etcd 不需要密码：它们能读取和修改 Kuboard 保存的所有 kubeconfig",
                 clients.join(", ")
             ),
-            "allow only single machines that need access",
+            choose("allow only single machines that need access", "请只允许确实需要访问的单台机器"),
         );
     }
 }
@@ -135,13 +134,17 @@ fn version(version: &str, report: &Report) {
     }
     let Some(advisory) = catalog::advisory(version) else { return };
     if advisory.refused {
-        let message = format!("etcd {version} is not safe for production: {}", advisory.reason);
+        let message = tr!(
+            "etcd {version} is not safe for production: {}",
+            "etcd {version} 不能用于生产环境：{}",
+            advisory.reason
+        );
         report.problem(path, message, tr!("write `version: {}`", "请写 `version: {}`", advisory.better));
     } else {
         report.advise(
             path,
             "etcd.version-advised-against",
-            format!("etcd {version} has known bugs: {}", advisory.reason),
+            tr!("etcd {version} has known bugs: {}", "etcd {version} 有已知的缺陷：{}", advisory.reason),
             tr!(
                 "write `version: {}`, which fixes them",
                 "请写 `version: {}`，该版本已修复这些问题",

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::inventory::model::{Inventory, LoadBalancer, Machine};
 use crate::inventory::problem::Report;
 use crate::inventory::read::listed;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// Kubernetes gives these ports to services of type `NodePort`.
@@ -28,9 +29,15 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
                 listed(&own).replace(" or ", " and ")
             );
             let hint = if balancer.is_local() {
-                "forward another port, as in `8443: [master-1:6443]`, or remove these machines from `load_balancer.hosts`"
+                choose(
+                    "forward another port, as in `8443: [master-1:6443]`, or remove these machines from `load_balancer.hosts`",
+                    "请转发其他端口，例如 `8443: [master-1:6443]`；或者把这些机器从 `load_balancer.hosts` 中删除",
+                )
             } else {
-                "list all balancer hosts behind this port, or none of them, or forward another port, as in `8443: [master-1:6443]`"
+                choose(
+                    "list all balancer hosts behind this port, or none of them, or forward another port, as in `8443: [master-1:6443]`",
+                    "请把全部负载均衡主机都列在这个端口后面，或者都不列，或者转发其他端口，例如 `8443: [master-1:6443]`",
+                )
             };
             report.problem(path, message, hint);
         }
@@ -38,8 +45,15 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
             report.advise(
                 path,
                 "load_balancer.node-port",
-                format!("port {port} is a NodePort, which may not answer at an address that moves"),
-                format!("forward another port to it, as in `80: [{}:{port}]`", machines[0].name),
+                tr!(
+                    "port {port} is a NodePort, which may not answer at an address that moves",
+                    "端口 {port} 是 NodePort，它在会漂移的地址上可能没有响应"
+                ),
+                tr!(
+                    "forward another port to it, as in `80: [{}:{port}]`",
+                    "请把其他端口转发给它，例如 `80: [{}:{port}]`",
+                    machines[0].name
+                ),
             );
         }
     }

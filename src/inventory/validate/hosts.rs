@@ -152,11 +152,15 @@ fn families(inventory: &Inventory, report: &Report) {
         return;
     }
     let names: Vec<&str> = v6.iter().map(|(name, _)| name.as_str()).collect();
-    let message = format!(
+    let message = tr!(
         "some hosts have IPv4 addresses and some have IPv6: {}",
-        listed(&names).replace(" or ", " and ")
+        "有的主机是 IPv4 地址，有的是 IPv6 地址：{}",
+        listed(&names).replace(" or ", choose(" and ", "、"))
     );
-    let hint = "use one address family for all hosts, unless every host has both";
+    let hint = choose(
+        "use one address family for all hosts, unless every host has both",
+        "除非每台主机都同时有两种地址，请让所有主机使用同一种",
+    );
     report.advise("hosts", "hosts.mixed-families", message, hint);
 }
 
@@ -166,11 +170,15 @@ fn containers(inventory: &Inventory, report: &Report) {
         inventory.etcd.hosts.iter().filter(|host| inventory.address(host).is_ipv6()).collect();
     let Some(first) = members.first() else { return };
     let names: Vec<&str> = members.iter().map(|name| name.as_str()).collect();
-    let message = format!(
+    let message = tr!(
         "Kuboard's containers cannot reach etcd on {}: these hosts have IPv6 addresses, and Docker's default bridge has none",
-        listed(&names).replace(" or ", " and ")
+        "Kuboard 的容器无法连接 {} 上的 etcd：这些主机是 IPv6 地址，而 Docker 的默认网桥没有 IPv6",
+        listed(&names).replace(" or ", choose(" and ", "、"))
     );
-    let hint = "write IPv4 addresses for the etcd hosts, or enable IPv6 in Docker on each Kuboard host";
+    let hint = choose(
+        "write IPv4 addresses for the etcd hosts, or enable IPv6 in Docker on each Kuboard host",
+        "请为 etcd 主机填写 IPv4 地址，或者在每台 Kuboard 主机的 Docker 中启用 IPv6",
+    );
     report.advise(address_path(report, first), "kuboard.container-ipv6", message, hint);
 }
 

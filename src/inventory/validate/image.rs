@@ -27,13 +27,15 @@ pub(super) fn check(image: &str, report: &Report) {
     if catalog::image_tag(&catalog::local_image(image)).is_some_and(|tag| tag.len() > 128)
         && image.contains('@')
     {
-        let message =
-            "next to a digest, a tag of more than 56 characters cannot be used with a bundle or a mirror";
+        let message = choose(
+            "next to a digest, a tag of more than 56 characters cannot be used with a bundle or a mirror",
+            "带摘要时，超过 56 个字符的标签不能用于离线包或镜像源",
+        );
         report.advise(
             "kuboard/image",
             "kuboard.image-tag",
             message,
-            "leave the tag out: `NAME@sha256:DIGEST`",
+            choose("leave the tag out: `NAME@sha256:DIGEST`", "请去掉标签：`NAME@sha256:DIGEST`"),
         );
     }
 }
@@ -104,10 +106,14 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
                 fixed_release(),
             ));
         }
-        let message = format!("the tag `{tag}` is not a version of Kuboard");
+        let message =
+            tr!("the tag `{tag}` is not a version of Kuboard", "标签 `{tag}` 不是 Kuboard 的版本号");
         return Ok(Some(ValueError::new(
             message,
-            "make sure that it never moves, or add the image's digest: `NAME:TAG@sha256:…`",
+            choose(
+                "make sure that it never moves, or add the image's digest: `NAME:TAG@sha256:…`",
+                "请确保它不会变动，或者加上镜像的摘要：`NAME:TAG@sha256:…`",
+            ),
         )));
     };
     if numbers[0] != 3 {

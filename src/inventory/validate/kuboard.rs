@@ -130,8 +130,16 @@ fn port(inventory: &Inventory, report: &Report) {
     let (path, url) = ("kuboard/url", inventory.kuboard.url.as_str());
     let Ok(port) = WebUrl::parse(url).map(|url| url.port()) else { return };
     if BLOCKED_PORTS.contains(&port) {
-        let message = format!("browsers refuse to open {url}, because they block port {port}");
-        report.advise(path, "kuboard.url-blocked-port", message, "use another port, such as 80 or 8080");
+        let message = tr!(
+            "browsers refuse to open {url}, because they block port {port}",
+            "浏览器禁止访问端口 {port}，所以打不开 {url}"
+        );
+        report.advise(
+            path,
+            "kuboard.url-blocked-port",
+            message,
+            choose("use another port, such as 80 or 8080", "请使用其他端口，例如 80 或 8080"),
+        );
         return;
     }
     let (served, way) = match (&inventory.load_balancer, url.starts_with("https://")) {
@@ -263,7 +271,10 @@ fn env(kuboard: &Kuboard, report: &Report) {
                 report.advise(
                     &path,
                     "kuboard.plain-secret",
-                    format!("{name} looks like a secret, and everyone who reads the inventory sees it"),
+                    tr!(
+                        "{name} looks like a secret, and everyone who reads the inventory sees it",
+                        "{name} 看起来是密钥，而能读到清单的人都能看到它"
+                    ),
                     tr!(
                         "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
                         "请写明值的来源：`{name}: {{ env: NAME }}` 或 `{{ file: PATH }}`"

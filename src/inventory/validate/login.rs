@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use crate::inventory::model::{EnvValue, Kuboard};
 use crate::inventory::problem::Report;
 use crate::inventory::read::{closest, listed};
+use crate::language::tr;
 
 /// The login types with the variables that each needs; alternatives are grouped. Kuboard reads the issuer of
 /// `oidc` from `UPSTREAM_OIDC_ISSUER`; older documentation omits the prefix.
@@ -91,8 +92,14 @@ pub(super) fn check_callback(kuboard: &Kuboard, report: &Report) {
         report.advise(
             format!("kuboard/env/{name}"),
             "kuboard.login-callback",
-            format!("{name} does not match kuboard.url, so logins probably fail"),
-            format!("remove it, and register {derived} with your login provider"),
+            tr!(
+                "{name} does not match kuboard.url, so logins probably fail",
+                "{name} 与 kuboard.url 不一致，登录很可能失败"
+            ),
+            tr!(
+                "remove it, and register {derived} with your login provider",
+                "请删除它，并在登录服务中注册 {derived}"
+            ),
         );
     }
 }

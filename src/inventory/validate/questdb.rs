@@ -2,6 +2,7 @@
 
 use crate::inventory::model::{Audit, Inventory, QuestdbFlavour};
 use crate::inventory::problem::Report;
+use crate::language::{choose, tr};
 use crate::resource::Arch;
 
 /// With a smaller heap the JVM starts, but QuestDB soon fails. Bytes.
@@ -30,8 +31,11 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         report.advise(
             "questdb",
             "questdb.unused",
-            "`questdb` is not needed: the audit log is disabled",
-            "remove `questdb`, or write `kuboard: { audit: enabled }`",
+            choose("`questdb` is not needed: the audit log is disabled", "审计日志已关闭，不需要 `questdb`"),
+            choose(
+                "remove `questdb`, or write `kuboard: { audit: enabled }`",
+                "请删除 `questdb`，或者写 `kuboard: { audit: enabled }`",
+            ),
         );
     }
     if inventory.address(&questdb.host).is_ipv6() {
@@ -61,9 +65,9 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         report.advise(
             "questdb/version",
             "questdb.version-untested",
-            format!("QuestDB {} is not tested; Kuboard's manual uses 6.6.1", questdb.version),
-            "write `version: 6.6.1`. Current releases need Java 25 and other options, name the `rt` archive differently, \
-             and document `BACKUP` only for the Enterprise edition",
+            tr!("QuestDB {} is not tested; Kuboard's manual uses 6.6.1", "QuestDB {} 没有经过测试；Kuboard 手册使用的是 6.6.1", questdb.version),
+            choose("write `version: 6.6.1`. Current releases need Java 25 and other options, name the `rt` archive differently, \
+             and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
         );
     }
     let arm64 = questdb.download.as_ref().is_some_and(|download| download.sha256.contains_key(&Arch::Arm64));

@@ -56,11 +56,17 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             "etcd",
             "etcd.without-kuboard",
             if inventory.etcd.tls.is_none() {
-                "this etcd has no TLS and no password, and no Kuboard uses it"
+                choose(
+                    "this etcd has no TLS and no password, and no Kuboard uses it",
+                    "这个 etcd 没有 TLS 和密码，也没有 Kuboard 使用它",
+                )
             } else {
-                "no Kuboard uses this etcd"
+                choose("no Kuboard uses this etcd", "没有 Kuboard 使用这个 etcd")
             },
-            "never use it for a real Kubernetes: whoever can connect to it controls the cluster",
+            choose(
+                "never use it for a real Kubernetes: whoever can connect to it controls the cluster",
+                "切勿把它用于真实的 Kubernetes：能连接它的人就能控制集群",
+            ),
         );
     }
     if inventory.questdb.is_some() {

@@ -14,6 +14,7 @@ use crate::inventory::Inventory;
 use crate::inventory::model::BundleSource;
 use crate::inventory::release::DOCKER;
 use crate::inventory::release::IMAGE;
+use crate::language::tr;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Planning, Severity};
 use crate::planner::deployment;
@@ -134,9 +135,13 @@ pub(in crate::run) fn report_missing(
     hosts.extend(without_image.filter_map(|finding| finding.host));
     for host in hosts {
         let Some(arch) = facts.host(&host).and_then(|observed| observed.system.arch) else { continue };
-        let message = format!("This host needs archives for {arch} that the bundle does not have.");
-        let hint = format!(
-            "make a bundle with this architecture, and read what it leaves out:\n  {MAKE} --arch amd64,arm64"
+        let message = tr!(
+            "This host needs archives for {arch} that the bundle does not have.",
+            "这台主机需要 {arch} 的安装包，但离线包中没有。"
+        );
+        let hint = tr!(
+            "make a bundle with this architecture, and read what it leaves out:\n  {MAKE} --arch amd64,arm64",
+            "请制作包含这种架构的离线包，并留意它略过的内容：\n  {MAKE} --arch amd64,arm64"
         );
         planning
             .findings

@@ -75,7 +75,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
         ),
         // It may have moved during the observation.
         ([], Some(true)) => {
-            reasons.add(Verdict::Degraded, tr!("no host holds {address}", "没有主机持有 {address}"))
+            reasons.add(Verdict::Degraded, tr!("no host holds {address}", "没有主机持有 {address}"));
         }
         ([], _) => reasons.add(Verdict::Down, tr!("no host holds {address}", "没有主机持有 {address}")),
         ([holder], Some(true)) if !is_hidden(&wanted.hosts, holder, facts) => {}

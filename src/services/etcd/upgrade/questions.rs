@@ -92,7 +92,7 @@ fn parse(output: &str) -> Result<Answers<'_>, String> {
             }
             "mode" => {
                 is_downgrading =
-                    answer.json(choose("the peer port", "peer 端口"))?.and_then(|mode| mode.as_bool())
+                    answer.json(choose("the peer port", "peer 端口"))?.and_then(|mode| mode.as_bool());
             }
             address => match read::status(&answer) {
                 Observed::Known(Some(status)) => members.push((address, status)),

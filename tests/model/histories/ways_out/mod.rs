@@ -336,7 +336,7 @@ impl Operator {
                 }
                 Advice::Rename(new, old) => self.rename(&new, &old),
                 Advice::Run(advised, without) => {
-                    (command, self.history.site.without_ssh) = (advised, without)
+                    (command, self.history.site.without_ssh) = (advised, without);
                 }
             }
 
