@@ -53,6 +53,21 @@ fn ranks(history: &str) -> String {
     String::from_utf8(output.stdout).unwrap().trim().replace('\n', " ")
 }
 
+/// Keepalived has forked, and the host lets the child wait for longer than the timeout.
+#[test]
+fn check_that_begins_after_its_timeout_does_nothing() {
+    let configuration = include_str!("../golden/keepalived/keepalived.conf");
+    assert!(configuration.contains("\n    timeout 3\n"));
+    let (start, _) = include_str!("../golden/keepalived/haproxy-answers").split_once("\naddress=").unwrap();
+
+    for (delay, expected) in [(0, "runs\n"), (4, "")] {
+        let late = format!(r#"sleep {delay}; exec bash -c "$0""#);
+        let output = Command::new("sh").args(["-c", &late, &format!("{start}\necho runs")]).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+        assert_eq!(output.status.success(), delay == 0);
+    }
+}
+
 #[test]
 fn only_a_balancer_that_would_do_better_outranks_the_holder() {
     for (case, history, expected) in [

@@ -43,6 +43,8 @@ pub(super) const KEEPALIVED_CONF: &str = "/etc/keepalived/keepalived.conf";
 pub(super) const SCRIPT_DIRECTORY: &str = "/usr/libexec/keepalived";
 pub(super) const SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 pub(super) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serves";
+/// The first lines of both scripts. They need `$timeout`, as in `keepalived.conf`.
+pub(super) const OVERDUE: &str = include_str!("overdue.sh");
 pub(super) const SYSCTL: &str = "/etc/sysctl.d/90-kuboard-ha-balancer.conf";
 
 /// The kernel setting that allows HAProxy to bind the floating address while another host holds it.
@@ -253,6 +255,7 @@ pub(super) fn machine_script(
     let peers = balancer.hosts.iter().filter(|peer| *peer != host);
     let peers: Vec<String> = peers.map(|peer| inventory.address(peer).to_string()).collect();
     let values = context! {
+        overdue => OVERDUE,
         ports => ports.join(" "),
         own => inventory.address(host).to_string(),
         peers => peers.join(" "),

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use minijinja::context;
 
-use super::files::{SCRIPT, Wanted};
+use super::files::{OVERDUE, SCRIPT, Wanted};
 use super::{HEALTH_PORT, TLS_PORT};
 use crate::inventory::Inventory;
 use crate::plan::diff::FileWanted;
@@ -60,6 +60,7 @@ impl Wanted<'_> {
             health_port => HEALTH_PORT,
             backends,
             files => VERDICT_FILES,
+            overdue => OVERDUE,
             perl => include_str!("survey.pl"),
             python => include_str!("survey.py"),
             judge => include_str!("judge.sh").trim_end(),
