@@ -38,7 +38,7 @@ pub struct Capabilities {
     pub(crate) network: later::Network,
     #[serde(flatten)]
     pub(crate) files: later::Files,
-    /// Files that stay as they are, because the saved plan of an earlier version does not write them.
+    /// Files that stay as they are. Only `earlier_plans` uses this.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,
 }

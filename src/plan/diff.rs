@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::earlier_plans;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
 use crate::limits;
@@ -166,9 +167,7 @@ impl JobBuilder<'_, '_> {
                     "it is still the default configuration of the package",
                     "仍是软件包的默认配置"
                 )),
-                FileState::Ours { intact: true, .. }
-                    if host.capabilities.postponed.contains(&wanted.path) =>
-                {
+                FileState::Ours { intact: true, .. } if earlier_plans::keeps(host, &wanted.path) => {
                     return false;
                 }
                 FileState::Ours { recorded, intact } => {

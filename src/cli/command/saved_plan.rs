@@ -4,12 +4,12 @@ use std::io;
 use std::path::Path;
 
 use super::PlannedSite;
-use crate::catalog::FORMAT_3_DOCKER;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::site::{Site, word};
+use crate::earlier_plans;
 use crate::language::choose;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
@@ -31,7 +31,7 @@ pub(super) fn load(path: &Path) -> Result<SavedPlan, CliError> {
 /// Gives a run what it needs to compare its plans with the saved one.
 pub(super) async fn prepare(saved: &mut SavedPlan, site: &mut Site) -> Result<(), CliError> {
     if saved.is_format_3() {
-        site.inventory.default_to_docker(FORMAT_3_DOCKER);
+        earlier_plans::use_format_3_defaults(&mut site.inventory);
     }
     if saved.tag.is_some() {
         saved.tag_now = resolve_tag(&site.clone().with_secrets()?.target()).await;

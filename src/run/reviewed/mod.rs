@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::codes::QUESTDB_DELETES;
+use crate::earlier_plans;
 use crate::facts::Facts;
 use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
-use crate::services::common::units;
-use crate::services::{backup, clusters, kuboard, questdb};
+use crate::services::{backup, questdb};
 
 use start::Start;
 pub(crate) use tag::{pulls_tag, resolve_tag};
@@ -29,49 +29,6 @@ const NEXT: Text = Text(
 /// How many new changes a refusal lists.
 const LISTED: usize = 20;
 
-/// For each revision of the files that kuboard-ha writes, those that it has changed. The cluster also works with the earlier ones.
-const REVISIONS: [&[&str]; 5] = [
-    &[
-        "/etc/haproxy/haproxy.cfg",
-        "/etc/keepalived/keepalived.conf",
-        "/etc/kuboard-etcd-proxy/haproxy.cfg",
-        units::DOCKER.drop_in,
-        "/opt/kuboard-ha/docker/containerd.toml",
-        "/opt/kuboard-ha/etcd/backup",
-        "/opt/kuboard-ha/etcd/copy-backup",
-        "/opt/kuboard-ha/filter-ports",
-        "/opt/kuboard-ha/questdb/backup",
-        "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
-        "/usr/local/libexec/kuboard-etcd-watch",
-        units::AUDIT_BACKUP.file,
-        units::BACKUP.file,
-        units::BOOT.file,
-        units::DISKS.file,
-        units::ETCD_WATCH.file,
-        units::OUTGOING.file,
-        units::PORTS.file,
-    ],
-    &[
-        "/etc/haproxy/haproxy.cfg",
-        "/etc/keepalived/keepalived.conf",
-        "/usr/libexec/keepalived/kuboard-ha-haproxy-answers",
-        "/usr/local/libexec/kuboard-etcd-watch",
-        units::ETCD.drop_in,
-        units::ETCD_WATCH.file,
-        units::KEEPALIVED.drop_in,
-    ],
-    // That of the container.
-    &[kuboard::resolver::HOSTS_FILE],
-    &[
-        "/opt/kuboard-ha/etcd/backup",
-        "/opt/kuboard-ha/questdb/backup",
-        "/opt/kuboard-ha/questdb/retention",
-        units::RETENTION.file,
-    ],
-    // With SELinux.
-    &[units::ETCD_WATCH.file, units::OUTGOING.file, units::PORTS.file],
-];
-
 /// The content of the file. It has digests in place of all texts of files, so it contains no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SavedPlan {
@@ -79,7 +36,7 @@ pub(crate) struct SavedPlan {
     cluster: String,
     /// The digest of the inventory's text.
     inventory: Sha256Digest,
-    /// How many of [`REVISIONS`] the program had that saved it.
+    /// The [`earlier_plans::REVISION`] of the version that saved it.
     #[serde(default)]
     revision: usize,
     changes: Vec<SavedChange>,
@@ -116,8 +73,7 @@ impl SavedChange {
     }
 
     fn in_format_3(job: &Job, step: &Step) -> Self {
-        let title = step_title(step);
-        Self::titled(job, step, title.split(clusters::APISERVERS).next().unwrap_or_default().to_owned())
+        Self::titled(job, step, earlier_plans::format_3_title(&step_title(step)).to_owned())
     }
 
     fn titled(job: &Job, step: &Step, title: String) -> Self {
@@ -141,7 +97,7 @@ impl SavedPlan {
             schema: SCHEMA.to_owned(),
             cluster: target.inventory.cluster.clone(),
             inventory: inventory_digest(target.text),
-            revision: REVISIONS.len(),
+            revision: earlier_plans::REVISION,
             changes: in_english(|| {
                 changes(&planning).map(|(job, step)| SavedChange::new(job, step)).collect()
             }),
@@ -171,27 +127,13 @@ impl SavedPlan {
         let mut as_reviewed = facts.clone();
         for host in target.inventory.hosts.keys() {
             if let Some(observed) = as_reviewed.host_mut(host) {
-                observed.capabilities.postponed =
-                    self.revised().filter(|path| !self.writes(host, path)).map(str::to_owned).collect();
+                earlier_plans::postpone(observed, self.revision, |path| self.writes(host, path));
             }
         }
         let mut planning = target.plan_next(&as_reviewed);
 
-        if self.revised().next().is_some() {
-            let message = if self.is_format_3() {
-                choose(
-                    "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from.",
-                    "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新，也没有记录起始状态。",
-                )
-            } else {
-                choose(
-                    "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version.",
-                    "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新。",
-                )
-            };
-            planning
-                .findings
-                .push(Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(NEXT));
+        if let Some(warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
+            planning.findings.push(warning);
             planning.findings.sort();
         }
 
@@ -205,11 +147,6 @@ impl SavedPlan {
         self.start.is_none()
     }
 
-    /// The files that have another form since this plan was saved.
-    fn revised(&self) -> impl Iterator<Item = &'static str> {
-        REVISIONS.into_iter().skip(self.revision).flatten().copied()
-    }
-
     fn writes(&self, host: &HostName, path: &str) -> bool {
         self.changes
             .iter()
@@ -220,7 +157,7 @@ impl SavedPlan {
     fn has_earlier_form(&self, job: &Job, step: &Step) -> bool {
         let Action::WriteFile { path, .. } = &step.action else { return false };
         step.risk == Risk::None
-            && self.revised().any(|revised| revised == path)
+            && earlier_plans::revised_since(self.revision).any(|revised| revised == path)
             && self.writes(&job.host, path)
     }
 

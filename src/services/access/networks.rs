@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
+use crate::earlier_plans;
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Address, HostFacts};
 use crate::inventory::Inventory;
@@ -35,7 +36,7 @@ pub(crate) fn why_default_bridge(inventory: &Inventory, observed: &HostFacts) ->
         observed.capabilities.kuboard.replica.as_ref().is_some_and(|replica| replica.network == NETWORK);
 
     let obstacles = [
-        (Obstacle::SavedPlan, is_postponed(observed)),
+        (Obstacle::SavedPlan, earlier_plans::lacks_outgoing_filter(observed)),
         (Obstacle::Ipv6, has_ipv6(inventory)),
         (Obstacle::NoMasquerading, lacks_rule && !has_moved && inventory.hosts.len() > 1),
         (Obstacle::Firewall, observed.manifest.get(REPLICA_NETWORK).is_some_and(|result| result == REFUSED)),
@@ -44,11 +45,6 @@ pub(crate) fn why_default_bridge(inventory: &Inventory, observed: &HostFacts) ->
         .into_iter()
         .find(|(_, applies)| *applies && !inventory.uses_etcd_proxy())
         .map(|(obstacle, _)| obstacle)
-}
-
-pub(super) fn is_postponed(observed: &HostFacts) -> bool {
-    observed.capabilities.postponed.contains(units::OUTGOING.file)
-        && !observed.has_written(units::OUTGOING.file)
 }
 
 fn has_ipv6(inventory: &Inventory) -> bool {

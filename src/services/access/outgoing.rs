@@ -7,6 +7,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::{forward, networks};
+use crate::earlier_plans;
 use crate::facts::capabilities::Offer;
 use crate::facts::later::LocalClient;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
@@ -133,7 +134,8 @@ pub(crate) fn strangers<'f>(
     facts: &'f Facts,
     host: &HostName,
 ) -> Vec<(Service, &'f LocalClient)> {
-    let Some(observed) = facts.host(host).filter(|observed| !networks::is_postponed(observed)) else {
+    let Some(observed) = facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
+    else {
         return Vec::new();
     };
     let mut rules = rules(inventory, host, &networks::container_networks(inventory, observed));
@@ -161,7 +163,9 @@ pub(crate) fn strangers<'f>(
 pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     for host in inventory.hosts.keys() {
-        let Some(observed) = facts.host(host).filter(|observed| !networks::is_postponed(observed)) else {
+        let Some(observed) =
+            facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
+        else {
             continue;
         };
         let mut job = builder.job("access.outgoing", STAGE, host);

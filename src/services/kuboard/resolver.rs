@@ -8,6 +8,7 @@ use url::Url;
 use super::names::{CONTAINER, KEY_IN_CONTAINER};
 use super::requests::PROCESSES;
 use super::state::runs;
+use crate::earlier_plans;
 use crate::event::Cause;
 use crate::facts::late::Late;
 use crate::facts::later::Resolution;
@@ -246,7 +247,7 @@ fn passed(observed: &HostFacts) -> BTreeMap<&str, &str> {
 pub(super) fn entries(observed: &HostFacts) -> Vec<String> {
     let mut entries: BTreeMap<&str, String> =
         passed(observed).into_iter().map(|(name, address)| (name, address.to_owned())).collect();
-    if !observed.capabilities.postponed.contains(HOSTS_FILE) {
+    if !earlier_plans::keeps_names(observed) {
         for (name, found) in &observed.capabilities.kuboard.names {
             match found.in_file.filter(|address| !is_local(*address)) {
                 Some(address) => entries.insert(name, address.to_string()),

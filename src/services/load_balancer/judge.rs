@@ -6,6 +6,7 @@ use minijinja::context;
 
 use super::files::{OVERDUE, SCRIPT, Wanted};
 use super::{HEALTH_PORT, TLS_PORT};
+use crate::earlier_plans;
 use crate::inventory::Inventory;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
@@ -19,12 +20,8 @@ use crate::template;
 const LINKS: usize = 3;
 
 impl Wanted<'_> {
-    /// Version 1.0 has no such script on balancers without HAProxy, and its saved plans do not write one.
     pub(super) fn has_judge(self) -> bool {
-        self.inventory.uses_haproxy()
-            || self.observed.is_none_or(|observed| {
-                observed.has_written(SCRIPT) || !observed.capabilities.postponed.contains(SCRIPT)
-            })
+        self.inventory.uses_haproxy() || !self.observed.is_some_and(earlier_plans::lacks_judge)
     }
 
     pub(super) fn judge(self, host: &HostName, device: &str) -> Result<FileWanted, RenderError> {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::earlier_plans;
 use crate::facts::model::{Active, Observed};
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
@@ -190,8 +191,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     job.enabled(HAPROXY);
     let observed = job.host().and_then(|observed| observed.balancer.as_ref());
     let live = observed.and_then(|observed| observed.healthy.known()).copied();
-    let is_postponed =
-        job.host().is_some_and(|observed| observed.capabilities.postponed.contains(files::HAPROXY_CFG));
+    let is_postponed = job.host().is_some_and(earlier_plans::keeps_haproxy);
     // An empty digest matches every configuration.
     let digest = if is_postponed { String::new() } else { wanted.digest()? };
     let earlier = !is_postponed

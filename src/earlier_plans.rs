@@ -1,0 +1,130 @@
+//! All that differs while `up` applies a plan that an earlier version has saved.
+//!
+//! Nobody has reviewed the files that changed since. So they stay as they are, and the next `up` without a saved plan writes them.
+
+use crate::catalog::FORMAT_3_DOCKER;
+use crate::facts::model::HostFacts;
+use crate::inventory::Inventory;
+use crate::language::{Text, choose};
+use crate::plan::model::{Finding, Severity};
+use crate::services::clusters;
+use crate::services::common::units;
+use crate::services::kuboard::resolver::HOSTS_FILE;
+
+const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
+const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
+
+/// For each release, the files that it has changed. The cluster must also work with the earlier ones.
+const REVISIONS: [&[&str]; 2] = [
+    // 1.0
+    &[
+        HAPROXY,
+        JUDGE,
+        "/etc/keepalived/keepalived.conf",
+        "/etc/kuboard-etcd-proxy/haproxy.cfg",
+        "/opt/kuboard-ha/docker/containerd.toml",
+        "/opt/kuboard-ha/etcd/backup",
+        "/opt/kuboard-ha/etcd/copy-backup",
+        "/opt/kuboard-ha/filter-ports",
+        "/opt/kuboard-ha/questdb/backup",
+        "/usr/local/libexec/kuboard-etcd-watch",
+        units::AUDIT_BACKUP.file,
+        units::BACKUP.file,
+        units::BOOT.file,
+        units::DISKS.file,
+        units::DOCKER.drop_in,
+        units::ETCD_WATCH.file,
+        units::OUTGOING.file,
+        units::PORTS.file,
+    ],
+    // 1.1
+    &[
+        HAPROXY,
+        JUDGE,
+        // That of the container.
+        HOSTS_FILE,
+        "/etc/keepalived/keepalived.conf",
+        "/opt/kuboard-ha/etcd/backup",
+        "/opt/kuboard-ha/questdb/backup",
+        "/opt/kuboard-ha/questdb/retention",
+        "/usr/libexec/keepalived/kuboard-ha-serves",
+        "/usr/local/libexec/kuboard-etcd-watch",
+        units::ETCD.drop_in,
+        units::ETCD_WATCH.file,
+        units::KEEPALIVED.drop_in,
+        units::OUTGOING.file,
+        units::PORTS.file,
+        units::RETENTION.file,
+    ],
+];
+
+/// The revision of the plans that this version saves.
+pub(crate) const REVISION: usize = REVISIONS.len();
+
+/// The files that have another form since this revision.
+pub(crate) fn revised_since(revision: usize) -> impl Iterator<Item = &'static str> {
+    REVISIONS.into_iter().skip(revision).flatten().copied()
+}
+
+/// Makes the planner leave the revised files of a host, except those that the plan `writes`.
+pub(crate) fn postpone(observed: &mut HostFacts, revision: usize, writes: impl Fn(&str) -> bool) {
+    observed.capabilities.postponed =
+        revised_since(revision).filter(|path| !writes(path)).map(str::to_owned).collect();
+}
+
+/// Whether a file stays in its earlier form.
+pub(crate) fn keeps(observed: &HostFacts, path: &str) -> bool {
+    observed.capabilities.postponed.contains(path)
+}
+
+/// Whether a file stays missing.
+fn lacks(observed: &HostFacts, path: &str) -> bool {
+    keeps(observed, path) && !observed.has_written(path)
+}
+
+/// HAProxy then runs with a configuration whose digest this version does not know.
+pub(crate) fn keeps_haproxy(observed: &HostFacts) -> bool {
+    keeps(observed, HAPROXY)
+}
+
+/// Before 1.1, a replica got no names from `/etc/hosts`.
+pub(crate) fn keeps_names(observed: &HostFacts) -> bool {
+    keeps(observed, HOSTS_FILE)
+}
+
+/// Before 1.1, only balancers with HAProxy had this script.
+pub(crate) fn lacks_judge(observed: &HostFacts) -> bool {
+    lacks(observed, JUDGE)
+}
+
+/// Before 1.0, hosts had no such filter, and replicas no network of their own.
+pub(crate) fn lacks_outgoing_filter(observed: &HostFacts) -> bool {
+    lacks(observed, units::OUTGOING.file)
+}
+
+/// Format 3 has no apiservers in its titles.
+pub(crate) fn format_3_title(title: &str) -> &str {
+    title.split(clusters::APISERVERS).next().unwrap_or_default()
+}
+
+/// Gives the inventory the defaults with which a plan of format 3 was made.
+pub(crate) fn use_format_3_defaults(inventory: &mut Inventory) {
+    inventory.default_to_docker(FORMAT_3_DOCKER);
+}
+
+/// The warning for a plan of this revision, if it is an earlier one.
+pub(crate) fn warning(revision: usize, is_format_3: bool, hint: Text) -> Option<Finding> {
+    let message = if is_format_3 {
+        choose(
+            "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from.",
+            "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新，也没有记录起始状态。",
+        )
+    } else {
+        choose(
+            "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version.",
+            "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新。",
+        )
+    };
+    (revision < REVISION)
+        .then(|| Finding::cluster(Severity::Warning, "plan.earlier-version", message).hint(hint))
+}
