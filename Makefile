@@ -6,7 +6,7 @@ lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
 tools = target/tools
 with_tools = PATH="$$PWD/$(tools)/bin:$$PATH"
-checked_python = benches/race/loops.py benches/race/readme.py src/services/load_balancer/survey.py
+checked_python = benches/race/loops.py benches/race/readme.py $$(git ls-files 'src/*.py')
 ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:
@@ -112,6 +112,9 @@ lint: $(tools)/installed
 	$(with_tools) $(lab) go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 	$(with_tools) ruff check --no-cache $(checked_python)
 	$(with_tools) ty check $(checked_python)
+	for file in $$(git ls-files 'src/*.pl'); do perl -c "$$file" || exit; done
+	@# Shell texts have these programs between apostrophes.
+	! git grep -n "'" -- 'src/*.pl' 'src/*.py'
 	@# Scripts with what they source, and the texts that the program runs on hosts.
 	$(with_tools) shellcheck -x -a $$(git grep -lE '^#!/(usr/)?bin/(env )?(ba)?sh' -- ':!*.rs' ':!*.j2') $$(git ls-files 'src/*.sh' 'tests/lab/*.sh')
 

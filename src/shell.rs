@@ -163,6 +163,18 @@ pub fn without_comments(text: &str) -> String {
     text.lines().filter(is_code).flat_map(|line| [line.trim_start_matches('\t'), "\n"]).collect()
 }
 
+/// Shell text that defines `perl_or_python`, and `$NAME_perl` and `$NAME_python` from the files `NAME.pl` and `NAME.py` beside the caller.
+macro_rules! perl_or_python {
+    ($name:literal) => {
+        concat!(
+            include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/shell/perl_or_python.sh")),
+            concat!($name, "_perl='", include_str!(concat!($name, ".pl")), "'\n"),
+            concat!($name, "_python='", include_str!(concat!($name, ".py")), "'\n"),
+        )
+    };
+}
+pub(crate) use perl_or_python;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::resource::{HostName, Network};
-use crate::shell::{quote, without_comments};
+use crate::shell::{perl_or_python, quote, without_comments};
 
 /// What [`stop_listening`] prints if all processes have listened until then.
 pub const LISTENED: &str = "listened";
@@ -80,7 +80,7 @@ impl ConnectionRequests {
 
     /// The same, where only the listener of the test may answer on these ports.
     pub(crate) fn script_with_listeners(&self, listeners: &BTreeSet<(IpAddr, u16)>) -> String {
-        let mut text = without_comments(LARGE_PACKETS) + &without_comments(FUNCTIONS);
+        let mut text = [LARGE_PACKETS, perl_or_python!("vrrp"), FUNCTIONS].map(without_comments).concat();
         for (host, address, port) in &self.connect {
             let test = if listeners.contains(&(*address, *port)) { "greet" } else { "connect" };
             let _ = writeln!(text, "{test} {host} {address} {port} &");

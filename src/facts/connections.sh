@@ -92,69 +92,10 @@ connect_from_container() {
 	done
 }
 
-# Both programs get a number of turns, their own address and PEER=INTERFACE-INDEX=HARDWARE-ADDRESS words. They send through a packet socket: with a normal
-# one, connection tracking would take the packets of the peer for replies and accept them.
-# shellcheck disable=SC2016  # their own variables
-vrrp_perl='use Socket;
-	my ($turns, $own, @targets) = @ARGV;
-	socket(IN, PF_INET, SOCK_RAW, 112) && socket(OUT, 17, SOCK_DGRAM, 0) or exit 1;
-	my (%missing, @packets);
-	for (@targets) {
-		my ($peer, $index, $hardware) = split /=/;
-		$missing{$peer} = 1;
-		my $head = pack("CCnnnCCna4a4", 69, 0, 32, 0, 0, 255, 112, 0, inet_aton($own), inet_aton($peer));
-		my $sum = 0;
-		$sum += $_ for unpack("n*", $head);
-		$sum = ($sum >> 16) + ($sum & 65535) while $sum >> 16;
-		substr($head, 10, 2) = pack("n", ~$sum & 65535);
-		my $to = pack("SniSCCa8", 17, 2048, $index, 0, 0, 6, pack("H12", $hardware));
-		push @packets, [$head . "\xf0kuboard-ha\0", $to];
-	}
-	my $done;
-	for my $turn (1 .. $turns) {
-		send(OUT, $_->[0], 0, $_->[1]) for @packets;
-		select(undef, undef, undef, 0.1);
-		while (1) {
-			vec(my $ready = "", fileno(IN), 1) = 1;
-			last if !select($ready, undef, undef, 0);
-			my $from = recv(IN, my $packet, 2048, 0);
-			delete $missing{inet_ntoa((unpack_sockaddr_in($from))[1])};
-		}
-		$done ||= $turn if !%missing;
-		last if $done && $turn > $done + 9;
-	}
-	for (@targets) { my ($peer) = split /=/; print "vrrp $peer ", $missing{$peer} ? "no" : "yes", "\n"; }'
-vrrp_python='
-import select, socket, struct, sys, time
-own, targets = sys.argv[2], [target.split("=") for target in sys.argv[3:]]
-receive = socket.socket(socket.AF_INET, socket.SOCK_RAW, 112)
-send = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0)
-packets = []
-for peer, index, hardware in targets:
-    addresses = socket.inet_aton(own) + socket.inet_aton(peer)
-    head = struct.pack("!BBHHHBBH", 69, 0, 32, 0, 0, 255, 112, 0) + addresses
-    total = sum(struct.unpack("!10H", head))
-    while total >> 16:
-        total = (total >> 16) + (total & 65535)
-    head = head[:10] + struct.pack("!H", ~total & 65535) + head[12:]
-    packets.append((head + b"\xf0kuboard-ha\0", (socket.if_indextoname(int(index)), 2048, 0, 0, bytes.fromhex(hardware))))
-missing, done = set(peer for peer, _, _ in targets), None
-for turn in range(int(sys.argv[1])):
-    for packet, address in packets:
-        send.sendto(packet, address)
-    time.sleep(0.1)
-    while select.select([receive], [], [], 0)[0]:
-        missing.discard(receive.recvfrom(2048)[1][0])
-    if done is None and not missing:
-        done = turn
-    if done is not None and turn > done + 9:
-        break
-for peer, _, _ in targets:
-    print("vrrp", peer, "no" if peer in missing else "yes")
-'
-
 # exchange_vrrp OWN PEER...: sends packets of IP protocol 112 to other balancers, which do the same at this moment, and prints
 # `vrrp PEER yes|no`, or nothing for a peer in another network. Keepalived ignores packets of an unknown version.
+# vrrp.pl and vrrp.py get a number of turns, their own address and PEER=INTERFACE-INDEX=HARDWARE-ADDRESS words. They send through a packet
+# socket: with a normal one, connection tracking would take the packets of the peer for replies and accept them.
 exchange_vrrp() {
 	own=$1
 	shift
@@ -169,10 +110,5 @@ exchange_vrrp() {
 		targets="$targets $peer=$index=$(printf %s "$2" | tr -d :)"
 	done
 	# shellcheck disable=SC2086  # words
-	if command -v perl >/dev/null 2>&1; then
-		timeout 4 perl -e "$vrrp_perl" $((25 * pace)) "$own" $targets
-	else
-		python=$(command -v python3 || echo /usr/libexec/platform-python)
-		timeout 4 "$python" -c "$vrrp_python" $((25 * pace)) "$own" $targets
-	fi
+	perl_or_python 4 "$vrrp_perl" "$vrrp_python" $((25 * pace)) "$own" $targets
 }

@@ -103,9 +103,12 @@ pub fn roll_replicas(lab: &Lab) {
     lab.until_status("the balancers use all replicas", is_healthy);
     lab.exec_all(lab.hosts.keys(), "journalctl -n 0 --show-cursor | sed -n 's/^-- cursor: //p' >/run/cursor");
     // As just after the start of the replicas.
-    let admin = include_str!("../../src/services/load_balancer/admin.sh");
+    let admin = include_str!("../../src/services/load_balancer/admin.pl");
     let rising = NODES.map(|node| format!("set server logins/{node} health down")).join("; ");
-    lab.exec_all(lab.hosts.keys(), &format!("{admin}[ ! -S /run/haproxy.sock ] || admin '{rising}'"));
+    lab.exec_all(
+        lab.hosts.keys(),
+        &format!("[ ! -S /run/haproxy.sock ] || perl -e '{admin}' /run/haproxy.sock '{rising}'"),
+    );
 
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
     up_while_users_log_in(lab).exits(0);

@@ -15,7 +15,7 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Job, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::HAPROXY_JOB;
-use crate::shell::{Procedure, TITLE};
+use crate::shell::{Procedure, TITLE, perl_or_python};
 
 const DRAIN: &str = "balancer.drain";
 const END: &str = "balancer.end-drain";
@@ -119,8 +119,11 @@ impl Drain<'_> {
             ("abandon", ending(replica, false).script()),
             (TITLE, tr!("drain the replica on {replica}", "摘除 {replica} 上副本的流量")),
         ];
-        let procedure =
-            Procedure::new(DRAIN, concat!(include_str!("admin.sh"), include_str!("drain.sh")), args);
+        let procedure = Procedure::new(
+            DRAIN,
+            concat!(perl_or_python!("admin"), include_str!("admin.sh"), include_str!("drain.sh")),
+            args,
+        );
         let reason = Reason::Needed(tr!("the others get its requests", "请求改由其他副本处理"));
         job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * limits::UNIT);
     }
@@ -171,7 +174,11 @@ fn ending(replica: &HostName, at_once: bool) -> Procedure {
         ("at_once", at_once.to_string()),
         (TITLE, tr!("end the drain of {replica}", "恢复 {replica} 的流量")),
     ];
-    Procedure::new(END, concat!(include_str!("admin.sh"), include_str!("end_drain.sh")), args)
+    Procedure::new(
+        END,
+        concat!(perl_or_python!("admin"), include_str!("admin.sh"), include_str!("end_drain.sh")),
+        args,
+    )
 }
 
 /// Adds the jobs that move the floating address to another host, if `host` holds it. Keepalived announces its stop, so a standby takes the

@@ -91,11 +91,3 @@ fn in_full(address: IpAddr) -> String {
         IpAddr::V6(v6) => v6.segments().map(|group| format!("{group:04x}")).join(":"),
     }
 }
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn surveys_fit_between_apostrophes() {
-        assert!(!concat!(include_str!("survey.pl"), include_str!("survey.py")).contains('\''));
-    }
-}

@@ -3,40 +3,9 @@
 # (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address), files
 # (see verdict.sh).
 
-# Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. Both programs let the kernel
-# collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each. Hosts have perl or python3, because apt and dnf need one of them.
-# shellcheck disable=SC2016  # perl expands its own variables
-listen_perl='use Socket;
-	socket(S, PF_INET, SOCK_RAW, 112) or exit 1;
-	setsockopt(S, 0, 35, inet_aton("224.0.0.18") . inet_aton($ARGV[0]));
-	select(undef, undef, undef, 1.5);
-	while (defined($from = recv(S, $p, 2048, MSG_DONTWAIT))) {
-		$v = substr($p, (ord($p) & 15) * 4);
-		next if length($v) < 8 or ord($v) % 16 != 1;
-		$n = ord(substr($v, 3, 1));
-		@ips = map { inet_ntoa(substr($v, 8 + 4 * $_, 4)) } grep { length($v) >= 12 + 4 * $_ } 0 .. $n - 1;
-		print join(" ", "advert", inet_ntoa((sockaddr_in($from))[1]), ord(substr($v, 1, 1)), @ips), "\n";
-	}'
-listen_python='
-import select, socket as s, sys, time
-r = s.socket(s.AF_INET, s.SOCK_RAW, 112)
-r.setsockopt(s.IPPROTO_IP, s.IP_ADD_MEMBERSHIP, s.inet_aton("224.0.0.18") + s.inet_aton(sys.argv[1]))
-time.sleep(1.5)
-while select.select([r], [], [], 0)[0]:
-    p, sender = r.recvfrom(2048)
-    v = p[(p[0] & 15) * 4:]
-    if len(v) < 8 or v[0] % 16 != 1:
-        continue
-    ips = [s.inet_ntoa(v[8 + 4 * n:12 + 4 * n]) for n in range(v[3]) if len(v) >= 12 + 4 * n]
-    print("advert", sender[0], v[1], *ips)
-'
-listen() {
-	if command -v perl >/dev/null 2>&1; then
-		timeout 5 perl -e "$listen_perl" "$own"
-	else
-		timeout 5 "$(command -v python3 || echo /usr/libexec/platform-python)" -c "$listen_python" "$own"
-	fi && echo 'listened yes'
-}
+# Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. listen.pl and listen.py let the kernel
+# collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each.
+listen() { perl_or_python 5 "$listen_perl" "$listen_python" "$own" && echo 'listened yes'; }
 is_ours=$(recorded "file $conf")
 if [ -z "$hex" ] && [ -z "$is_ours" ]; then listen & fi
 

@@ -13,7 +13,7 @@ use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::names::VERDICT_FILES;
-use crate::shell::{Procedure, TITLE};
+use crate::shell::{Procedure, TITLE, perl_or_python};
 
 use super::files::{self, CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
 use super::{HAPROXY, HEALTH_PORT, KEEPALIVED};
@@ -68,6 +68,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let procedure = Procedure::new(
         "balancer.probe",
         concat!(
+            perl_or_python!("listen"),
             include_str!("at_address.sh"),
             include_str!("servers.sh"),
             include_str!("verdict.sh"),
