@@ -97,6 +97,11 @@ pub(crate) fn lacks_judge(observed: &HostFacts) -> bool {
     lacks(observed, JUDGE)
 }
 
+/// Before 1.1, only hosts with cgroup v1 had this filter.
+pub(crate) fn lacks_port_filter(observed: &HostFacts) -> bool {
+    lacks(observed, units::PORTS.file)
+}
+
 /// Before 1.0, hosts had no such filter, and replicas no network of their own.
 pub(crate) fn lacks_outgoing_filter(observed: &HostFacts) -> bool {
     lacks(observed, units::OUTGOING.file)

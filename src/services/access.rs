@@ -23,7 +23,7 @@ pub use list::AccessList;
 pub use networks::{container_bridge, container_networks};
 pub use plan::{admit, restrict};
 
-/// nftables rules that users create, with [`PORTS_UNIT`], if systemd cannot filter although the host has cgroup v2.
+/// nftables rules that users created from the hint of version 1.0. `up` takes over their unit, [`PORTS_UNIT`], and leaves the file.
 pub const PORTS_RULES: &str = "/etc/kuboard-ha-ports.nft";
 /// The unit that loads the packet filter at boot.
 pub const PORTS_UNIT: &str = units::PORTS.name;

@@ -1,19 +1,18 @@
-//! What the user should know before anything is built, and ports that kuboard-ha cannot close. Advice about
+//! What the user should know before anything is built, and ports that are still open. Advice about
 //! the inventory itself is given with its line in the file.
 
 use crate::facts::manifest::REPLICA_NETWORK;
-use crate::facts::model::{Active, Facts, HostFacts, Observed};
+use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
-use crate::resource::{HostName, Network};
+use crate::resource::HostName;
 use crate::services::Service;
 use crate::services::access::networks::{Obstacle, why_default_bridge};
-use crate::services::access::{AccessList, PORTS_RULES, PORTS_UNIT, filter, outgoing};
+use crate::services::access::{filter, outgoing};
 use crate::services::common::names::proxy_network;
 use crate::services::network::allow_port;
-use crate::shell::quote;
 
 /// The code of the finding about ports that are open to everyone.
 pub const EXPOSED: &str = "etcd.exposed";
@@ -32,7 +31,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         findings.push(Finding::cluster(Severity::Note, "kuboard.licence", message).hint(hint));
     }
     for host in inventory.hosts.keys() {
-        findings.extend(facts.host(host).and_then(|observed| exposed(inventory, facts, host, observed)));
+        findings.extend(facts.host(host).and_then(|observed| exposed(inventory, host, observed)));
     }
     for host in &inventory.kuboard.hosts {
         findings.extend(facts.host(host).and_then(|observed| shared_bridge(inventory, host, observed)));
@@ -81,25 +80,15 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
 }
 
 /// Ports that are open to everyone because systemd cannot filter addresses on this host.
-fn exposed(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &HostFacts) -> Option<Finding> {
+fn exposed(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
     let open = |service: &Service| service.hosts(inventory).contains(host) && !service.is_enforced(observed);
     let open: Vec<Service> = Service::RESTRICTED.into_iter().filter(open).collect();
-    let rules: Vec<String> = open.iter().map(|service| rule(*service, inventory, facts, host)).collect();
-    let rules = format!(
-        "table inet kuboard_ha\ndelete table inet kuboard_ha\ntable inet kuboard_ha {{\nchain input {{\ntype filter hook input \
-         priority -5;\niifname lo accept\n{}\n}}\n}}\n",
-        rules.join("\n")
-    );
-    let own = format!(
-        "{} daddr {} ",
-        if inventory.address(host).is_ipv4() { "ip" } else { "ip6" },
-        inventory.address(host)
-    );
-    let is_closed_on_all_addresses = is_closed(observed, &rules);
-    let rules = rules.replace("tcp dport", &format!("{own}tcp dport"));
-    if open.is_empty() || is_closed_on_all_addresses || is_closed(observed, &rules) {
+    let can_close = filter::is_wanted(observed);
+    let is_open_now = open.iter().any(|service| service.is_running(observed));
+    if open.is_empty() || (can_close && !is_open_now) {
         return None;
     }
+
     let ports: Vec<String> = open
         .iter()
         .flat_map(|service| service.restricted_ports(inventory))
@@ -119,55 +108,13 @@ fn exposed(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &Hos
         open.iter().map(|service| service.title()).collect::<Vec<_>>().join(choose(" and ", "、")),
         ports.join(", ")
     );
-    let finding = Finding::on(host, Severity::Warning, EXPOSED, message);
-    if filter::is_wanted(observed) {
-        let is_open_now = open.iter().any(|service| service.is_running(observed));
-        return is_open_now.then(|| {
-            finding.hint(choose(
-                "`kuboard-ha up` closes the ports with nftables",
-                "`kuboard-ha up` 会用 nftables 关闭这些端口",
-            ))
-        });
-    }
-    let unit = format!(
-        "[Unit]\nDefaultDependencies=no\nBefore=network-pre.target\nWants=network-pre.target\n[Service]\nType=oneshot\n\
-         RemainAfterExit=yes\nExecStart=/usr/sbin/nft -f {PORTS_RULES}\n[Install]\nWantedBy=multi-user.target\n"
-    );
-    let hint = tr!(
-        "close the ports with nftables, which must be installed. The unit loads the rules at every boot. On {host}:\n  {}\n  \
-         {}\n  systemctl daemon-reload; systemctl enable {PORTS_UNIT}; systemctl restart {PORTS_UNIT}",
-        "用 nftables（需先安装）关闭这些端口。下面的单元会在每次开机时加载规则。在 {host} 上执行：\n  {}\n  {}\n  systemctl daemon-reload; systemctl enable {PORTS_UNIT}; systemctl restart {PORTS_UNIT}",
-        write(&rules, PORTS_RULES),
-        write(&unit, &format!("/etc/systemd/system/{PORTS_UNIT}"))
-    );
-    Some(finding.hint(hint))
-}
-
-/// A rule that drops packets to the ports of a service, except from its clients.
-fn rule(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> String {
-    let is_ipv4 = inventory.address(host).is_ipv4();
-    let list = AccessList::wanted(service, inventory, facts, host).networks();
-    let clients: Vec<String> =
-        list.iter().filter(|network| network.base().is_ipv4() == is_ipv4).map(Network::to_string).collect();
-    let ports: Vec<String> = service.restricted_ports(inventory).iter().map(u16::to_string).collect();
-    format!(
-        "tcp dport {{ {} }} {} saddr != {{ {} }} drop",
-        ports.join(", "),
-        if is_ipv4 { "ip" } else { "ip6" },
-        clients.join(", ")
-    )
-}
-
-/// Whether the rules of the hint are active.
-fn is_closed(observed: &HostFacts, rules: &str) -> bool {
-    let file = observed.files.get(PORTS_RULES).and_then(Observed::known).and_then(Option::as_ref);
-    let unit = observed.units.get(PORTS_UNIT).and_then(Option::as_ref);
-    file.and_then(|file| file.text.as_deref()) == Some(rules)
-        && unit.is_some_and(|unit| unit.active == Active::Active && unit.enabled)
-}
-
-/// A command that writes these lines to a file.
-fn write(lines: &str, path: &str) -> String {
-    let words: Vec<String> = lines.lines().map(quote).collect();
-    format!("printf '%s\\n' {} >{path}", words.join(" "))
+    let hint = if can_close {
+        choose("`kuboard-ha up` closes the ports with nftables", "`kuboard-ha up` 会用 nftables 关闭这些端口")
+    } else {
+        choose(
+            "install the package nftables on this host. `kuboard-ha up` then closes the ports",
+            "在这台主机上安装 nftables 软件包，之后 `kuboard-ha up` 会关闭这些端口",
+        )
+    };
+    Some(Finding::on(host, Severity::Warning, EXPOSED, message).hint(hint))
 }

@@ -1,9 +1,10 @@
-//! Enforces the access lists with nftables on hosts with cgroup v1, where systemd ignores them.
+//! Enforces the access lists with nftables where systemd ignores them: with cgroup v1, and in some containers.
 
 use minijinja::context;
 use minijinja::value::Serde;
 
-use super::{PORTS_RULES, PORTS_UNIT};
+use super::PORTS_UNIT;
+use crate::earlier_plans;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, Facts, HostFacts};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -27,9 +28,7 @@ const LOAD: &str = "access.load-filter";
 
 /// Adds what to observe on a host with an access list.
 pub(super) fn requests(requests: &mut FactRequests) {
-    requests
-        .files
-        .extend([SCRIPT, UNIT_FILE, PORTS_RULES].map(|path| (path.to_owned(), FileRequest::default())));
+    requests.files.extend([SCRIPT, UNIT_FILE].map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.insert(PORTS_UNIT.to_owned(), Vec::new());
     let text = "if [ -e \"$filter\" ] && sh \"$filter\" check; then echo loaded; fi\n";
     requests.probes.push(Probe {
@@ -53,7 +52,10 @@ pub(super) fn is_installed(observed: &HostFacts) -> bool {
 /// Whether `up` sets up the filter. A missing package blocks only new services, so that running ones can still be repaired.
 pub(crate) fn is_wanted(observed: &HostFacts) -> bool {
     let is_in_use = || Service::RESTRICTED.iter().any(|service| service.is_running(observed));
-    let is_needed = observed.system.cgroup2 == Some(false) || is_installed(observed);
+    let is_ignored = Service::RESTRICTED.iter().any(|service| !service.is_enforced(observed));
+    let is_needed = observed.system.cgroup2 == Some(false)
+        || is_installed(observed)
+        || (is_ignored && !earlier_plans::lacks_port_filter(observed));
     is_needed && !(observed.offer(PACKAGE) == Offer::Missing && is_in_use())
 }
 
@@ -64,9 +66,9 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     }
     job.packages(
         &[PACKAGE],
-        choose("systemd cannot filter addresses without cgroup v2", "没有 cgroup v2 时 systemd 无法过滤地址"),
+        choose("systemd cannot filter addresses on this host", "systemd 在这台主机上无法过滤地址"),
     );
-    // Users may have created this unit from the hint of `etcd.exposed`.
+    // Users may have created this unit from an earlier hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
     let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
     match files(job.inventory(), job.host_name(), has_selinux) {
