@@ -4,7 +4,7 @@ info() { sed -n "s/^$1 //p" "$backups/$2/info"; }
 # Sets $new, takes the lock, and cleans up after a run that was killed.
 open_store() {
 	new=$work/new
-	lock "$notes/lock" 600
+	lock "$notes/lock" $((600 * ${pace:-1}))
 	mkdir -p "$work"
 	# Formats 2 and 3 had no work directory.
 	for backup in "$work"/replaced/* "$backups"/replaced/*; do
