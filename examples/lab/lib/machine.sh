@@ -94,8 +94,6 @@ needed_packages() {
 
     echo curl curl
     has_fitting_go || echo unzip unzip
-    # jlink calls objcopy.
-    [ "$(questdb_flavour)" != rt ] || printf '%s\n' 'jlink default-jdk-headless' 'objcopy binutils'
 }
 
 # package_names: prints each package once.

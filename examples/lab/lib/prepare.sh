@@ -147,9 +147,16 @@ import() {
 
 # ---- artefacts
 
-# jlink copies this machine's Java, which needs this machine's C library, and the hosts run Debian 12. rt exists only for amd64.
+# rt exists only for amd64.
 questdb_flavour() {
-    if [ "$(os_release VERSION_CODENAME) $(architecture)" = 'bookworm amd64' ]; then echo rt; else echo no-jre; fi
+    if [ "$(architecture)" = amd64 ]; then echo rt; else echo no-jre; fi
+}
+
+# with_host_disk COMMAND...: adds the archive of the full host image as the last argument.
+with_host_disk() {
+    local disk
+    disk=$(cached host-full "$(hosts_key)" build_host_disk OUT full) || return
+    "$@" "$disk/disk.tar"
 }
 
 # artifact ACTION ARTEFACT: calls ACTION with the arguments of `cached` for this artefact.
@@ -160,11 +167,11 @@ artifact() {
         etcd) version=$etcd_version ;;
         etcd-3.5) recipe=etcd version=$etcd_later_version ;;
         etcd-3.6) recipe=etcd version=$etcd_next_version ;;
-        questdb) version=$questdb_version runner=call arguments=("$(questdb_flavour)" "$questdb_jar_digest") ;;
+        questdb) version=$questdb_version runner=with_host_disk arguments=("$(questdb_flavour)" "$questdb_jar_digest") ;;
         standin) version=$kuboard_tag sources=("$lab_source"/standin/*.{mod,go}) ;;
         kubernetes) recipe=kube-apiserver version=$kubernetes_version sources=("$lab_source/kubernetes/main.go") ;;
         s3) version=$s3_version ;;
-        docker) version=$docker_version runner=call ;;
+        docker) version=$docker_version runner=with_host_disk ;;
     esac
 
     recipe=$lab_source/recipes/$recipe
