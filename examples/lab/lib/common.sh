@@ -28,15 +28,17 @@ as_root() {
     fi
 }
 
-# logged WHAT LOG COMMAND...: runs COMMAND with its output in LOG, and prints the last line of LOG every 15 s.
+# logged WHAT LOG COMMAND...: runs COMMAND with its output in LOG, and prints the time every 15 s, with the last line of LOG if that is new.
 logged() {
-    local what=$1 log=$2 started=$SECONDS caller=$BASHPID ticker status=0
+    local what=$1 log=$2 started=$SECONDS caller=$BASHPID ticker status=0 line shown=''
     shift 2
     say "$what (log: $log)"
     # Sleeps for only 1 s at a time, because a killed loop leaves its `sleep` running.
     while sleep 1 && kill -0 "$caller" 2> /dev/null; do
-        [ $(((SECONDS - started) % 15)) -ne 14 ] ||
-            say "$what: $((SECONDS - started + 1)) s; $(tail -n 1 "$log" | tr -d '\r' | cut -c 1-80)"
+        [ $(((SECONDS - started) % 15)) -eq 14 ] || continue
+        line=$(tail -n 1 "$log" | tr -d '\r' | sed 's/^ *//' | cut -c 1-80)
+        if [ "$line" = "$shown" ]; then line=''; else shown=$line; fi
+        say "$what: $((SECONDS - started + 1)) s${line:+; $line}"
     done > /dev/null 8>&- 9>&- &
     ticker=$!
     "$@" > "$log" 2>&1 < /dev/null || status=$?

@@ -2,6 +2,9 @@
 # `lab demo`: from a checkout to a healthy cluster. Each step skips work that is done, so the same command continues after a failure.
 # Sourced by ../lab.
 
+# The warnings about what the demo itself has chosen.
+own_choices='etcd.own-build, etcd.version-advised-against, kuboard.http-in-the-clear, load_balancer.router-id-derived'
+
 demo() {
     local cargo_target=${CARGO_TARGET_DIR:-target} demo_subnet=${SUBNET:-$default_subnet} file binary
     [ $# -eq 0 ] || die "unknown option for demo: $1. See: lab help"
@@ -16,6 +19,7 @@ demo() {
     binary=$cargo_target/debug/kuboard-ha
 
     preflight
+    [ -e "$file" ] || say "the first run takes about 6 min on two cores, mostly to compile"
     prepare --packages
     mkdir -p "$(lab_dir)"
     if [ -n "$official" ]; then touch "$(lab_dir)/official"; else rm -f "$(lab_dir)/official"; fi
@@ -37,6 +41,7 @@ demo_hosts() {
     KUBOARD_HA_GO_NICE=10 "$lab_source/lab" prepare --lab "$lab" &&
         "$lab_source/lab" boot --lab "$lab" --topology eight ${SUBNET:+--subnet "$SUBNET"} &&
         "$lab_source/lab" inventory --lab "$lab" eight "${KUBOARD_IMAGE:-}" > "$(lab_dir)/inventory.new" &&
+        echo "accept: [$own_choices]" >> "$(lab_dir)/inventory.new" &&
         update_inventory "$(lab_dir)/inventory"
 }
 
@@ -52,8 +57,8 @@ update_inventory() {
 
 # The dev profile without the settings that only pay off in tests and in later builds.
 demo_binary() {
-    cargo build --locked --config profile.dev.debug=false --config profile.dev.incremental=false \
-        --config profile.dev.package.minijinja.opt-level=0
+    logged "compiling kuboard-ha" "$(lab_dir)/cargo.log" cargo build --locked --color never \
+        --config profile.dev.debug=false --config profile.dev.incremental=false --config profile.dev.package.minijinja.opt-level=0
 }
 
 # demo_failed INVENTORY
