@@ -21,6 +21,8 @@ pub struct ExecRequest {
     pub is_rolling: bool,
     /// The time limit of the command, and again that of a reboot.
     pub limit: Duration,
+    /// The host on which kuboard-ha itself runs.
+    pub(crate) own_host: Option<HostName>,
 }
 
 impl ExecRequest {
@@ -36,6 +38,7 @@ impl ExecRequest {
             chosen: Vec::new(),
             is_rolling: false,
             limit: Duration::from_secs(Self::LIMIT),
+            own_host: None,
         }
     }
 

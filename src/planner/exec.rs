@@ -70,7 +70,7 @@ fn rolling(inventory: &Inventory, facts: &Facts, request: &ExecRequest) -> Plann
     whole.findings.extend(request.hosts.iter().filter_map(|host| exec::not_applied(inventory, facts, host)));
 
     let mut predicted = facts.clone();
-    let hosts = exec::order(inventory, facts, &request.hosts);
+    let hosts = exec::order(inventory, facts, request, &request.hosts);
     for (turn, host) in hosts.iter().enumerate() {
         let title = tr!("{host} ({} of {})", "{host}（第 {} 台，共 {} 台）", turn + 1, hosts.len());
         let stage = Stage { id: StageId(format!("exec.{host}")), title };

@@ -29,12 +29,18 @@ fn commands_run_on_the_hosts() {
         two.replace("etcd:\n  hosts: [node-1, node-2]", "etcd:\n  hosts: [node-1, node-2, node-3]")
     });
     let mut course = Course::new(&lab);
-    course.must("up builds the cluster", built);
+    course.must("up builds the cluster from one of its hosts", |lab| {
+        lab.run_on("node-1", &["up"]).exits(0);
+        converged(lab);
+        lab.run_on("node-1", &["up"]).exits(0).says("nothing changed");
+        lab.run_on("node-1", &["backup"]).exits(0);
+    });
     course.step("exec keeps arguments, masks secrets and names failures", at_once);
     course.step("exec --rolling stops at the first failure", first_failure);
     course.step("the drain of a killed exec --rolling ends by itself", killed);
     course.step("exec --rolling stops at a fault that its command has caused", new_fault);
     course.step("exec --rolling reboots all hosts while users work", reboots);
+    course.step("exec --rolling reboots the host that runs it last", own_host);
     course.step("exec names a host that is down, and --rolling refuses", one_host_down);
     course.end();
 }
@@ -164,29 +170,56 @@ fn new_fault(lab: &Lab) {
 
 fn reboots(lab: &Lab) {
     rolling(lab, &["exec", "--rolling", "--dry-run", "--", "reboot"]).exits(0).says("The audit log pauses");
-    let writer = Mutex::new(Writer::start(&lab.etcd(&NODES), "reboots"));
-    let is_over = AtomicBool::new(false);
-    let (outcome, boots) = thread::scope(|scope| {
-        scope.spawn(|| log_in(&lab.floating(), &is_over));
-        let hardware = scope.spawn(|| power(lab, &writer, &is_over));
-        let run = scope.spawn(|| {
-            rolling(lab, &["exec", "--rolling", "--yes", "-o", "json", "--timeout", "180", "--", "reboot"])
-        });
-        let outcome = run.join();
-        is_over.store(true, Ordering::Relaxed);
-        (outcome.unwrap(), hardware.join().unwrap())
+    let (outcome, boots) = with_power(lab, "reboots", || {
+        rolling(lab, &["exec", "--rolling", "--yes", "-o", "json", "--timeout", "180", "--", "reboot"])
     });
-    writer.into_inner().unwrap().finish();
     let event = outcome.exits(0).last_event();
-    assert_eq!((field(&event, "rebooted"), boots), (vec![Value::Bool(true); 3], 3));
+    assert_eq!((field(&event, "rebooted"), boots.len()), (vec![Value::Bool(true); 3], 3));
     assert!(drained(lab).is_empty());
     lab.until_status("healthy without `up`", is_healthy);
 }
 
+fn own_host(lab: &Lab) {
+    let runs_here =
+        |command| lab.run_on("node-1", &["exec", "--rolling", "--yes", "--timeout", "180", "--", command]);
+    runs_here("true").exits(0).says("done on 3 hosts");
+
+    let (outcome, boots) = with_power(lab, "own-host", || {
+        let init = lab.init_process("node-1");
+        let outcome = runs_here("reboot");
+        eprintln!("{}", outcome.transcript());
+        until("node-1 has booted again", || {
+            let is_back = lab.stopped().is_empty() && lab.init_process("node-1") != init;
+            if is_back { Ok(()) } else { Err("not yet".to_owned()) }
+        });
+        outcome
+    });
+    outcome.says("exec.own-host");
+    assert_eq!((boots.len(), boots.last().unwrap().as_str()), (3, "node-1"));
+
+    lab.until_status("healthy without `up`", |status| is_healthy(status) && status["running"].is_null());
+    assert!(drained(lab).is_empty());
+    lab.run_on("node-1", &["up"]).exits(0).says("nothing changed");
+}
+
+/// Runs a command that reboots hosts, while users log in and write. Also returns the hosts in the order of their boots.
+fn with_power(lab: &Lab, name: &str, command: impl FnOnce() -> Outcome + Send) -> (Outcome, Vec<String>) {
+    let writer = Mutex::new(Writer::start(&lab.etcd(&NODES), name));
+    let is_over = AtomicBool::new(false);
+    let result = thread::scope(|scope| {
+        scope.spawn(|| log_in(&lab.floating(), &is_over));
+        let hardware = scope.spawn(|| power(lab, &writer, &is_over));
+        let outcome = scope.spawn(command).join();
+        is_over.store(true, Ordering::Relaxed);
+        (outcome.unwrap(), hardware.join().unwrap())
+    });
+    writer.into_inner().unwrap().finish();
+    result
+}
+
 /// Plays the hardware, because `reboot` ends a container. A host stays off until the others have shown that they work without it.
-/// Returns the number of boots.
-fn power(lab: &Lab, writer: &Mutex<Writer>, is_over: &AtomicBool) -> usize {
-    let mut boots = 0;
+fn power(lab: &Lab, writer: &Mutex<Writer>, is_over: &AtomicBool) -> Vec<String> {
+    let mut boots = Vec::new();
     while !is_over.load(Ordering::Relaxed) {
         thread::sleep(Duration::from_millis(500));
         let Some(off) = lab.stopped().pop() else { continue };
@@ -197,7 +230,7 @@ fn power(lab: &Lab, writer: &Mutex<Writer>, is_over: &AtomicBool) -> usize {
         writer.lock().unwrap().writes(3);
         until(&format!("a login without {off}"), || login(&lab.floating(), PATIENCE));
         lab.hosts_do("start", &[&off]);
-        boots += 1;
+        boots.push(off);
     }
     boots
 }

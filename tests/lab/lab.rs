@@ -198,6 +198,18 @@ impl Lab {
         Running::start(&all, &self.variables)
     }
 
+    /// Like [`Lab::run`], with the network and among the processes of a host, so that its reboot ends the program. The files are those of
+    /// this machine, whose C library the binary needs.
+    pub fn run_on(&self, host: &str, arguments: &[&str]) -> Outcome {
+        let init = self.init_process(host);
+        let mut all = vec!["-t", &init, "--net", "--pid", "--uts", env!("CARGO_BIN_EXE_kuboard-ha")];
+        all.extend([arguments[0], self.inventory.path().to_str().unwrap()]);
+        all.extend(&arguments[1..]);
+        let outcome = Running::start_binary("nsenter", &all, &self.variables).finish();
+        self.record(&outcome);
+        outcome
+    }
+
     /// Like [`Lab::start`], but as if from another machine, with its own home directory and its own connections.
     pub fn start_from(&self, machine: &str, arguments: &[&str]) -> Running {
         let inventory = self.inventory.path().to_string_lossy().into_owned();

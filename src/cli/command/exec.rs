@@ -1,5 +1,6 @@
 //! `exec`: runs a command on the hosts.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
@@ -87,6 +88,17 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
     result
 }
 
+/// Whether this machine has the address. Nothing is sent: the kernel only chooses a source address.
+fn is_own(address: IpAddr) -> bool {
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let source = UdpSocket::bind((any, 0)).and_then(|socket| {
+        socket.connect((address, 9))?;
+        socket.local_addr()
+    });
+    source.is_ok_and(|source| source.ip() == address)
+}
+
 async fn exec(args: &ExecArgs, global: &Global, console: &Console, start: Instant) -> Result<Exit, CliError> {
     require_program(&args.command)?;
     let site = Site::load(&args.inventory, console)?;
@@ -94,6 +106,7 @@ async fn exec(args: &ExecArgs, global: &Global, console: &Console, start: Instan
     let mut request = ExecRequest::new(random_name(), args.command.clone(), hosts);
     request.chosen.clone_from(&args.on);
     request.is_rolling = args.rolling;
+    request.own_host = request.hosts.iter().find(|host| is_own(site.inventory.address(host))).cloned();
     request.limit = Duration::from_secs(args.timeout);
     let site = Site { goal: Goal::Exec(Box::new(request.clone())), ..site.with_secrets()? };
 

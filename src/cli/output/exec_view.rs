@@ -57,7 +57,7 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
             tr!("{host} runs this command as root:", "{host} 将以 root 身份执行这条命令：")
         }
         _ if request.is_rolling => {
-            let hosts = order(&site.inventory, facts, &hosts);
+            let hosts = order(&site.inventory, facts, request, &hosts);
             tr!(
                 "One host at a time is drained and runs this command as root ({}):",
                 "将逐台摘除流量，并以 root 身份执行这条命令（{}）：",

@@ -126,7 +126,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
     async fn roll(&mut self, report: &mut ExecReport) -> Result<(), RunError> {
         let mut waiting = self.request.hosts.clone();
         while !waiting.is_empty() {
-            waiting = exec::order(self.inventory, &report.outcome.facts, &waiting);
+            waiting = exec::order(self.inventory, &report.outcome.facts, self.request, &waiting);
             let host = waiting.remove(0);
             self.turn(&host, &waiting, report).await?;
             if !report.outcome.is_success() || !report.hosts[&host].is_done() {

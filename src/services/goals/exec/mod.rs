@@ -71,15 +71,21 @@ pub(crate) fn command_hosts(plan: &Plan) -> Option<BTreeSet<HostName>> {
 }
 
 /// The hosts in the order of their turns. Replicas that do not work are first. The leader and the holder of the floating address are last,
-/// so each role moves only once.
-pub(crate) fn order(inventory: &Inventory, facts: &Facts, hosts: &[HostName]) -> Vec<HostName> {
+/// so each role moves only once. Only our own host is later, because its reboot ends the run.
+pub(crate) fn order(
+    inventory: &Inventory,
+    facts: &Facts,
+    request: &ExecRequest,
+    hosts: &[HostName],
+) -> Vec<HostName> {
     let leader = inventory.etcd.is_present().then(|| etcd::assess(inventory, facts).leader).flatten();
     let availability = health::availability(inventory, facts);
 
     let mut hosts = hosts.to_vec();
     hosts.sort_by_key(|host| {
         let is_broken = inventory.kuboard.hosts.contains(host) && !availability.works(Service::Kuboard, host);
-        (!is_broken, load_balancer::holds_address(facts, host), Some(host) == leader.as_ref())
+        let is_own = request.own_host.as_ref() == Some(host);
+        (is_own, !is_broken, load_balancer::holds_address(facts, host), Some(host) == leader.as_ref())
     });
     hosts
 }
@@ -103,6 +109,16 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
         findings.push(finding.hint(choose(
             "to leave this host for later, name the others with --on",
             "要稍后再处理这台主机，请用 --on 指定其他主机",
+        )));
+    }
+    if let Some(own) = &request.own_host {
+        let message = choose(
+            "kuboard-ha runs on this host, so its turn is the last. If the command reboots it, this run ends there, and its services return by themselves.",
+            "kuboard-ha 正运行在这台主机上，所以它排在最后。如果命令重启了它，本次运行到此结束，它的服务会自行恢复。",
+        );
+        findings.push(Finding::on(own, Severity::Warning, "exec.own-host", message).hint(choose(
+            "after a reboot, check the cluster:\n  kuboard-ha status",
+            "重启之后请检查集群：\n  kuboard-ha status",
         )));
     }
     let has_replica = request.hosts.iter().any(|host| inventory.kuboard.hosts.contains(host));

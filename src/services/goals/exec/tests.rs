@@ -120,6 +120,23 @@ fn an_external_etcd_on_the_same_host_must_keep_its_quorum() {
 }
 
 #[test]
+fn own_host_is_the_last_whatever_its_roles_are() {
+    let inventory = manual();
+    let facts = well(&inventory);
+    let hosts: Vec<_> = inventory.hosts.keys().cloned().collect();
+    for own in &hosts {
+        let request = ExecRequest {
+            is_rolling: true,
+            own_host: Some(own.clone()),
+            ..ExecRequest::new("r1".to_owned(), vec!["reboot".to_owned()], hosts.clone())
+        };
+        let planning = crate::planner::plan(&inventory, &facts, &Goal::Exec(Box::new(request)));
+        assert_eq!(planning.plan.stages.last().unwrap().id.0, format!("exec.{own}"));
+        assert!(message(&planning, "exec.own-host").contains("this run ends there"));
+    }
+}
+
+#[test]
 fn users_learn_about_the_audit_log_and_their_own_balancer() {
     let mut inventory = manual();
     let facts = well(&inventory);
