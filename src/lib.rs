@@ -9,7 +9,6 @@ pub mod cli;
 pub mod codes;
 pub mod diagnosis;
 pub mod digest;
-mod earlier_plans;
 pub mod event;
 pub mod facts;
 pub mod host;

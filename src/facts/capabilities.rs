@@ -38,7 +38,7 @@ pub struct Capabilities {
     pub(crate) network: later::Network,
     #[serde(flatten)]
     pub(crate) files: later::Files,
-    /// Files that stay as they are. Only `earlier_plans` uses this.
+    /// Files that stay as they are. `earlier_plans` decides which.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,
 }
@@ -84,6 +84,11 @@ pub(super) fn without_epoch(version: &str) -> &str {
 }
 
 impl HostFacts {
+    /// Whether a file of ours stays as it is, although this version would write another form.
+    pub(crate) fn keeps(&self, path: &str) -> bool {
+        self.capabilities.postponed.contains(path)
+    }
+
     pub(crate) fn offer(&self, package: &str) -> Offer {
         self.capabilities.offers.get(package).cloned().unwrap_or(Offer::Unknown)
     }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::earlier_plans;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
 use crate::limits;
@@ -167,7 +166,7 @@ impl JobBuilder<'_, '_> {
                     "it is still the default configuration of the package",
                     "仍是软件包的默认配置"
                 )),
-                FileState::Ours { intact: true, .. } if earlier_plans::keeps(host, &wanted.path) => {
+                FileState::Ours { intact: true, .. } if host.keeps(&wanted.path) => {
                     return false;
                 }
                 FileState::Ours { recorded, intact } => {

@@ -56,7 +56,7 @@ fn ranks(history: &str) -> String {
 /// Keepalived has forked, and the host lets the child wait for longer than the timeout.
 #[test]
 fn check_that_begins_after_its_timeout_does_nothing() {
-    let configuration = include_str!("../golden/keepalived/keepalived.conf");
+    let configuration = include_str!("../golden/keepalived/lb-1.conf");
     assert!(configuration.contains("\n    timeout 3\n"));
     let (start, _) = include_str!("../golden/keepalived/haproxy-answers").split_once("\naddress=").unwrap();
 

@@ -9,10 +9,10 @@ use crate::cli::exit::Exit;
 use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::site::{Site, word};
-use crate::earlier_plans;
 use crate::language::choose;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
+use crate::services::common::earlier_plans;
 
 const LARGEST: usize = 16 << 20;
 

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::codes::QUESTDB_DELETES;
-use crate::earlier_plans;
 use crate::facts::Facts;
 use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
+use crate::services::common::earlier_plans;
 use crate::services::{backup, questdb};
 
 use start::Start;

@@ -4,7 +4,6 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::PORTS_UNIT;
-use crate::earlier_plans;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, Facts, HostFacts};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -17,6 +16,7 @@ use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
 use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::earlier_plans;
 use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
 use crate::template;

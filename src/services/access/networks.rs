@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use crate::earlier_plans;
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Address, HostFacts};
 use crate::inventory::Inventory;
 use crate::resource::Network;
+use crate::services::common::earlier_plans;
 use crate::services::common::names::{CONTAINER, NETWORK, PROXY_BRIDGE, proxy_network};
 use crate::services::common::units;
 

@@ -7,7 +7,6 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::{forward, networks};
-use crate::earlier_plans;
 use crate::facts::capabilities::Offer;
 use crate::facts::later::LocalClient;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
@@ -20,6 +19,7 @@ use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Severity, Step, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, ResourceId};
+use crate::services::common::earlier_plans;
 use crate::services::common::names::{CONTAINER, proxy_network};
 use crate::services::common::units::OUTGOING;
 use crate::services::recovery;

@@ -22,8 +22,8 @@ use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, SUPPLIED, TITLE};
 
 pub(super) const STAGE: &str = "clusters";
-/// In a title, this comes before the addresses of the cluster.
-pub(crate) const APISERVERS: &str = "; its apiservers: ";
+/// In a title, this comes before the addresses of the cluster. `earlier_plans` cuts titles there.
+const APISERVERS: &str = "; its apiservers: ";
 /// The procedure that gives the import file to a replica.
 const IMPORT: &str = "clusters.import";
 /// The procedure that deletes it.

@@ -10,7 +10,6 @@ mod restart;
 
 pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
-pub(crate) use import::APISERVERS;
 pub use import::{effects, plan};
 pub(crate) use probe::answers_to_replica;
 pub use probe::requests;

@@ -1,6 +1,7 @@
 //! The lowest floor: what several services must agree on. It imports no service.
 
 pub(crate) mod directories;
+pub(crate) mod earlier_plans;
 pub(crate) mod jobs;
 pub(crate) mod names;
 pub(crate) mod timers;

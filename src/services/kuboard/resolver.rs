@@ -8,7 +8,6 @@ use url::Url;
 use super::names::{CONTAINER, KEY_IN_CONTAINER};
 use super::requests::PROCESSES;
 use super::state::runs;
-use crate::earlier_plans;
 use crate::event::Cause;
 use crate::facts::late::Late;
 use crate::facts::later::Resolution;
@@ -21,10 +20,10 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Reason, Severity};
 use crate::resource::HostName;
+use crate::services::common::earlier_plans;
 use crate::services::common::usage::{hosts_that_served, login_type};
 use crate::shell::Procedure;
 
-pub(crate) const HOSTS_FILE: &str = "/etc/hosts";
 /// Manifest entry with the `NAME:ADDRESS` pairs that the container has got.
 const PASSED: &str = "kuboard names";
 /// By login type: the variables with the address of its provider.

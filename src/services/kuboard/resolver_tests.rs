@@ -64,6 +64,6 @@ fn container_gets_the_entries_that_are_not_loopback() {
 #[test]
 fn saved_plan_of_an_earlier_version_passes_no_entry() {
     let mut observed = observed("file a 10.0.0.9", None);
-    observed.capabilities.postponed.insert(HOSTS_FILE.to_owned());
+    crate::services::common::earlier_plans::postpone(&mut observed, 1, |_| false);
     assert!(!differs(&observed));
 }

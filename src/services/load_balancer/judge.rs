@@ -6,12 +6,12 @@ use minijinja::context;
 
 use super::files::{OVERDUE, SCRIPT, Wanted};
 use super::{HEALTH_PORT, TLS_PORT};
-use crate::earlier_plans;
 use crate::inventory::Inventory;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
+use crate::services::common::earlier_plans;
 use crate::services::common::names::VERDICT_FILES;
 use crate::shell::quote;
 use crate::template;

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::earlier_plans;
 use crate::facts::model::{Active, Observed};
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
@@ -16,6 +15,7 @@ use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::forward;
+use crate::services::common::earlier_plans;
 use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;

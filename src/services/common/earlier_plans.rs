@@ -2,24 +2,21 @@
 //!
 //! Nobody has reviewed the files that changed since. So they stay as they are, and the next `up` without a saved plan writes them.
 
+use super::units;
 use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::{Text, choose};
 use crate::plan::model::{Finding, Severity};
-use crate::services::clusters;
-use crate::services::common::units;
-use crate::services::kuboard::resolver::HOSTS_FILE;
 
 const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
 const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
+const CONTAINER_HOSTS: &str = "/etc/hosts";
 
 /// For each release, the files that it has changed. The cluster must also work with the earlier ones.
 const REVISIONS: [&[&str]; 2] = [
     // 1.0
     &[
-        HAPROXY,
-        JUDGE,
         "/etc/keepalived/keepalived.conf",
         "/etc/kuboard-etcd-proxy/haproxy.cfg",
         "/opt/kuboard-ha/docker/containerd.toml",
@@ -28,6 +25,8 @@ const REVISIONS: [&[&str]; 2] = [
         "/opt/kuboard-ha/filter-ports",
         "/opt/kuboard-ha/questdb/backup",
         "/usr/local/libexec/kuboard-etcd-watch",
+        HAPROXY,
+        JUDGE,
         units::AUDIT_BACKUP.file,
         units::BACKUP.file,
         units::BOOT.file,
@@ -39,16 +38,17 @@ const REVISIONS: [&[&str]; 2] = [
     ],
     // 1.1
     &[
-        HAPROXY,
-        JUDGE,
-        // That of the container.
-        HOSTS_FILE,
         "/etc/keepalived/keepalived.conf",
         "/opt/kuboard-ha/etcd/backup",
         "/opt/kuboard-ha/questdb/backup",
         "/opt/kuboard-ha/questdb/retention",
         "/usr/libexec/keepalived/kuboard-ha-serves",
         "/usr/local/libexec/kuboard-etcd-watch",
+        CONTAINER_HOSTS,
+        HAPROXY,
+        JUDGE,
+        units::AUDIT_BACKUP.file,
+        units::BACKUP.file,
         units::ETCD.drop_in,
         units::ETCD_WATCH.file,
         units::KEEPALIVED.drop_in,
@@ -72,24 +72,19 @@ pub(crate) fn postpone(observed: &mut HostFacts, revision: usize, writes: impl F
         revised_since(revision).filter(|path| !writes(path)).map(str::to_owned).collect();
 }
 
-/// Whether a file stays in its earlier form.
-pub(crate) fn keeps(observed: &HostFacts, path: &str) -> bool {
-    observed.capabilities.postponed.contains(path)
-}
-
 /// Whether a file stays missing.
 fn lacks(observed: &HostFacts, path: &str) -> bool {
-    keeps(observed, path) && !observed.has_written(path)
+    observed.keeps(path) && !observed.has_written(path)
 }
 
 /// HAProxy then runs with a configuration whose digest this version does not know.
 pub(crate) fn keeps_haproxy(observed: &HostFacts) -> bool {
-    keeps(observed, HAPROXY)
+    observed.keeps(HAPROXY)
 }
 
 /// Before 1.1, a replica got no names from `/etc/hosts`.
 pub(crate) fn keeps_names(observed: &HostFacts) -> bool {
-    keeps(observed, HOSTS_FILE)
+    observed.keeps(CONTAINER_HOSTS)
 }
 
 /// Before 1.1, only balancers with HAProxy had this script.
@@ -109,7 +104,7 @@ pub(crate) fn lacks_outgoing_filter(observed: &HostFacts) -> bool {
 
 /// Format 3 has no apiservers in its titles.
 pub(crate) fn format_3_title(title: &str) -> &str {
-    title.split(clusters::APISERVERS).next().unwrap_or_default()
+    title.split("; its apiservers: ").next().unwrap_or_default()
 }
 
 /// Gives the inventory the defaults with which a plan of format 3 was made.
