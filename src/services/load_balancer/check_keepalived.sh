@@ -2,7 +2,8 @@
 # something. Versions before 2.0.5 cannot check a file.
 if keepalived --help 2>&1 | grep -q -e --config-test; then
 	code=0
-	checked=$(timeout 20 keepalived -t -f "$new" 2>&1) || code=$?
+	# With the function `timeout`, the shell would add "Terminated" to the output.
+	checked=$(exec timeout $((20 * pace)) keepalived -t -f "$new" 2>&1) || code=$?
 	case "$code $checked" in
 	'0 ' | '143 ') ;;
 	*) fail "keepalived -t (exit $code): $checked" ;;
