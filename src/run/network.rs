@@ -159,8 +159,10 @@ async fn attempt(
     };
     // A peer that has printed nothing has sent nothing either.
     let has_sent = |host: &HostName| outputs.get(host).is_some_and(|output| output.contains("vrrp "));
+    // A slow host may begin to send and to listen after the others have ended.
+    let is_quick = |host: &HostName| sessions.get(host).is_some_and(|session| session.pace() < Pace::NOTICED);
     let is_proven = |test: &ConnectionTest| match test.channel {
-        Channel::Vrrp => has_sent(&test.from),
+        Channel::Vrrp => has_sent(&test.from) && is_quick(&test.from) && is_quick(&test.to),
         Channel::Tcp(_) | Channel::Container(_) => listened(&test.to),
     };
     results.tests.retain(|test| test.works || is_proven(test));
