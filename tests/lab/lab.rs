@@ -205,7 +205,12 @@ impl Lab {
         let mut all = vec!["-t", &init, "--net", "--pid", "--uts", env!("CARGO_BIN_EXE_kuboard-ha")];
         all.extend([arguments[0], self.inventory.path().to_str().unwrap()]);
         all.extend(&arguments[1..]);
-        let outcome = Running::start_binary("nsenter", &all, &self.variables).finish();
+
+        // Runs on this machine would not find its process, and delete its sockets.
+        let sockets = tempfile::tempdir().unwrap();
+        let mut variables = self.variables.clone();
+        variables.insert("XDG_RUNTIME_DIR".to_owned(), sockets.path().to_string_lossy().into_owned());
+        let outcome = Running::start_binary("nsenter", &all, &variables).finish();
         self.record(&outcome);
         outcome
     }
