@@ -11,7 +11,7 @@ ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:
 	@echo 'make demo        build a highly available Kuboard on eight lab hosts on this machine (root or sudo)'
-	@echo '                 OFFICIAL=1 downloads the official archives and the real image, and needs no Go, Maven or JDK'
+	@echo '                 OFFICIAL=1 downloads the official archives and the real image, and needs no Go or Maven'
 	@echo '                 KUBOARD_IMAGE=NAME:TAG runs an image of the local Docker in place of the stand-in'
 	@echo 'make image-test  check the assumptions about Kuboard against KUBOARD_IMAGE'
 	@echo 'make demo-down   remove that lab'

@@ -235,7 +235,7 @@ fn power(lab: &Lab, writer: &Mutex<Writer>, is_over: &AtomicBool) -> Vec<String>
     boots
 }
 
-/// Starts ten logins per second, and prints the figures for `docs/availability.md`. Returns how many worked.
+/// Starts ten logins per second, and prints the figures for `benches/CHANGES.md`. Returns how many worked.
 pub fn log_in(address: &str, is_over: &AtomicBool) -> usize {
     let results = Mutex::new(Vec::new());
     thread::scope(|scope| {

@@ -71,7 +71,7 @@ impl LoginHints<'_> {
                 command("-v")
             ),
             HostErrorKind::Local if log.0.contains("Bad owner or permissions") => {
-                choose("only you may have write access to the files of SSH:\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config", "SSH 的文件只能由您本人写入：\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config")
+                choose("only you may have write access to the files of SSH:\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config", "SSH 的文件只能由你本人写入：\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config")
                     .to_owned()
             }
             HostErrorKind::Local if log.0.contains("onfig") => {

@@ -44,7 +44,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
             EXAMPLE_RECIPIENT,
             tr!(
                 "backup.encrypt_to is a public example: you cannot open the copies, but a stranger may",
-                "backup.encrypt_to 是公开的示例公钥：您无法解密这些备份，陌生人却可能可以"
+                "backup.encrypt_to 是公开的示例公钥：你无法解密这些备份，陌生人却可能可以"
             ),
             tr!(
                 "create your own key, and write its public key:\n  age-keygen -o key.txt",

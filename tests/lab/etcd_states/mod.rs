@@ -62,6 +62,7 @@ fn states_of_etcd() {
     course.step("two of three members lost their data", quorum::lost);
     course.step("the same, and the third one was started again", quorum::lost_and_restarted);
     course.step("the disk of a member is lost", mount::lost_disk);
+    course.step("that member moves to a new disk", mount::faster_disk);
     course.step("Kuboard's data is deleted from etcd", quorum::emptied);
     course.step("a snapshot was restored on one member, with a local peer address", quorum::restored_alone);
     course.step("no acknowledged write is lost", nothing_lost);

@@ -2,6 +2,7 @@
 
 use super::finding::{Finding, expect_blocked, explained};
 use super::{DATA, DISK, MEMBERS, etcd, expect_reason, expect_verdict, members, start_writer, up_repairs};
+use crate::checks::converged;
 use crate::lab::Lab;
 
 /// A host boots without its disk after a power failure, for example because the disk controller is slow.
@@ -53,6 +54,20 @@ pub fn lost_disk(lab: &Lab) {
     lab.exec("node-2", &explained("etcd.data-missing", "on its host"));
     expect_blocked(lab, &MEMBERS, &[]);
     up_repairs(lab, &["--yes"], writer);
+}
+
+/// The commands of the manual, with a bind mount in place of the new disk.
+pub fn faster_disk(lab: &Lab) {
+    let manual = include_str!("../../../docs/operations.md");
+    let (_, section) = manual.split_once("## Move etcd to a faster disk").unwrap();
+    let commands = section.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
+    let commands = commands.replace("/dev/sdb /var/lib/etcd ext4 defaults 0 2", DISK);
+
+    let writer = start_writer(&etcd(lab), "faster-disk");
+    lab.exec("node-2", &format!("mkdir /srv/disk\n{commands}"));
+    up_repairs(lab, &[], writer);
+    lab.exec("node-2", &format!("rm -r {DATA}.old && test -d /srv/disk/member"));
+    converged(lab);
 }
 
 /// Runs the printed commands.
