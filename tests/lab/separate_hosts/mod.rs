@@ -43,15 +43,16 @@ fn eight_hosts() {
     course.step("status is healthy", again::status);
     course.step("status reports a host that hangs", faults::paused);
     course.step("logins work although the host of a follower is silent", faults::silent_follower);
+    // Before the cells: they restart HAProxy, and then the time of its file already shows the drift.
+    course.step(
+        "HAProxy is reloaded if it runs with its previous configuration",
+        logins::previous_configuration,
+    );
     holder::sample(&mut course, Layout::Apart);
     course.step("the host of a member fails during writes, and the member rejoins", faults::member);
     course
         .step("a terminal stays open while etcd loses its leader and its quorum", logins::terminal_survives);
     course.step("a replica that cannot reach etcd gets no new connections", logins::cut_off_replica);
-    course.step(
-        "HAProxy is reloaded if it runs with its previous configuration",
-        logins::previous_configuration,
-    );
     course.step("a changed floating address answers before the old one is removed", logins::changed_address);
     course.step("a removed balancer behind a firewall blocks up", logins::hidden_balancer);
     course.step("a changed etcd setting restarts one member after the other", change::etcd_setting);
