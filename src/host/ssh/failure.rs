@@ -24,7 +24,11 @@ impl LoginFailure {
     }
 
     pub(super) fn local(what: String) -> Self {
-        Self::new(Local, what)
+        let hint = choose(
+            "the fault is on this machine, not on the host. Correct it, and run the command again",
+            "问题出在本机，而不是那台主机。请修正后再次执行命令",
+        );
+        Self { hint: Some(hint.to_owned()), ..Self::new(Local, what) }
     }
 
     /// sshd runs, but has not finished a login within the longest limit.
