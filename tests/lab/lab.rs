@@ -202,7 +202,9 @@ impl Lab {
     /// this machine, whose C library the binary needs.
     pub fn run_on(&self, host: &str, arguments: &[&str]) -> Outcome {
         let init = self.init_process(host);
-        let mut all = vec!["-t", &init, "--net", "--pid", "--uts", env!("CARGO_BIN_EXE_kuboard-ha")];
+        // systemd stops all processes for a moment before it ends them. nsenter would then stop itself for good, so unshare forks.
+        let mut all = vec!["-t", &init, "--net", "--pid", "--uts", "--no-fork"];
+        all.extend(["unshare", "--fork", "--mount-proc", env!("CARGO_BIN_EXE_kuboard-ha")]);
         all.extend([arguments[0], self.inventory.path().to_str().unwrap()]);
         all.extend(&arguments[1..]);
 
