@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use kuboard_ha::facts::Facts;
 use kuboard_ha::inventory::{Inventory, Service};
 use kuboard_ha::plan::goal::{Goal, Rotation};
-use kuboard_ha::plan::model::{Planning, Severity};
+use kuboard_ha::plan::model::{Planning, Risk, Severity};
 use kuboard_ha::planner::{lint::lint, plan};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::SecretId;
@@ -111,6 +111,27 @@ fn next_run_converges_after_an_interruption_at_any_step() {
                 panic!("{cut}: {why}");
             }
         }
+    }
+}
+
+#[test]
+fn first_run_in_which_one_job_fails_leaves_nothing_to_confirm() {
+    let inventory = sample("three-machines.yaml");
+    let bare = world::bare(&inventory);
+    let jobs = plan(&inventory, &bare, &Goal::Converge).plan.jobs;
+
+    for failed in &jobs {
+        let (mut facts, mut left_out) = (bare.clone(), vec![&failed.id]);
+        for job in &jobs {
+            if job.id == failed.id || job.after.iter().any(|before| left_out.contains(&before)) {
+                left_out.push(&job.id);
+            } else {
+                job.steps.iter().for_each(|step| effects(step, &job.host, &inventory, &mut facts));
+            }
+        }
+
+        let next = plan(&inventory, &facts, &Goal::Converge);
+        assert!(next.plan.risk() < Risk::Replace, "without {}:\n{}", failed.id, world::listing(&next));
     }
 }
 

@@ -12,6 +12,7 @@ use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
 use crate::services::Service;
 use crate::services::common::directories::DataDirectory;
+use crate::services::common::names::SERVED as REPLICA_SERVED;
 use crate::services::questdb::names::{CLAIMED, FORMATS, OWNER, SERVED, UNIT, UNIT_FILE};
 
 /// Severity, code, message and hint of a finding.
@@ -267,9 +268,9 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint))
 }
 
-/// Whether a replica was set up with an audit log.
+/// Whether a replica has worked with an audit log. A first run writes its settings before QuestDB has started.
 fn has_audit_log(observed: &HostFacts) -> bool {
-    AUDIT.of(observed).is_some_and(|has| has == "true")
+    observed.manifest.contains_key(REPLICA_SERVED) && AUDIT.of(observed).is_some_and(|has| has == "true")
 }
 
 pub(crate) const AUDIT: Setting = Setting {
