@@ -62,7 +62,8 @@ pub fn login_works(address: &str, port: u16) {
     assert_eq!(answer.status, 302, "{address}:{port}: {answer:?}");
 }
 
-/// Returns how many files contain one of these lines. Fails if users other than root and the services can read one.
+/// Returns how many files contain one of these lines, without those in backups: a timer takes the first one after two minutes. Fails if
+/// users other than root and the services can read one.
 #[track_caller]
 pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>, lines: &str) -> usize {
     let script = format!(
@@ -75,7 +76,7 @@ pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>,
     for (host, text) in lab.exec_all(hosts, &script) {
         let open: Vec<&str> = text.lines().filter(|line| line.starts_with("open ")).collect();
         assert!(open.is_empty(), "other users can read a secret on {host}: {open:?}");
-        found += text.lines().count();
+        found += text.lines().filter(|line| !line.contains("/backups/")).count();
     }
     found
 }
