@@ -126,7 +126,9 @@ fn first_run_in_which_one_job_fails_leaves_nothing_to_confirm() {
             if job.id == failed.id || job.after.iter().any(|before| left_out.contains(&before)) {
                 left_out.push(&job.id);
             } else {
-                job.steps.iter().for_each(|step| effects(step, &job.host, &inventory, &mut facts));
+                for step in &job.steps {
+                    effects(step, &job.host, &inventory, &mut facts);
+                }
             }
         }
 
