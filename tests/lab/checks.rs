@@ -62,21 +62,20 @@ pub fn login_works(address: &str, port: u16) {
     assert_eq!(answer.status, 302, "{address}:{port}: {answer:?}");
 }
 
-/// Returns how many files contain one of these lines, without those in backups: a timer takes the first one after two minutes. Fails if
-/// users other than root and the services can read one.
+/// Returns the files that contain one of these lines. Fails if users other than root and the services can read one.
 #[track_caller]
-pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>, lines: &str) -> usize {
+pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>, lines: &str) -> Vec<String> {
     let script = format!(
         "grep -rlF '{lines}' /etc /opt /run /tmp /home /root /var/lib/kuboard-ha /var/lib/kuboard /var/lib/etcd /var/log \
          /var/cache /usr/local 2>/dev/null | while read -r file; do
              if runuser -u nobody -- test -r \"$file\"; then echo \"open $file\"; else echo \"shut $file\"; fi
          done; true"
     );
-    let mut found = 0;
+    let mut found = Vec::new();
     for (host, text) in lab.exec_all(hosts, &script) {
         let open: Vec<&str> = text.lines().filter(|line| line.starts_with("open ")).collect();
         assert!(open.is_empty(), "other users can read a secret on {host}: {open:?}");
-        found += text.lines().filter(|line| !line.contains("/backups/")).count();
+        found.extend(text.lines().map(|line| line.replacen("shut", &host, 1)));
     }
     found
 }

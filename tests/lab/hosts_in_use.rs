@@ -81,11 +81,13 @@ fn build(lab: &Lab) {
     assert!(answer.starts_with("302 https://10.99.24.20/"), "{answer}");
     let line = words[0];
     for host in ["etcd4", "etcd5"] {
-        assert!(checks::private_files(lab, [&host.to_owned()], line) > 0, "no key on {host}");
+        assert!(!checks::private_files(lab, [&host.to_owned()], line).is_empty(), "no key on {host}");
     }
     let elsewhere = ["etcd1", "etcd2", "etcd3"].map(str::to_owned);
-    // Each has the copy for backups.
-    assert_eq!(checks::private_files(lab, &elsewhere, line), elsewhere.len());
+    // Each has the copy for backups, and its timer may have taken the first backup.
+    let mut files = checks::private_files(lab, &elsewhere, line);
+    files.retain(|file| !file.contains("/backups/"));
+    assert_eq!(files.len(), elsewhere.len(), "{files:?}");
 }
 
 fn two_die(lab: &Lab) {

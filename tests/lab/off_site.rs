@@ -143,7 +143,7 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
     assert_eq!((copies(".snapshot.tar.age"), copies(".audit-log.tar.age"), copies("")), (2, 1, 3));
     for (password, files) in [(PASSWORD, 1), (WRONG_PASSWORD, 0)] {
         assert!(!lab.printed().contains(password));
-        assert_eq!(private_files(lab, lab.hosts.keys(), password), files);
+        assert_eq!(private_files(lab, lab.hosts.keys(), password).len(), files);
     }
     // What the user has after the loss of all machines.
     std::fs::write(lab.file("key.txt"), IDENTITY).unwrap();
