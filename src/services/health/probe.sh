@@ -31,17 +31,26 @@ done <"$process/cgroup"
 read -r forwards </proc/sys/net/ipv4/ip_forward
 echo "forwards $forwards"
 
-# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
-output=$(timeout 2 nsenter --net="$process/ns/net" bash -c "$opens"'
-	echo entered
-	for target; do opens "${target%=*}" "${target#*=}" && echo "<$target>" & done
-	wait' - $targets)
-case $output in entered*) ;; *) echo untested && exit 0 ;; esac
-is_cut=
-for target in $targets; do
-	case $output in *"<$target>"*) ;; *) is_cut=yes && echo "unreachable ${target%=*} ${target#*=}" ;; esac
-done
-[ -n "$is_cut" ] || exit 0
+# Puts the targets that the container cannot reach into $cut. Fails if the limit has run out.
+find_cut() {
+	# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
+	output=$(timeout 2 nsenter --net="$process/ns/net" bash -c "$opens"'
+		echo entered
+		for target; do opens "${target%=*}" "${target#*=}" && echo "<$target>" & done
+		wait' - $targets)
+	status=$? cut=
+	case $output in entered*) ;; *) echo untested && exit 0 ;; esac
+	for target in $targets; do
+		case $output in *"<$target>"*) ;; *) cut="$cut $target" ;; esac
+	done
+	return "$status"
+}
+
+find_cut
+[ -n "$cut" ] || exit 0
 # The rules of the watch.
 timeout 1 nsenter --net="$process/ns/net" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' |
 	sed -n 's/.* -d \([^/]*\).* --dport \([0-9]*\) .*kuboard-ha.*/avoided \1 \2/p'
+# One of them may have refused the connection, and have been lifted since.
+if [ "$status" = 0 ]; then targets=$cut && find_cut; fi
+for target in $cut; do echo "unreachable ${target%=*} ${target#*=}"; done
