@@ -1,7 +1,9 @@
-//! The decisions of the watch, with imitated answers, connections and rules. The lab `lifecycle` runs the real ones.
+//! The watch and the probe that meets its rules, with imitated answers, connections and rules. The lab `lifecycle` runs the real ones.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::process::Command;
 
 /// Each line of the input is a round, with one letter for each of the members `0 1 2`: serves, serves late, fails or refuses. A capital letter means
@@ -35,6 +37,11 @@ post() {
 exec 4>&2 < <(printf '%s\n' $ROUNDS)
 "#;
 
+/// The watch before its main loop, and the rest.
+fn watch() -> (&'static str, &'static str) {
+    include_str!("../golden/kuboard/etcd-watch").split_once("\nif find_replica; then").unwrap()
+}
+
 /// For each round, an `x` for each member that the replica must then avoid.
 fn rules(rounds: &str) -> String {
     decisions("none", rounds)
@@ -42,10 +49,9 @@ fn rules(rounds: &str) -> String {
 
 /// The same on the host of a member, also with each request to pass the leadership on.
 fn decisions(own: &str, rounds: &str) -> String {
-    let script = include_str!("../golden/kuboard/etcd-watch").replace("/etc/kuboard.env", "/");
-    let (functions, main) = script.split_once("\nif find_replica; then").unwrap();
+    let (functions, main) = watch();
+    let script = format!("{functions}{STUBS}if find_replica; then{main}").replace("/etc/kuboard.env", "/");
 
-    let script = format!("{functions}{STUBS}if find_replica; then{main}");
     let output =
         Command::new("bash").args(["-c", &script]).envs([("ROUNDS", rounds), ("OWN", own)]).output().unwrap();
     String::from_utf8(output.stderr).unwrap().trim().to_owned()
@@ -85,4 +91,74 @@ fn host_that_loses_packets_to_all_others_passes_the_leadership_on_once() {
     assert_eq!(decisions("2", "lss sss sss"), "... ... ...");
     assert_eq!(decisions("2", "sls lss sss"), r#"... {"targetID":"71"} ... ..."#);
     assert_eq!(decisions("2", "lls lls").matches("target").count(), 0, "no other member is reachable");
+}
+
+#[test]
+#[ignore = "waits 1 s in each round"]
+fn subshell_is_kept_only_while_it_gets_answers() {
+    const OK: Option<&str> = Some("HTTP/1.0 200 OK\r\n\r\n");
+    let replies = [OK, Some("HTTP/1.0 503 No\r\n\r\n"), OK, None, OK, Some("SSH-2.0\n"), Some(""), OK];
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for (reply, stream) in replies.into_iter().zip(listener.incoming()) {
+            let mut stream = stream.unwrap();
+            // Without a reply, this reads until the watch gives up.
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            lines.take_while(|line| reply.is_none() || !line.is_empty()).for_each(drop);
+            stream.write_all(reply.unwrap_or_default().as_bytes()).unwrap();
+        }
+    });
+
+    let rounds = format!(
+        r#"
+        members=(127.0.0.1) port={port} misses[127.0.0.1]=1 counts=()
+        for _ in {{0..8}}; do
+            ask
+            [ "${{askers[*]}}" = "$last" ] && which=same || which=other
+            last=${{askers[*]}} open=(/proc/$$/fd/*)
+            [ -n "$last" ] || which=none counts[${{#open[@]}}]=seen
+            printf '%s ' "${{answer[*]}}:$which"
+        done
+        printf '%s' "${{#counts[@]}}""#
+    );
+    let output = Command::new("bash").args(["-c", &format!("{}{rounds}", watch().0)]).output().unwrap();
+
+    // The last word: without a subshell, the number of open files is always the same.
+    assert_eq!(
+        String::from_utf8(output.stdout).unwrap(),
+        "serves:other fails:same serves:same fails:none serves:other fails:none fails:none serves:other refuses:none 1"
+    );
+}
+
+/// What the probe prints about one member. Each word of `$TRIES` is the result of a connection.
+fn probed(tries: &str, rules: &str) -> String {
+    const STUBS: &str = r#"
+        container=kuboard targets=10.0.0.1=2379
+        find_replica() { process=/proc/self; }
+        timeout() {
+            case $* in *iptables*) echo "$RULES" && return ;; esac
+            echo entered
+            read -r try
+            case $try in opens) echo "<10.0.0.1=2379>" ;; silent) return 124 ;; esac
+        }
+    "#;
+    let probe = include_str!("../../src/services/health/probe.sh");
+    let script = format!("{STUBS}printf '%s\\n' $TRIES | {{\n{probe}}}");
+
+    let variables = [("TRIES", tries), ("RULES", rules), ("STATE", "/")];
+    let output = Command::new("sh").args(["-c", &script]).envs(variables).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.lines().filter_map(|line| line.strip_suffix(" 10.0.0.1 2379")).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn rule_that_was_just_lifted_is_no_broken_connection() {
+    let rule =
+        "-A OUTPUT -d 10.0.0.1/32 -p tcp -m tcp --dport 2379 -m comment --comment kuboard-ha -j REJECT";
+
+    assert_eq!(probed("refused opens", ""), "");
+    assert_eq!(probed("refused refused", ""), "unreachable");
+    assert_eq!(probed("refused refused", rule), "avoided unreachable");
+    assert_eq!(probed("silent opens", ""), "unreachable", "no limit runs out twice");
 }
