@@ -340,7 +340,8 @@ down() {
     mapfile -t ids < <(docker ps -aq --filter "$filter")
     [ ${#ids[@]} -eq 0 ] || docker rm -f -v "${ids[@]}" > /dev/null
     mapfile -t ids < <(docker network ls -q --filter "$filter")
-    [ ${#ids[@]} -eq 0 ] || docker network rm "${ids[@]}" > /dev/null
+    # Docker can miscount the containers of a network, and then keeps it until the engine restarts.
+    [ ${#ids[@]} -eq 0 ] || docker network rm "${ids[@]}" > /dev/null || say "the network stays; the next lab of this name uses it again"
     local mount
     for mount in "$labs/${1:-*}"/disks/*; do
         ! mountpoint -q "$mount" || as_root umount "$mount" || as_root umount -l "$mount"
