@@ -57,10 +57,12 @@ async def carry(reader, writer, delay, count):
 async def serve(rtt, hosts):
     """Listens until SIGTERM."""
     counts, delay = Counts(), rtt / 2000
+    tasks = set()  # the event loop keeps only weak references
 
     def relay_to(host):
         async def accept(reader, writer):
             counts.connections += 1
+            tasks.add(asyncio.current_task())
             # A new connection needs a round trip.
             await asyncio.sleep(2 * delay)
             try:
