@@ -48,6 +48,8 @@ impl Pace {
     const SLOWEST: Self = Self(60);
     /// An idle host starts a process in a tenth of this time, and the limits have that much room.
     const PROCESS: Duration = Duration::from_millis(10);
+    /// A host that needs this time to start five processes is slow.
+    pub(crate) const SLOW_START: Duration = Self::PROCESS.saturating_mul(5 * Self::SLOW.0);
 
     /// The pace of a host that needs this time to start a process.
     pub(crate) fn of(start: Duration) -> Self {
@@ -58,7 +60,7 @@ impl Pace {
 
     /// The pace for an observation of a host that needs this time to start five processes. Its probes will slow each other down.
     pub(crate) fn before_probes(start: Duration) -> Self {
-        if Self::of(start / 5) == Self::NORMAL { Self::NORMAL } else { Self::of(start / 2) }
+        if start < Self::SLOW_START { Self::NORMAL } else { Self::of(start / 2) }
     }
 
     pub(crate) fn factor(self) -> u32 {

@@ -25,23 +25,23 @@ use crate::shell::quote;
 /// The parts that run beside all others, and wait for nothing.
 const QUICK_PARTS: [&str; 5] = ["stamps", "manifest", "system", "addresses", "sockets"];
 
-/// Prints when the resident shell began to start it, and when it ran. That is the work of about five processes.
-const START_TIMES: &str = "read -r started _ </proc/uptime; echo \"$up $started\"";
 /// A quick host in the same country needs less for a login.
 const QUICK_LOGIN: Duration = Duration::from_millis(1500);
 
-/// The pace for the first attempt. If the login or the last observation was slow, a small request measures it, because an attempt that is
-/// cut off wastes what a slow host has least of.
-pub(super) async fn first_pace(session: &mut Session) -> Result<Pace, HostError> {
-    let was_quick =
-        session.observed_at.map_or(session.login_time() < QUICK_LOGIN, |pace| pace == Pace::NORMAL);
-    if was_quick {
-        return Ok(Pace::NORMAL);
-    }
+/// Ends a script that has started slowly, and prints when the resident shell began to start it and when it ran. An attempt that is cut
+/// off would waste what a slow host has least of.
+fn start_test() -> String {
+    format!(
+        r#"read -r started _ </proc/uptime
+[ $((${{started%.*}}${{started#*.}} - ${{up%.*}}${{up#*.}})) -lt {} ] || {{ echo "start $up $started"; exit; }}
+"#,
+        Pace::SLOW_START.as_millis() / 10
+    )
+}
 
-    let output = session.gather_at(Pace::NORMAL, START_TIMES, limits::READ).await?;
-    let took = probe::parts::parts(&[&format!("start {}", output.text.trim())]).remove("start");
-    Ok(took.map(Pace::before_probes).unwrap_or_default().max(session.pace()))
+/// The pace that [`start_test`] has found, if it has ended the script.
+fn slow_start(output: &str) -> Option<Pace> {
+    probe::parts::parts(&[output.lines().next()?]).remove("start").map(Pace::before_probes)
 }
 
 /// Why an observation has no facts.
@@ -64,11 +64,15 @@ pub(super) struct Observation {
     /// The limit of each attempt on a quick host.
     limit: Duration,
     started: Instant,
+    /// Whether the login or the last observation was slow, until an attempt has tested that.
+    may_be_slow: bool,
+    /// The pace that the host needs, if that test has ended the last attempt.
+    pub(super) needed: Option<Pace>,
     /// Whether an attempt has had the pace of the one before it.
     has_repeated: bool,
     /// The output of the attempts that reached their end, the newest first.
     outputs: Vec<String>,
-    /// The pace of the last attempt.
+    /// The pace of the last attempt, or for the first.
     pub(super) pace: Pace,
     /// Those of the last attempt, or why it did not reach its end.
     delays: Result<Delays, Failure>,
@@ -97,13 +101,17 @@ impl Observation {
             services::down::requests(target.inventory, &mut requests);
         }
 
+        let was_quick =
+            session.observed_at.map_or(session.login_time() < QUICK_LOGIN, |pace| pace == Pace::NORMAL);
         Self {
             requests,
             limit,
             started: Instant::now(),
+            may_be_slow: !was_quick,
+            needed: None,
             has_repeated: false,
             outputs: Vec::new(),
-            pace: Pace::NORMAL,
+            pace: if was_quick { Pace::NORMAL } else { session.pace() },
             delays: Err(Failure::Late),
             hanging_mounts: String::new(),
             lease: None,
@@ -121,13 +129,18 @@ impl Observation {
         let is_wanted = |part: &str| self.delays.as_ref().map_or(true, |delays| delays.concern(part));
         let stall = self.limit.as_secs() / 2;
         let script = script_of(&self.requests, is_wanted);
-        let script = format!("stall={stall}\n{}{script}", supplied(&self.requests, target));
+        let test = if std::mem::take(&mut self.may_be_slow) { start_test() } else { String::new() };
+        let script = format!("{test}stall={stall}\n{}{script}", supplied(&self.requests, target));
         let host = session.host().clone();
         let (output, answer) = tokio::join!(
             session.gather_at(pace, &script, self.limit),
             ask_kuboard(target.inventory, &host, pace)
         );
         let output = output?;
+        self.needed = slow_start(&output.text).map(|pace| pace.max(session.pace()));
+        if self.needed.is_some() {
+            return Ok(());
+        }
 
         self.has_repeated |= !self.outputs.is_empty() && pace == self.pace;
         (self.pace, self.answer_to_user) = (pace, answer);
@@ -249,6 +262,19 @@ fn last_line(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_slow_start_ends_the_script() {
+        let output = |up: &str| {
+            let script = format!("read() {{ started=100.09; }}; up={up}\n{}echo mark 1b2c", start_test());
+            let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            String::from_utf8(output.stdout).unwrap()
+        };
+
+        assert_eq!(["99.95", "99.94"].map(output), ["mark 1b2c\n", "start 99.94 100.09\n"]);
+        assert_eq!(slow_start(&output("99.95")), None);
+        assert_eq!(slow_start(&output("99.58")).map(Pace::factor), Some(25));
+    }
 
     #[test]
     fn last_line_is_never_the_digest_of_a_secret() {

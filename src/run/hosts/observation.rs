@@ -15,7 +15,7 @@ use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
 use crate::limits::{self, Pace};
 use crate::resource::HostName;
-use crate::run::observe::{Failure, Observation, first_pace};
+use crate::run::observe::{Failure, Observation};
 use crate::run::{ObserveLimits, given_up};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
@@ -134,8 +134,11 @@ impl Hosts<'_> {
     async fn first_attempt(&self, mut session: Session) -> Result<Attempted, Failure> {
         let limit = self.observe_limits().fast.saturating_sub(TRANSFER).min(limits::READ);
         let mut observation = Observation::new(&session, &self.target, self.disk_speed.source, limit);
-        let pace = first_pace(&mut session).await?;
-        self.attempt(&mut session, &mut observation, pace).await?;
+        let mut next = Some(observation.pace);
+        while let Some(pace) = next {
+            self.attempt(&mut session, &mut observation, pace).await?;
+            next = observation.needed;
+        }
 
         Ok(if observation.is_late() {
             Attempted::Late(session, Box::new(observation))
