@@ -31,7 +31,7 @@ done <"$process/cgroup"
 read -r forwards </proc/sys/net/ipv4/ip_forward
 echo "forwards $forwards"
 
-# Puts the targets that the container cannot reach into $cut. Fails if the limit has run out.
+# Puts the targets that the container cannot reach into $cut. $status is 0 unless the limit has run out.
 find_cut() {
 	# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
 	output=$(timeout 2 nsenter --net="$process/ns/net" bash -c "$opens"'
@@ -43,7 +43,6 @@ find_cut() {
 	for target in $targets; do
 		case $output in *"<$target>"*) ;; *) cut="$cut $target" ;; esac
 	done
-	return "$status"
 }
 
 find_cut
@@ -51,6 +50,6 @@ find_cut
 # The rules of the watch.
 timeout 1 nsenter --net="$process/ns/net" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' |
 	sed -n 's/.* -d \([^/]*\).* --dport \([0-9]*\) .*kuboard-ha.*/avoided \1 \2/p'
-# One of them may have refused the connection, and have been lifted since.
+# The watch may have lifted a rule after it refused the connection.
 if [ "$status" = 0 ]; then targets=$cut && find_cut; fi
 for target in $cut; do echo "unreachable ${target%=*} ${target#*=}"; done
