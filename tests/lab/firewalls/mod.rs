@@ -90,6 +90,11 @@ fn on_each(lab: &Lab, round: &[Closed], action: fn(&Closed) -> &'static str) {
 
 fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
     on_each(lab, round, |closed| closed.direction);
+    // A firewall that starts may delete our own rules. Until their loop has loaded them, `up` has a repair to run and does not block.
+    for closed in round {
+        let check = "[ ! -e /etc/kuboard-ha-outgoing.sh ] || sh /etc/kuboard-ha-outgoing.sh check";
+        until("our rules are back", || lab.try_exec(closed.host, check));
+    }
     let could_log_in = login(entrance, SOON).is_ok();
     let check = lab.run(&["check", "-o", "json"]).document();
     let status = lab.status();
