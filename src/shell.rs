@@ -32,6 +32,7 @@ pub const SUPPLIED: &str = "supplied_secrets";
 pub const UNLESS: &str = "unless_file";
 
 const OPTIONAL: &str = "optional";
+const SPARES_LAST: &str = "spares_last";
 
 /// Constant shell text and its arguments. The shell gets each argument as a single-quoted variable, so it never runs a value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -75,6 +76,17 @@ impl Procedure {
 
     pub(crate) fn is_optional(&self) -> bool {
         self.args.contains_key(OPTIONAL)
+    }
+
+    /// For a wait that jobs of one name have on several hosts: it must hold on all of them but one.
+    #[must_use]
+    pub(crate) fn sparing_last(mut self) -> Self {
+        self.args.insert(SPARES_LAST, "yes".to_owned());
+        self
+    }
+
+    pub(crate) fn spares_last(&self) -> bool {
+        self.args.contains_key(SPARES_LAST)
     }
 
     /// Adds a reader.

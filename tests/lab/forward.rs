@@ -25,6 +25,7 @@ fn forwarded_ports_without_haproxy_and_without_keepalived() {
     let mut course = Course::new(&lab);
     course.must("the address exists before the services behind it", before_the_services);
     course.step("the address moves to a host whose services answer", move_to_service);
+    course.step("either of two holders may keep the address", two_holders);
     course.step("the address leaves a holder behind a firewall", |lab| behind_firewalls(lab, GATEWAY));
     course.step("so it does if HAProxy forwards the port", |lab| {
         lab.inventory.edit("  forward:\n", &format!("  forward:\n{FORWARDED}"));
@@ -86,6 +87,29 @@ fn move_to_service(lab: &Lab) {
     eprintln!("  the service at the address was interrupted for {:.1} s", start.elapsed().as_secs_f64());
     lab.until_status("the failed machine is reported", |status| status["verdict"] == "degraded");
     serve(lab, other);
+}
+
+/// The second holder is imitated: it has the address on its loopback interface, and answers no ARP request for it.
+fn two_holders(lab: &Lab) {
+    let address = format!("{}/32 dev lo", lab.floating());
+    let hold = format!("echo 1 >/proc/sys/net/ipv4/conf/eth0/arp_ignore; ip address add {address}");
+    let release = format!("ip address del {address}; echo 0 >/proc/sys/net/ipv4/conf/eth0/arp_ignore");
+
+    for (keeper, other) in [(NODES[0], NODES[2]), (NODES[2], NODES[0])] {
+        failover::start_balancers(lab, &NODES, keeper);
+        lab.exec(other, &hold);
+        let mut up = lab.start(&["up", "-o", "json"]);
+        let has_waited = std::iter::from_fn(|| up.next_event()).any(|event| event["kind"] == "step-waiting");
+        lab.exec(other, &release);
+        assert!(has_waited, "{}", up.finish().transcript());
+        up.finish().exits(0);
+        assert_eq!(holders(lab, &NODES), [keeper]);
+    }
+
+    lab.exec(NODES[0], &hold);
+    let up = lab.run(&["up", "-o", "plain"]);
+    lab.exec(NODES[0], &release);
+    up.exits(6).says("this host and another one hold");
 }
 
 /// First the holder closes the port. Then it closes all ports as a standby, and VRRP alone would give it the address back.

@@ -215,6 +215,14 @@ impl<'a> Scheduler<'a> {
         self.jobs[index].state = JobState::Abandoned;
     }
 
+    /// Whether all other jobs with the name of this one are done.
+    pub(super) fn is_last(&self, index: usize) -> bool {
+        let name = self.job(index).id.name();
+        (0..self.jobs.len())
+            .filter(|other| *other != index && self.job(*other).id.name() == name)
+            .all(|other| self.jobs[other].state == JobState::Done)
+    }
+
     /// Whether every job is done.
     pub(super) fn is_complete(&self) -> bool {
         self.jobs.iter().all(|run| run.state == JobState::Done)

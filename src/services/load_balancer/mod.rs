@@ -106,7 +106,8 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             }
         }
         Action::Await(probe) if probe.name == ALONE => {
-            if let Some(observed) = balancer_facts(facts, balancer, host) {
+            let keeps = probe.spares_last() && address::holders(facts, balancer).len() == 1;
+            if !keeps && let Some(observed) = balancer_facts(facts, balancer, host) {
                 observed.holds_address = false;
             }
         }

@@ -295,16 +295,18 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
         return;
     }
     let holders = address::holders(&builder.facts, balancer);
-    for host in holders.iter().skip(1) {
+    for host in &holders {
+        // VRRP decides which one keeps the address. It may also have moved between the observations of two hosts.
+        let Some(other) = holders.iter().find(|other| *other != host) else { break };
         let mut job = builder.job("balancer.alone", STAGE, host);
         job.after(&progress.jobs);
         let args = [
             ("address", balancer.address.to_string()),
             ("hex", hex(balancer.address)),
-            (TITLE, tr!("this host releases {}", "这台主机已释放 {}", balancer.address)),
+            (TITLE, tr!("only one host holds {}", "只有一台主机持有 {}", balancer.address)),
         ];
-        let probe = Procedure::new(ALONE, include_str!("alone.sh"), args);
-        let reason = Reason::Differs(tr!("{} also holds it", "{} 也持有它", holders[0]));
+        let probe = Procedure::new(ALONE, include_str!("alone.sh"), args).sparing_last();
+        let reason = Reason::Differs(tr!("{} also holds it", "{} 也持有它", other));
         job.wait(ResourceId::new("vip", balancer.address), probe, reason, limits::QUICK);
         job.done();
     }

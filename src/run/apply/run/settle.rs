@@ -112,6 +112,12 @@ impl<'a> Run<'a> {
     /// Processes a slice of a wait in which the condition did not hold.
     fn settle_wait(&mut self, index: usize, step: usize, output: &str, diagnosis: Diagnosis) {
         let job = self.scheduler.job(index);
+        if matches!(&job.steps[step].action, Action::Await(probe) if probe.spares_last())
+            && self.scheduler.is_last(index)
+        {
+            return self.settle_batch(index, &Batch::Wait(step), JobEnd::Done, diagnosis);
+        }
+
         let observed = wait::last_line(output);
         if diagnosis.is_stuck {
             let seconds = self.scheduler.wait(index).0.started.elapsed().as_secs();
