@@ -36,7 +36,7 @@ pub fn plan(lab: &Lab) {
         assert!(step["reason"].as_str().is_some_and(|reason| !reason.is_empty()), "no reason: {step}");
     }
 
-    let plain = lab.run(&["plan", "-o", "plain"]).exits(0);
+    let plain = lab.run(&["plan", "-v", "-o", "plain"]).exits(0);
     for word in [
         "start etcd.service",
         "/etc/questdb.env",
@@ -50,7 +50,7 @@ pub fn plan(lab: &Lab) {
     lab.run(&["plan", "--check"]).exits(10);
     let script = lab.run(&["plan", "--script", "etcd1"]).exits(0);
     script.says("etcd.service");
-    let dry = lab.run(&["up", "--dry-run", "-o", "plain"]).exits(0);
+    let dry = lab.run(&["up", "--dry-run", "-v", "-o", "plain"]).exits(0);
     assert_eq!(dry.stdout, plain.stdout, "up --dry-run prints the plan");
 }
 
