@@ -157,7 +157,8 @@ impl Environment for Model {
         }
         // Data that is set aside is not lost. The world reports a violation if the cluster still needs it.
         let sets_aside = matches!(step.action, Action::SetAside { .. });
-        if let Some((cluster, index)) = before.filter(|_| !sets_aside) {
+        let is_asked_for = plan.source.findings.iter().any(|finding| finding.code == "down.deletes-data");
+        if let Some((cluster, index)) = before.filter(|_| !sets_aside && !is_asked_for) {
             match self.world.data().remove(&job.host) {
                 Some((same, later)) if same == cluster && later >= index => {}
                 other => {
