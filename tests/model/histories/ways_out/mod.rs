@@ -62,7 +62,10 @@ fn stopped_and_uninstalled_clusters_have_a_way_out() {
 
 #[test]
 fn hint_does_not_leave_out_the_host_that_it_brings_back() {
-    check(&[Case(CLUSTERS[0], State::HostDown, Edit::Setting, Request::Up)]);
+    check(
+        &[Request::Up, Request::Exec]
+            .map(|request| Case(CLUSTERS[0], State::HostDown, Edit::Setting, request)),
+    );
 }
 
 #[test]
@@ -258,8 +261,8 @@ impl Operator {
         let mut arguments = vec!["up"];
         arguments.extend(outcome.facts.without.iter().flat_map(|host| ["--without", host.as_str()]));
         let hint = &kuboard_ha::cli::printed_hint(&arguments, hint.as_deref().unwrap_or_default());
-        let needs_host =
-            site.world.unreachable.keys().any(|host| hint.contains(&format!("{host} reachable")));
+        let mut missing = site.world.unreachable.keys().chain(&outcome.facts.without);
+        let needs_host = missing.any(|host| hint.contains(&format!("{host} reachable")));
         self.history.note(hint);
         let gives_up = needs_host || NOT_POSSIBLE.contains(&code.as_str());
         let advice = advice(hint).or(gives_up.then_some(Advice::Run(Command::Up, Vec::new())));
