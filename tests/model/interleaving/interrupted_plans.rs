@@ -31,6 +31,14 @@ fn next_run_finishes_interrupted_plans_of_up() {
 }
 
 #[test]
+fn interrupted_rescue_of_a_full_etcd_may_wait_for_the_dead_host() {
+    let mut paths = cases::all();
+    paths.retain(|path| path.to_string_lossy().contains("nospace-with-a-larger-quota-and-a-dead-host"));
+
+    assert!(interrupt_cases(&paths, |_| Goal::Converge) > 0);
+}
+
+#[test]
 fn next_run_finishes_interrupted_plans_of_other_goals() {
     let with_goal = cases::all().into_iter().filter(|path| cases::goal(path) != Goal::Converge);
     let interruptions = interrupt_cases(&sampling::subset("goals", 2, with_goal), cases::goal);
@@ -72,6 +80,10 @@ fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, S
         return Ok(0);
     }
 
+    // A restart may cost the quorum only while logins fail anyway. Once they work again, it waits for the missing member.
+    let lacks_margin = planning.findings.iter().any(|finding| finding.code == "etcd.no-margin");
+    let allowed = [expected, if lacks_margin { Outcome::Blocked } else { expected }];
+
     let count = sampling::count("KUBOARD_HA_INTERRUPTIONS", 2, usize::MAX);
     let chosen = sampling::choose(path, count, 0..planning.plan.step_count());
     for (index, (job, step)) in planning.plan.steps().enumerate() {
@@ -82,7 +94,7 @@ fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, S
             continue;
         }
 
-        hosts.must_end(&next_goal, &[expected]).map_err(|why| format!("interrupted after {at}: {why}"))?;
+        hosts.must_end(&next_goal, &allowed).map_err(|why| format!("interrupted after {at}: {why}"))?;
         if next_goal != Goal::Converge {
             // A plain `up` may ask for the interrupted command instead.
             let result = hosts.must_end(&Goal::Converge, &[Outcome::Converged, Outcome::Blocked]);
