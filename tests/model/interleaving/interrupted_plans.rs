@@ -80,9 +80,9 @@ fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, S
         return Ok(0);
     }
 
-    // A restart may cost the quorum only while logins fail anyway. Once they work again, it waits for the missing member.
+    // A restart may cost the quorum only while logins fail anyway. Once room is made, it waits for the missing member.
     let lacks_margin = planning.findings.iter().any(|finding| finding.code == "etcd.no-margin");
-    let allowed = [expected, if lacks_margin { Outcome::Blocked } else { expected }];
+    let mut allowed = vec![expected];
 
     let count = sampling::count("KUBOARD_HA_INTERRUPTIONS", 2, usize::MAX);
     let chosen = sampling::choose(path, count, 0..planning.plan.step_count());
@@ -90,6 +90,9 @@ fn interrupt(path: &Path, mut hosts: impl Hosts, goal: &Goal) -> Result<usize, S
         let at = format!("step {}, {} of {}", index + 1, step.resource, job.id);
         // The jobs are in an order in which every wait succeeds at once.
         hosts.apply(&job.host, step).map_err(|why| format!("{at}: {why}"))?;
+        if lacks_margin && job.id.to_string().starts_with("etcd.make-room@") {
+            allowed.push(Outcome::Blocked);
+        }
         if !chosen.contains(&index) {
             continue;
         }
