@@ -95,6 +95,7 @@ fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
         let check = "[ ! -e /etc/kuboard-ha-outgoing.sh ] || sh /etc/kuboard-ha-outgoing.sh check";
         until("our rules are back", || lab.try_exec(closed.host, check));
     }
+    await_balancers(lab);
     let could_log_in = login(entrance, SOON).is_ok();
     let check = lab.run(&["check", "-o", "json"]).document();
     let status = lab.status();
@@ -130,6 +131,23 @@ fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
     healthy(lab);
     for closed in round {
         stays_closed(lab, closed);
+    }
+}
+
+/// A replica that HAProxy uses counts as reached, and HAProxy needs three failed checks to give it up.
+fn await_balancers(lab: &Lab) {
+    let admin = include_str!("../../../src/services/load_balancer/admin.pl");
+    for balancer in lab.hosts.keys() {
+        for replica in lab.hosts.keys().filter(|replica| *replica != balancer) {
+            let agrees = format!(
+                "! perl -e '{admin}' /run/haproxy.sock 'show stat' | cut -d, -f1,2,18 | grep -q '^replicas,{replica},UP' ||
+                timeout 1 bash -c ': >/dev/tcp/{}/80'",
+                lab.address(replica)
+            );
+            until("HAProxy has given up each replica that it cannot reach", || {
+                lab.try_exec(balancer, &agrees)
+            });
+        }
     }
 }
 
