@@ -569,8 +569,12 @@ unpack() {
 	is_unchanged "$unpack_sha"
 	rm -rf "$unpack_dir.new"
 	with_parents "$unpack_dir.new"
-	# Syncs in the background, so that little is left to wait for at the end.
-	while sleep "$pace"; do sync_tree "$unpack_dir.new"; done &
+	# Syncs in the background, so that little is left to wait for at the end. The last sleep outlives the loop, so it must not
+	# inherit a lock or the output.
+	(
+		exec >/dev/null 2>&1 7>&- 9>&-
+		while sleep "$pace"; do sync_tree "$unpack_dir.new"; done
+	) &
 	unpack_syncs=$!
 	unpack_failed=0
 	# GNU tar writes faster with large records.
