@@ -5,7 +5,10 @@ use super::{Action, Chain, Field, Hook, Match, Rule, Table};
 /// Modules whose options are read, or that match every packet.
 const MODULES: [&str; 8] = ["addrtype", "comment", "conntrack", "mark", "multiport", "state", "tcp", "udp"];
 
-/// The tables in the output of the probe, each after a line `program NAME`.
+/// The line after a table that lacks some of its rules.
+pub(super) const CUT: &str = "cut";
+
+/// The complete tables in the output of the probe, each after a line `program NAME`.
 pub(super) fn tables(output: &str) -> Vec<Table> {
     let mut tables: Vec<Table> = Vec::new();
     let mut program = "iptables";
@@ -14,6 +17,8 @@ pub(super) fn tables(output: &str) -> Vec<Table> {
             program = name;
         } else if let Some(name) = line.strip_prefix('*') {
             tables.push(Table { program: program.to_owned(), name: name.to_owned(), chains: [].into() });
+        } else if line == CUT {
+            tables.pop();
         } else if let Some(table) = tables.last_mut() {
             add_line(table, line);
         }

@@ -18,6 +18,18 @@ use crate::shell::Procedure;
 
 /// The chain of Docker for rules of the user. Docker keeps it before its own rules.
 pub(crate) const DOCKER_USER: &str = "DOCKER-USER";
+/// The chains that Docker fills, in any of its versions.
+const DOCKER_CHAINS: [&str; 9] = [
+    "DOCKER",
+    "DOCKER-BRIDGE",
+    "DOCKER-CT",
+    "DOCKER-FORWARD",
+    "DOCKER-INGRESS",
+    "DOCKER-INTERNAL",
+    "DOCKER-ISOLATION",
+    "DOCKER-ISOLATION-STAGE-1",
+    "DOCKER-ISOLATION-STAGE-2",
+];
 
 /// The rules of a host that can concern our ports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,7 +161,7 @@ impl Table {
 }
 
 fn is_of_docker(chain: &str) -> bool {
-    chain.starts_with("DOCKER") && chain != DOCKER_USER
+    DOCKER_CHAINS.contains(&chain)
 }
 
 /// Reads the rules for the family of the first address.
@@ -172,7 +184,7 @@ pub(crate) fn read(output: &str, facts: &mut HostFacts) {
 
     let mut rules = Ruleset {
         tables: iptables::tables(output),
-        is_incomplete: has("incomplete"),
+        is_incomplete: has("incomplete") || has(iptables::CUT),
         docker_has_table: has("docker-nftables"),
         restarts_docker: has("restarts-docker"),
         ..Ruleset::default()

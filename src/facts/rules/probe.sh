@@ -3,10 +3,11 @@
 # Bytes for each program. The whole observation may have 4 MiB.
 limit=500000
 
-# Prints the chains of `filter` and `nat` that a packet to our ports can reach. A Kubernetes node has thousands of others.
+# Prints the chains of `filter` and `nat` that a packet to our ports can reach. A Kubernetes node has thousands of others. The line
+# `cut` follows a table that was too large, or whose listing broke off.
 print_iptables() {
 	echo "program $1"
-	{ timeout 3 "$1-save" || echo failed; } | awk -v ours=" $addresses $ports " -v limit="$limit" '
+	{ timeout 3 "$1-save" || printf '\nfailed\n'; } | awk -v ours=" $addresses $ports " -v limit="$limit" '
 		function is_foreign(i) {
 			for (i = 3; i < NF; i++) {
 				value = $(i + 1)
@@ -14,23 +15,30 @@ print_iptables() {
 				if (is_one && $(i - 1) != "!" && !index(ours, " " value " ")) return 1
 			}
 		}
-		function show(chain, i, count, targets) {
-			if (!(chain in rules) || chain in shown) return
+		function show(chain, i) {
+			if (!(chain in count) || chain in shown) return
 			shown[chain]
-			if ((size += length(rules[chain])) < limit) printf "%s", rules[chain]
-			count = split(jumps[chain], targets)
-			for (i = 1; i <= count; i++) show(table " " targets[i])
+			if (size + bytes[chain] >= limit) { is_cut = 1; return }
+			size += bytes[chain]
+			for (i = 1; i <= count[chain]; i++) print rules[chain, i]
+			for (i = 1; i <= count[chain]; i++) show(targets[chain, i])
 		}
-		/^\*/ { table = $0; print }
+		/^\*/ { table = $0; is_cut = 0; print }
 		/^failed/ { print "incomplete" }
 		table != "*filter" && table != "*nat" { next }
 		/^:/ && ($2 != "-" || $1 == ":DOCKER") { print }
 		/^-A/ && !((table == "*nat" || $2 ~ /^KUBE-/) && is_foreign()) {
-			rules[table " " $2] = rules[table " " $2] $0 "\n"
-			for (i = 3; i < NF; i++) if ($i == "-j" || $i == "-g") jumps[table " " $2] = jumps[table " " $2] " " $(i + 1)
+			name = table " " $2
+			rules[name, ++count[name]] = $0
+			bytes[name] += length($0)
+			for (i = 3; i < NF; i++) if ($i == "-j" || $i == "-g") targets[name, count[name]] = table " " $(i + 1)
 		}
-		/^COMMIT/ { for (i = split("DOCKER-USER POSTROUTING PREROUTING OUTPUT FORWARD INPUT", entries); i; i--) show(table " " entries[i]) }
-		END { if (size >= limit) print "incomplete" }'
+		/^COMMIT/ {
+			for (i = split("DOCKER-USER POSTROUTING PREROUTING OUTPUT FORWARD INPUT", entries); i; i--) show(table " " entries[i])
+			if (is_cut) print "cut"
+			table = ""
+		}
+		END { if (table == "*filter" || table == "*nat") print "cut" }'
 }
 
 # ask_nft [-j] COMMAND : firewalld brings the library of nftables, but not its program.
@@ -47,7 +55,11 @@ sys.exit(status)' "$@"
 	fi
 }
 
-! is_active docker.service || echo docker
+if is_active docker.service; then
+	# Docker writes its rules while it starts, so they are unknown until then.
+	[ "$(timeout 1 systemctl is-active docker.service)" != activating ] || exit 0
+	echo docker
+fi
 printed=
 if command -v "$iptables-save" >/dev/null 2>&1; then
 	printed=$(print_iptables "$iptables")
