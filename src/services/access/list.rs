@@ -147,7 +147,7 @@ fn permanent_addresses(observed: &HostFacts, floating: Option<IpAddr>) -> BTreeS
     own.map(|own| own.ip.into()).collect()
 }
 
-fn is_virtual(interface: &str) -> bool {
+pub(crate) fn is_virtual(interface: &str) -> bool {
     // Docker names the bridges of user-defined networks br-ID, ID being 12 hexadecimal digits. br-ex and br-lan are real interfaces.
     let of_docker = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     VIRTUAL.iter().any(|kind| interface.starts_with(kind))

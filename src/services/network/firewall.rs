@@ -186,9 +186,7 @@ pub(super) fn missing_docker_rules<'f>(
         .filter(|connection| connection.is_entrance(paths.inventory) && connection.is_published);
     let mut arrivals =
         entrances.filter_map(|connection| paths.arrival(connection)).filter(|arrival| arrival.host == host);
-    let closes_entrance = arrivals.any(|arrival| {
-        arrival.verdict().is_some_and(|verdict| verdict.stops.iter().any(|stop| stop.is_certain))
-    });
+    let closes_entrance = arrivals.any(|arrival| arrival.stops_for_certain());
     Some(Problem {
         host: host.clone(),
         reason: tr!("Docker's firewall rules are missing on {host}", "{host} 上缺少 Docker 的防火墙规则"),

@@ -1,5 +1,6 @@
 //! The packets of a connection in the hosts at its two ends, and the rules that stop them.
 
+use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::table::{Connection, Origin};
@@ -7,7 +8,7 @@ use crate::facts::rules::{DockerRules, Hook, Packet, Party, Stop, Table, Verdict
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::resource::{HostName, Network};
-use crate::services::access::networks;
+use crate::services::access::{is_virtual, networks};
 use crate::services::common::names::PROXY_BRIDGE;
 use crate::services::kuboard;
 
@@ -74,15 +75,32 @@ impl<'f> Paths<'f> {
         passages
     }
 
-    /// The rules that stop its packets.
+    /// The rules that stop its packets. A machine outside of the cluster may use any interface, so one open interface leaves no stop certain.
     pub fn stops(&'f self, connection: &Connection<'f>) -> Vec<(Passage<'f>, Stop<'f>)> {
         let mut stops = Vec::new();
-        for passage in self.passages(connection) {
+        let passages = self.passages(connection);
+        for passage in &passages {
             stops.extend(
-                passage.verdict().into_iter().flat_map(|verdict| verdict.stops).map(|stop| (passage, stop)),
+                passage.verdict().into_iter().flat_map(|verdict| verdict.stops).map(|stop| (*passage, stop)),
             );
         }
+
+        if connection.from.host().is_none() && passages.first().is_some_and(Passage::may_pass_any_interface) {
+            for (_, stop) in &mut stops {
+                stop.is_certain = false;
+            }
+        }
         stops
+    }
+
+    /// The address that a host uses for a connection. The floating address may be in the network of a second card.
+    fn address_towards(&self, host: &HostName, connection: &Connection<'_>) -> IpAddr {
+        let (own, server) = (self.inventory.address(host), connection.address);
+        let addresses = self.facts.host(host).into_iter().flat_map(|observed| &observed.addresses);
+        let neighbours =
+            addresses.filter(|found| found.holds(server) && (found.ip != server || server == own));
+
+        neighbours.min_by_key(|found| (Reverse(found.prefix), found.ip != own)).map_or(own, |found| found.ip)
     }
 
     /// The first packet as it arrives at the host of the server, if no container had the port.
@@ -106,7 +124,7 @@ impl<'f> Paths<'f> {
             return None;
         }
         let (bridge, networks) = networks::in_use(inventory, observed);
-        let card = interface_of(observed, inventory.address(host));
+        let card = interface_of(observed, self.address_towards(host, connection));
         let container = || {
             let mut networks = networks.iter().copied();
             networks.find(|network| network.base().is_ipv4() == connection.address.is_ipv4()).map(Party::In)
@@ -119,7 +137,9 @@ impl<'f> Paths<'f> {
             }
             Origin::Host(from) if from == host => (Party::In(inventory.address(host).into()), Some("")),
             Origin::Replica(from) if from == host => (container()?, Some(bridge)),
-            Origin::Host(from) | Origin::Replica(from) => (Party::In(inventory.address(from).into()), card),
+            Origin::Host(from) | Origin::Replica(from) => {
+                (Party::In(self.address_towards(from, connection).into()), card)
+            }
             Origin::Clients(network) => (Party::In(network), card),
             Origin::Users => (Party::Outside(&self.internal), card),
         };
@@ -190,6 +210,19 @@ impl<'f> Passage<'f> {
 
     pub fn passes_for_certain(&self) -> bool {
         self.verdict().is_some_and(|verdict| verdict.passes_for_certain)
+    }
+
+    pub fn stops_for_certain(&self) -> bool {
+        self.verdict().is_some_and(|verdict| verdict.stops.iter().any(|stop| stop.is_certain))
+    }
+
+    /// Whether the packet and its reply may pass on some card or tunnel of the host.
+    fn may_pass_any_interface(&self) -> bool {
+        let interfaces = self.observed.addresses.iter().map(|own| own.interface.as_str());
+        interfaces.filter(|name| !is_virtual(name)).any(|name| {
+            let arrival = self.turned(Packet { incoming: Some(name), ..self.packet });
+            !arrival.stops_for_certain() && !arrival.reply().stops_for_certain()
+        })
     }
 
     /// Docker will put the bridge into a zone of firewalld that forwards all that it sends. Policies still apply.
