@@ -127,6 +127,9 @@ pub(crate) struct Resolution {
 pub(crate) enum Answer {
     Ours,
     Other,
+    /// The request was refused, or timed out.
+    Failed,
+    /// No request was possible.
     Nothing,
 }
 

@@ -35,6 +35,7 @@ pub use crate::status::external_etcd::{ExternalEtcdStatus, ExternalMemberStatus}
 pub(crate) use crate::status::metrics::metrics;
 pub use crate::status::services::{BalancerStatus, KuboardStatus, PortStatus, QuestdbStatus, ReplicaStatus};
 pub use crate::status::shutdown::StoppedStatus;
+pub(crate) use crate::status::verdict::Contact;
 
 /// The schema name of the document.
 pub const SCHEMA: &str = "kuboard-ha.status/1";
@@ -133,6 +134,16 @@ pub struct Drift {
 
 /// Computes the status. `planning` is the result of planning with the same facts.
 pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Status {
+    status_with(inventory, facts, planning, Contact::None)
+}
+
+/// Like [`status`], after this machine has asked Kuboard itself.
+pub(crate) fn status_with(
+    inventory: &Inventory,
+    facts: &Facts,
+    planning: &Planning,
+    contact: Contact,
+) -> Status {
     let has_data = inventory.etcd.is_present() || inventory.external_etcd.is_some();
     let availability = health::availability(inventory, facts);
 
@@ -160,7 +171,7 @@ pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Stat
         drift: drift(planning),
         findings: planning.findings.clone(),
     };
-    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts, &availability);
+    (status.verdict, status.reasons) = verdict::assess(&status, inventory, facts, &availability, contact);
     shutdown::mark(&mut status, facts);
     status
 }

@@ -103,6 +103,11 @@ fn lost_quorum_is_down_even_if_the_last_member_lists_all() {
     let mut facts = well(&inventory);
     cut(&mut facts, &["etcd2", "etcd3"]);
     alone(&mut facts, "etcd1");
+    for replica in &inventory.kuboard.hosts {
+        let connections =
+            [("etcd1", true), ("etcd2", false), ("etcd3", false)].map(|(name, works)| (host(name), works));
+        facts.host_mut(replica).unwrap().kuboard.as_mut().unwrap().etcd = connections.into();
+    }
     let status = status_of(&inventory, &facts);
     assert_eq!(status.verdict, Verdict::Down);
     assert_eq!(status.reasons[0], "etcd has no quorum: 0 of 3 members healthy, 2 needed");
@@ -489,14 +494,14 @@ fn services_with_pending_changes_are_not_down() {
     let balancer = inventory.load_balancer.as_mut().unwrap();
     balancer.address = "10.99.16.30".parse().unwrap();
     let status = status_of(&inventory, &facts);
-    let replica = "is not healthy: it still uses other ports than those in the inventory";
+    let replica = "is unknown: it still uses other ports than those in the inventory";
     assert_eq!(status.verdict, Verdict::Unknown);
     assert_eq!(
         status.reasons,
         [
             "it is unknown whether a Kuboard replica works".to_owned(),
-            format!("the Kuboard replica on kuboard-1 {replica}"),
-            format!("the Kuboard replica on kuboard-2 {replica}"),
+            format!("the state of the Kuboard replica on kuboard-1 {replica}"),
+            format!("the state of the Kuboard replica on kuboard-2 {replica}"),
             "10.99.16.30 does not serve on port 80 yet: the balancers have an earlier configuration"
                 .to_owned(),
         ]

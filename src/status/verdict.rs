@@ -1,16 +1,17 @@
 //! The verdict about the whole cluster, and the reasons for it.
 //!
-//! Only an observed failure means down. A service on unreachable hosts may still work for others, so it is
-//! unknown, unless something that depends on it fails. If no host answers, the cluster is down if nothing
-//! came back at all, and unknown if something did, for example a refused login or an unknown host key.
+//! Each reason has its [`Evidence`], and only that decides the verdict.
 
 mod balancer;
 mod etcd;
+mod evidence;
 
 use std::collections::BTreeMap;
 
 use self::balancer::balancer;
-use self::etcd::{etcd, external_etcd, logins_work};
+use self::etcd::{etcd, external_etcd};
+pub(crate) use self::evidence::Contact;
+use self::evidence::{Evidence, Reasons};
 use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
@@ -35,24 +36,29 @@ pub(super) fn assess(
     inventory: &Inventory,
     facts: &Facts,
     availability: &Availability,
+    contact: Contact,
 ) -> (Verdict, Vec<String>) {
+    let mut replica_states = availability.hosts(Service::Kuboard);
+    let accepts_logins = replica_states.any(|(_, state)| state.own.accepts_logins() == Some(true));
+
     let mut reasons = Reasons::default();
     if status.hosts.values().any(|host| host.reachable) {
         hosts(status, &mut reasons);
         for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
             for late in &observed.capabilities.host.late {
-                reasons.add(Verdict::Degraded, late.summary(host));
+                reasons.add(Evidence::Defect, late.summary(host));
             }
         }
         for fault in health::faults(inventory, facts) {
-            reasons.add(Verdict::Degraded, fault.summary());
+            reasons.add(Evidence::Defect, fault.summary());
         }
-        if network::locks_users_out(inventory, &network::problems(inventory, facts)) {
-            reasons.add(Verdict::Down, choose("users cannot reach Kuboard", "用户无法访问 Kuboard"));
+        if network::locks_users_out(inventory, facts, &network::harmful_problems(inventory, facts)) {
+            reasons
+                .add(Evidence::FailedRequest, choose("users cannot reach Kuboard", "用户无法访问 Kuboard"));
         }
         disks(status, inventory, &mut reasons);
-        etcd(status, logins_work(facts, availability), &mut reasons);
-        external_etcd(status, &mut reasons);
+        etcd(status, facts, accepts_logins, &mut reasons);
+        external_etcd(status, availability, &mut reasons);
         questdb(availability, &mut reasons);
         replicas(status, inventory, facts, availability, &mut reasons);
         balancer(status, inventory, facts, &mut reasons);
@@ -62,38 +68,22 @@ pub(super) fn assess(
         backups(status, &mut reasons);
         differences(status, &mut reasons);
     } else {
-        no_contact(status, &mut reasons);
+        no_contact(status, contact, &mut reasons);
     }
-    reasons.conclude()
+    reasons.conclude(accepts_logins, contact)
 }
 
 /// The reasons about hosts that do not answer.
 pub(super) fn unreachable_hosts(status: &Status) -> Vec<String> {
     let mut reasons = Reasons::default();
     hosts(status, &mut reasons);
-    reasons.conclude().1
-}
-
-#[derive(Default)]
-struct Reasons(Vec<(Verdict, String)>);
-
-impl Reasons {
-    fn add(&mut self, verdict: Verdict, reason: impl Into<String>) {
-        self.0.push((verdict, reason.into()));
-    }
-
-    fn conclude(mut self) -> (Verdict, Vec<String>) {
-        self.0.dedup();
-        self.0.sort_by_key(|(verdict, _)| std::cmp::Reverse(*verdict));
-        let verdict = self.0.first().map_or(Verdict::Healthy, |(verdict, _)| *verdict);
-        (verdict, self.0.into_iter().map(|(_, reason)| reason).collect())
-    }
+    reasons.conclude(false, Contact::None).1
 }
 
 fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
     for cluster in status.clusters.iter().filter(|cluster| cluster.is_down()) {
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!("no apiserver of {} answers the replicas", "副本连接不到 {} 的任何 apiserver", cluster.name),
         );
     }
@@ -101,7 +91,7 @@ fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
     if !inventory.accept.contains(DECODED_TOKENS) {
         for name in with_decoded_tokens(inventory, facts) {
             reasons.add(
-                Verdict::Degraded,
+                Evidence::Defect,
                 tr!(
                     "{name} has decoded tokens and must be imported again",
                     "{name} 的 token 被错误解码，必须重新导入"
@@ -115,7 +105,7 @@ fn backups(status: &Status, reasons: &mut Reasons) {
     let has_finding = |code: &str| status.findings.iter().any(|finding| finding.code == code);
     if has_finding(DATA_LOST) {
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             choose(
                 "Kuboard lost its data: etcd has none of the earlier users",
                 "Kuboard 的数据已丢失：etcd 中没有之前的任何用户",
@@ -123,11 +113,11 @@ fn backups(status: &Status, reasons: &mut Reasons) {
         );
     }
     if has_finding(ETCD_EMPTIED) && status.external_etcd.is_some() {
-        reasons.add(Verdict::Down, EMPTIED);
+        reasons.add(Evidence::Lockout, EMPTIED);
     }
     if has_finding(BACKUP_RESTORE) {
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             choose(
                 "a restore is unfinished: `kuboard-ha up` continues it",
                 "有一次恢复尚未完成：`kuboard-ha up` 会继续",
@@ -137,20 +127,28 @@ fn backups(status: &Status, reasons: &mut Reasons) {
     let Some(backups) = &status.backups else { return };
     let further = backups.further().filter_map(FurtherBackups::problem);
     for problem in backups.problem().into_iter().chain(further) {
-        reasons.add(Verdict::Degraded, problem);
+        reasons.add(Evidence::Defect, problem);
     }
 }
 
-fn no_contact(status: &Status, reasons: &mut Reasons) {
+fn no_contact(status: &Status, contact: Contact, reasons: &mut Reasons) {
     let answered = status.hosts.values().any(|host| host.answered);
     let why = status
         .hosts
         .values()
         .find_map(|host| host.why.as_deref())
         .unwrap_or(choose("unknown reason", "原因未知"));
-    if answered {
+    if contact >= Contact::Pages {
         reasons.add(
-            Verdict::Unknown,
+            Evidence::Missing,
+            tr!(
+                "Kuboard answers, but no host could be observed ({why})",
+                "Kuboard 有响应，但无法读取任何主机的状态（{why}）"
+            ),
+        );
+    } else if answered || contact == Contact::SlowSshd {
+        reasons.add(
+            Evidence::Missing,
             tr!("no host could be observed ({why})", "无法读取任何主机的状态（{why}）"),
         );
     } else {
@@ -158,7 +156,7 @@ fn no_contact(status: &Status, reasons: &mut Reasons) {
             "no host answers: all of them are down, or the network of this machine",
             "所有主机都没有响应：主机全部宕机，或者本机网络不通",
         );
-        reasons.add(Verdict::Down, tr!("{all} ({why})", "{all}（{why}）"));
+        reasons.add(Evidence::FailedRequest, tr!("{all} ({why})", "{all}（{why}）"));
     }
 }
 
@@ -173,7 +171,7 @@ fn hosts(status: &Status, reasons: &mut Reasons) {
     for (why, names) in by_reason {
         let are = if names.len() == 1 { "is" } else { "are" };
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!("{} {are} unreachable ({why})", "{} 无法连接（{why}）", names.join(choose(" and ", "、"))),
         );
     }
@@ -190,7 +188,7 @@ fn disks(status: &Status, inventory: &Inventory, reasons: &mut Reasons) {
         let Some(host) = &finding.host else { continue };
         let services: Vec<&str> = Service::on(inventory, host).into_iter().map(Service::title).collect();
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!(
                 "a disk is {state} on {host}, which runs {}",
                 "{host} 的磁盘{state}，这台主机运行着 {}",
@@ -200,20 +198,23 @@ fn disks(status: &Status, inventory: &Inventory, reasons: &mut Reasons) {
     }
 }
 
-fn why(state: &State) -> String {
-    state.why().unwrap_or_else(|| tr!("its state is unknown", "状态未知"))
+/// The reason about a part of the cluster that is not known to work.
+fn not_healthy(what: &str, is_known: bool, why: Option<String>) -> String {
+    let why = why.map(|why| tr!(": {why}", "：{why}")).unwrap_or_default();
+    if is_known {
+        tr!("{what} is not healthy{why}", "{what}异常{why}")
+    } else {
+        tr!("the state of {what} is unknown{why}", "{what}状态未知{why}")
+    }
 }
 
 fn questdb(availability: &Availability, reasons: &mut Reasons) {
     for (host, state) in availability.hosts(Service::Questdb).filter(|(_, state)| state.own != State::Works) {
-        reasons.add(
-            Verdict::Degraded,
-            tr!(
-                "no audit log: QuestDB on {host} is not healthy: {}",
-                "审计日志不可用：{host} 上的 QuestDB 异常：{}",
-                why(&state.own)
-            ),
-        );
+        let is_broken = matches!(state.own, State::Broken(_));
+        let effect = if is_broken { choose("no audit log: ", "审计日志不可用：") } else { "" };
+        let reason =
+            not_healthy(&tr!("QuestDB on {host}", "{host} 上的 QuestDB "), is_broken, state.own.why());
+        reasons.add(Evidence::Defect, format!("{effect}{reason}"));
     }
 }
 
@@ -239,14 +240,9 @@ fn replicas(
     for host in &inventory.kuboard.hosts {
         let state = availability.of(Service::Kuboard, host).own;
         if ![State::Works, State::Unreachable].contains(&state) {
-            reasons.add(
-                Verdict::Degraded,
-                tr!(
-                    "the Kuboard replica on {host} is not healthy: {}",
-                    "{host} 上的 Kuboard 副本异常：{}",
-                    why(&state)
-                ),
-            );
+            let replica = tr!("the Kuboard replica on {host}", "{host} 上的 Kuboard 副本");
+            reasons
+                .add(Evidence::Defect, not_healthy(&replica, matches!(state, State::Broken(_)), state.why()));
         }
         let is_unused = matches!(holders, [holder] if facts.host(holder).is_some_and(|own| own.health.unused_replicas.contains_key(host)));
         logins.push(if is_unused { Some(false) } else { state.accepts_logins() });
@@ -261,11 +257,12 @@ fn replicas(
         Some(true) if logins.contains(&None) || none_answered => {}
         None if logins.contains(&None) => {
             reasons.add(
-                Verdict::Unknown,
+                Evidence::Missing,
                 choose("it is unknown whether a Kuboard replica works", "无法确定是否有可用的 Kuboard 副本"),
             );
         }
-        _ => reasons.add(Verdict::Down, choose("no Kuboard replica works", "没有可用的 Kuboard 副本")),
+        _ => reasons
+            .add(Evidence::FailedRequest, choose("no Kuboard replica works", "没有可用的 Kuboard 副本")),
     }
 }
 
@@ -279,14 +276,14 @@ fn exposure(status: &Status, reasons: &mut Reasons) {
             "任何人都能连接 {} 上的服务",
             hosts.join(choose(" and ", "、"))
         );
-        reasons.add(Verdict::Degraded, reason);
+        reasons.add(Evidence::Defect, reason);
     }
 }
 
 fn certificate(status: &Status, reasons: &mut Reasons) {
     if status.findings.iter().any(is_refused_by_clients) {
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             choose(
                 "browsers warn about the certificate of `load_balancer.tls`",
                 "浏览器会对 `load_balancer.tls` 的证书发出警告",
@@ -298,16 +295,16 @@ fn certificate(status: &Status, reasons: &mut Reasons) {
 fn differences(status: &Status, reasons: &mut Reasons) {
     match status.findings.iter().filter(|finding| status.is_separate_blocker(finding)).count() {
         0 => {}
-        1 => reasons.add(Verdict::Degraded, choose("one finding blocks changes", "有 1 个问题阻止变更")),
+        1 => reasons.add(Evidence::Defect, choose("one finding blocks changes", "有 1 个问题阻止变更")),
         several => reasons
-            .add(Verdict::Degraded, tr!("{several} findings block changes", "有 {several} 个问题阻止变更")),
+            .add(Evidence::Defect, tr!("{several} findings block changes", "有 {several} 个问题阻止变更")),
     }
     match status.drift.len() {
         0 => {}
         1 => reasons
-            .add(Verdict::Degraded, choose("one thing differs from the inventory", "有 1 处与清单不一致")),
+            .add(Evidence::Defect, choose("one thing differs from the inventory", "有 1 处与清单不一致")),
         several => reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!("{several} things differ from the inventory", "有 {several} 处与清单不一致"),
         ),
     }

@@ -46,6 +46,7 @@ use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits, sources};
 use crate::services::etcd::FsyncSource;
+use crate::status::Contact;
 
 /// A command.
 #[derive(Debug, Subcommand)]
@@ -128,6 +129,8 @@ struct PlannedSite {
     site: Site,
     facts: Facts,
     planning: Planning,
+    /// Only [`Inspection::Status`] finds it out.
+    contact: Contact,
 }
 
 /// How much a command finds out before it plans.
@@ -135,7 +138,9 @@ struct PlannedSite {
 enum Inspection {
     /// Only the state of the hosts, with less time for those that do not answer.
     Quick(ConnectLimits, ObserveLimits),
-    /// Also the connections and packages that `up` needs.
+    /// Also whether Kuboard answers this machine, if it seems to be down.
+    Status,
+    /// The state, and the connections and packages that `up` needs.
     Network,
     /// Also whether the sources of archives and of the image answer.
     Sources,
@@ -167,7 +172,7 @@ async fn inspect(
         let mut facts: Facts = load_facts(path)?;
         facts.leave_out(&without);
         let planning = site.target().plan(&facts);
-        return Ok(PlannedSite { site, facts, planning });
+        return Ok(PlannedSite { site, facts, planning, contact: Contact::None });
     }
     let site = site.with_secrets()?;
     let feed = console.observation_feed();
@@ -175,6 +180,7 @@ async fn inspect(
     signals::listen(&cancel, &feed);
     let limits = match inspection {
         Inspection::Quick(connect, observe) => Some((connect, observe)),
+        Inspection::Status => Some(status::LIMITS),
         Inspection::Network | Inspection::Sources => None,
     };
     let options = HostOptions {
@@ -192,7 +198,7 @@ async fn inspect(
         let facts = hosts.observe().await;
         let findings = match inspection {
             Inspection::Sources => sources::test(&mut hosts, &site.inventory, &facts).await,
-            Inspection::Quick(..) | Inspection::Network => Vec::new(),
+            Inspection::Quick(..) | Inspection::Status | Inspection::Network => Vec::new(),
         };
         (facts, findings)
     };
@@ -208,8 +214,12 @@ async fn inspect(
     let mut planning = hosts.plan(&facts);
     planning.findings.extend(findings);
     planning.findings.sort();
+    let contact = match inspection {
+        Inspection::Status => hosts.contact(&facts, &planning).await,
+        _ => Contact::None,
+    };
     drop(hosts);
-    Ok(PlannedSite { site, facts, planning })
+    Ok(PlannedSite { site, facts, planning, contact })
 }
 
 /// The options for a run on all hosts.

@@ -80,7 +80,7 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
 
 /// Prints the plan as text or JSON.
 pub(super) fn print(planned: &PlannedSite, diff: bool, console: &Console) -> Result<(), CliError> {
-    let PlannedSite { site, facts, planning } = planned;
+    let PlannedSite { site, facts, planning, .. } = planned;
     let cluster = &site.inventory.cluster;
     if console.is_json() {
         return console.document_with_findings(&PlanDocument::new(cluster, planning), &site.inventory);

@@ -54,7 +54,7 @@ pub(super) fn check_target(path: &Path) -> Result<(), CliError> {
 }
 
 pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) -> Result<(), CliError> {
-    let PlannedSite { site, planning, facts } = planned;
+    let PlannedSite { site, planning, facts, .. } = planned;
     let mut saved = SavedPlan::new(&site.target(), facts);
     if pulls_tag(planning) {
         saved.tag = resolve_tag(&site.target()).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 
 use crate::cli::Global;
-use crate::cli::command::{PlannedSite, SavedFacts, base_exit, observe};
+use crate::cli::command::{Inspection, PlannedSite, SavedFacts, base_exit, inspect, observe};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -22,7 +22,7 @@ use crate::host::fleet::ConnectLimits;
 use crate::plan::model::Planning;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits};
 use crate::services::etcd::FsyncSource;
-use crate::status::{ClusterState, Status, Verdict, metrics, status};
+use crate::status::{ClusterState, Contact, Status, Verdict, metrics, status_with};
 
 /// Hosts that do not answer delay the status by 4 s. If other hosts are slow too, this machine may be the slow one, and they
 /// get 6 s more.
@@ -79,14 +79,18 @@ pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -
     if args.watch {
         return watch(site, global, console).await;
     }
-    // Hosts that have applied this very inventory would print only their last record.
-    let site = if args.history { Site { text: String::new(), ..site } } else { site };
-    let planned = observe(site, &args.saved, Vec::new(), Some(LIMITS), global, console).await?;
     if args.history {
-        return history(&planned, console);
+        // Hosts that have applied this very inventory would print only their last record.
+        let site = Site { text: String::new(), ..site };
+        return history(
+            &observe(site, &args.saved, Vec::new(), Some(LIMITS), global, console).await?,
+            console,
+        );
     }
-    let PlannedSite { site, facts, planning } = &planned;
-    let verdict = print(site, facts, planning, console, false)?;
+
+    let planned = inspect(site, &args.saved, Vec::new(), Inspection::Status, global, console).await?;
+    let PlannedSite { site, facts, planning, contact } = &planned;
+    let verdict = print(site, facts, planning, *contact, console, false)?;
     let exit = if verdict == Verdict::Healthy { Exit::Ok } else { Exit::Pending };
     Ok(if args.check { Exit::first_of([base_exit(&planned), exit]) } else { Exit::Ok })
 }
@@ -119,10 +123,11 @@ fn print(
     site: &Site,
     facts: &Facts,
     planning: &Planning,
+    contact: Contact,
     console: &Console,
     redraw: bool,
 ) -> Result<Verdict, CliError> {
-    let status = status(&site.inventory, facts, planning);
+    let status = status_with(&site.inventory, facts, planning, contact);
     if console.is_json() {
         console.document_with_findings(&status, &site.inventory)?;
         return Ok(status.verdict);
@@ -181,7 +186,8 @@ async fn watch(site: Site, global: &Global, console: &Console) -> Result<Exit, C
             facts = hosts.observe() => facts,
             () = cancel.cancelled() => return Ok(Exit::Interrupted),
         };
-        print(&site, &facts, &hosts.plan(&facts), console, redraw)?;
+        let planning = hosts.plan(&facts);
+        print(&site, &facts, &planning, hosts.contact(&facts, &planning).await, console, redraw)?;
         tokio::select! {
             () = tokio::time::sleep(PAUSE) => {}
             () = cancel.cancelled() => return Ok(Exit::Interrupted),

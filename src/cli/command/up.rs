@@ -29,6 +29,7 @@ use crate::resource::HostName;
 use crate::run::operations::Phase;
 use crate::run::operations::restore::{self, RestoreOptions};
 use crate::run::{HostOptions, Outcome, random_name};
+use crate::status::Contact;
 
 /// Make the hosts match the inventory
 ///
@@ -213,7 +214,7 @@ async fn dry_run(
     platform.options = HostOptions { without, test_network: true, ..platform.options };
     let planned = restore::dry_run(&mut platform, &site.inventory, &options).await;
     let (facts, planning) = platform.end(planned)?;
-    Ok(PlannedSite { site, facts, planning })
+    Ok(PlannedSite { site, facts, planning, contact: Contact::None })
 }
 
 /// Prints how a run ended.

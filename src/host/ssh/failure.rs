@@ -157,6 +157,7 @@ const MEANINGS: &[(&str, HostErrorKind)] = &[
     ("Bad owner or permissions", Local),
     ("onfiguration option", Local),
     ("Can't open user config file", Local),
+    ("No user exists for uid", Local),
     ("too long for Unix domain socket", Local),
     ("Unable to negotiate", Protocol),
     ("administratively prohibited", Forwarding),

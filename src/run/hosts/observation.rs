@@ -9,14 +9,16 @@ use futures::{StreamExt as _, stream};
 use super::Hosts;
 use crate::event::Event;
 use crate::facts::late::{self, Late};
-use crate::facts::{HostFacts, HostState};
+use crate::facts::{Facts, HostFacts, HostState};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
 use crate::limits::{self, Pace};
+use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::observe::{Failure, Observation};
-use crate::run::{ObserveLimits, given_up};
+use crate::run::{ObserveLimits, entrance, given_up};
+use crate::status::{ClusterState, Contact, Verdict, status};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
 const TRANSFER: Duration = Duration::from_secs(3);
@@ -75,6 +77,22 @@ impl Hosts<'_> {
         });
         let rest: Vec<_> = rest.collect();
         stream::iter(rest).buffer_unordered(self.options.parallel).collect().await
+    }
+
+    /// What speaks against the verdict "down". This machine tries Kuboard itself, because the hosts that it reaches may be the broken ones.
+    pub(crate) async fn contact(&self, facts: &Facts, planning: &Planning) -> Contact {
+        let inventory = self.target.inventory;
+        let first = status(inventory, facts, planning);
+        let is_unbuilt = first.etcd.as_ref().is_some_and(|etcd| etcd.verdict == ClusterState::Fresh);
+        if first.verdict != Verdict::Down || first.is_stopped_on_purpose() || is_unbuilt {
+            return Contact::None;
+        }
+
+        let mut contact = entrance::visit(inventory, self.fleet.paces.slowest()).await;
+        if self.fleet.names().any(|host| self.fleet.has_accepted(host)) {
+            contact = contact.max(Contact::SlowSshd);
+        }
+        contact
     }
 
     /// A frozen host and an overloaded one both accept a connection and stay silent. Only the second still sends data to other hosts, and

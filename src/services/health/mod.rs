@@ -92,13 +92,7 @@ enum Remedy {
 
 /// All faults that the facts show, those of the network first.
 pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
-    let mut problems = network::problems(inventory, facts);
-    problems.retain(|problem| match problem.harm {
-        Harm::Optional => false,
-        Harm::Latent | Harm::Fails => !inventory.accept.contains(&problem.cause.code),
-        Harm::FailsUp => true,
-    });
-
+    let problems = network::harmful_problems(inventory, facts);
     let mut observed = observed_faults(inventory, facts);
     for fault in &mut observed {
         if problems.iter().any(|problem| problem.explains(&fault.host, &fault.cause.code)) {
@@ -106,7 +100,7 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
         }
     }
 
-    let locks_out = network::locks_users_out(inventory, &problems);
+    let locks_out = network::locks_users_out(inventory, facts, &problems);
     let fault = |problem: Problem| {
         let remedy =
             if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
@@ -190,7 +184,7 @@ fn blocks_run(builder: &PlanBuilder<'_>, harm: Harm, is_idle: bool) -> bool {
         && replicas
             .iter()
             .all(|host| builder.observed.host(host).is_some_and(|observed| !kuboard::runs(observed)));
-    is_stopped || harm == Harm::FailsUp || harm == Harm::Fails && (is_idle || builder.risk() > Risk::None)
+    harm == Harm::FailsUp || harm == Harm::Fails && (is_stopped || is_idle || builder.risk() > Risk::None)
 }
 
 /// Applies the effects of a step.

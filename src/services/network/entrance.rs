@@ -2,12 +2,14 @@
 
 use std::net::SocketAddr;
 
+use url::Url;
+
 use super::evidence::stands_for;
 use super::path::{Passage, Paths};
 use super::table::{floating_hosts, to_host};
 use super::{Connection, Problem};
 use crate::facts::later::Answer;
-use crate::facts::{HostFacts, Observed};
+use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;
 use crate::language::{choose, tr};
@@ -24,13 +26,25 @@ pub(crate) fn socket_to_test(inventory: &Inventory, host: &HostName) -> Option<S
     Some(SocketAddr::new(entrance.address, entrance.port?))
 }
 
-/// Whether no entrance is left.
-pub(crate) fn locks_users_out(inventory: &Inventory, problems: &[Problem]) -> bool {
+/// Whether no entrance is left: at each one, a request has failed and a problem explains why.
+pub(crate) fn locks_users_out(inventory: &Inventory, facts: &Facts, problems: &[Problem]) -> bool {
     let balancers = floating_hosts(inventory);
     let hosts = if balancers.is_empty() { &inventory.kuboard.hosts } else { balancers };
-    let is_closed =
-        |host: &HostName| problems.iter().any(|problem| problem.closes_entrance && problem.host == *host);
+    let is_closed = |host: &HostName| {
+        has_failed(inventory, facts, host)
+            && problems.iter().any(|problem| problem.closes_entrance && problem.host == *host)
+    };
     !hosts.is_empty() && hosts.iter().all(is_closed)
+}
+
+/// Whether this machine has tried the way of users to a host, in vain. If `kuboard.url` has another address, they may come through a proxy.
+pub(super) fn has_failed(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
+    let answer = facts.host(host).and_then(|observed| observed.capabilities.network.answer_to_user);
+    let tested =
+        socket_to_test(inventory, host).and_then(|socket| Url::parse(&format!("http://{socket}")).ok());
+
+    matches!(answer, Some(Answer::Failed | Answer::Other))
+        && tested == Url::parse(&inventory.kuboard.url).ok()
 }
 
 fn answers_locally(observed: &HostFacts, entrance: &Connection<'_>) -> bool {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::commands;
+use super::entrance::has_failed;
 use super::evidence::{is_new, stands_for, works};
 use super::opening::{Filter, Opening, Openings, Traffic};
 use super::path::{Paths, docker_writes_rules};
@@ -76,6 +77,9 @@ fn add_stopped<'f>(
             _ if connection.is_optional => Harm::Optional,
             _ if is_new(inventory, facts, connection) => Harm::FailsUp,
             Some(_) => Harm::Fails,
+            None if connection.is_entrance(inventory) && has_failed(inventory, facts, passage.host) => {
+                Harm::Fails
+            }
             None => Harm::Latent,
         });
     }
@@ -128,6 +132,14 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
                 "{place}拦截了 agent 或其他客户端：{parts}。"
             ),
         )
+    } else if blocked.harm == Harm::Latent {
+        (
+            BLOCKED,
+            tr!(
+                "{place} seems to block connections that are needed: {parts}. No request could test them.",
+                "{place}可能拦截了必需的连接：{parts}。没有请求能验证这一点。"
+            ),
+        )
     } else {
         (
             BLOCKED,
@@ -152,11 +164,15 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
     }
 
     let names = if names.is_empty() { choose("a firewall", "防火墙") } else { &names };
+    let blocks = match blocked.harm {
+        Harm::Latent => choose("seems to block", "可能拦截了"),
+        _ => choose("blocks", "拦截了"),
+    };
     Problem {
         host: host.clone(),
         reason: tr!(
-            "{names} on {host} blocks connections that are needed",
-            "{host} 上的 {names} 拦截了必需的连接"
+            "{names} on {host} {blocks} connections that are needed",
+            "{host} 上的 {names} {blocks}必需的连接"
         ),
         cause: Cause::new(code, message, hint.join("\n")),
         harm: blocked.harm,

@@ -87,7 +87,18 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     requests.probes.extend(mtu::probe(inventory, host));
 }
 
-pub(crate) fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
+/// The problems that count against the health of the cluster.
+pub(crate) fn harmful_problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
+    let mut problems = problems(inventory, facts);
+    problems.retain(|problem| match problem.harm {
+        Harm::Optional => false,
+        Harm::Latent | Harm::Fails => !inventory.accept.contains(&problem.cause.code),
+        Harm::FailsUp => true,
+    });
+    problems
+}
+
+fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
     let mut problems = mtu::problems(inventory, facts);
     let has_suspects = |network: &Network| network.rules.is_some() || !network.strangers.is_empty();
     if facts.connections.is_empty() && !any_host(facts, has_suspects) {

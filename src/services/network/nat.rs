@@ -46,8 +46,9 @@ pub(super) fn problems<'f>(
         } else {
             has_stranger(inventory, observed, connection) && may_translate()
         };
-        let is_translated = rule.as_ref().is_some_and(|rule| rule.is_certain)
-            && (is_new || works(inventory, paths.facts, connection) != Some(true));
+        let works = works(inventory, paths.facts, connection);
+        let is_translated =
+            rule.as_ref().is_some_and(|rule| rule.is_certain) && (is_new || works != Some(true));
         if !is_answered && !is_translated || has_foreign_container(observed, port) {
             continue;
         }
@@ -59,7 +60,8 @@ pub(super) fn problems<'f>(
         found.harm = found.harm.max(match connection.is_optional {
             _ if is_new => Harm::FailsUp,
             true => Harm::Optional,
-            false => Harm::Fails,
+            false if is_answered || works.is_some() => Harm::Fails,
+            false => Harm::Latent,
         });
     }
 
@@ -128,7 +130,12 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
 
     Problem {
         host: host.clone(),
-        reason: tr!("NAT takes port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
+        reason: match taken.harm {
+            Harm::Latent => {
+                tr!("NAT seems to take port {port} on {host}", "{host} 的端口 {port} 可能被 NAT 占用")
+            }
+            _ => tr!("NAT takes port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
+        },
         cause: Cause::new(TAKEN, message, hint),
         harm: taken.harm,
         closes_entrance: taken.closes_entrance,

@@ -37,12 +37,17 @@ fn only(inventory: &Inventory, facts: &Facts) -> Problem {
 }
 
 #[test]
-fn single_host_that_forwards_nothing_is_down() {
+fn single_host_that_forwards_nothing_is_down_once_a_request_has_failed() {
     let table = r#"{"nftables":[{"table":{"family":"inet","name":"filter"}},{"chain":{"name":"forward","type":"filter","hook":"forward","policy":"drop"}}]}"#;
     let file = "nftables-file /etc/nftables.conf\ndeclares flush ruleset\ndeclares table inet filter ";
-    let inventory = single();
-    let facts = with_rules(&inventory, "box", &format!("nft {table}\n{file}"));
+    let mut inventory = single();
+    inventory.kuboard.url = "http://10.99.16.11".to_owned();
+    let mut facts = with_rules(&inventory, "box", &format!("nft {table}\n{file}"));
+    let suspected = crate::planner::plan(&inventory, &facts, &Goal::Converge);
+    assert!(suspected.findings.iter().any(|finding| finding.code == BLOCKED && !finding.blocks()));
+    assert_eq!(status(&inventory, &facts, &suspected).verdict, Verdict::Degraded);
 
+    facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(Answer::Failed);
     expect![[r#"
         on box:
           nft_allow() { nft "insert rule $* accept" && sed -i "\$a insert rule $* accept" /etc/nftables.conf; }
@@ -50,7 +55,8 @@ fn single_host_that_forwards_nothing_is_down() {
           nft_allow inet filter forward ip daddr 172.17.0.0/16 tcp dport 10081
           nft_allow inet filter forward ip saddr 172.17.0.0/16 ct state established,related
           sed -i 's|^\s*flush ruleset|table inet filter; delete table inet filter|' /etc/nftables.conf
-        `flush ruleset` is replaced, because it would delete Docker's rules at each reload"#]].assert_eq(&only(&inventory, &facts).cause.hint);
+        `flush ruleset` is replaced, because it would delete Docker's rules at each reload
+        to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&only(&inventory, &facts).cause.hint);
     let planning = crate::planner::plan(&inventory, &facts, &Goal::Converge);
     assert!(planning.findings.iter().any(|finding| finding.code == BLOCKED && finding.blocks()));
     assert_eq!(status(&inventory, &facts, &planning).verdict, Verdict::Down);
@@ -75,8 +81,34 @@ fn standby_with_a_closed_public_port_is_reported() {
     expect![[r#"
         on lb-2:
           allow() { iptables -I "$@" -j ACCEPT && sed -i "/^\*filter/,/^COMMIT/s|^:$1 .*|&\n-I $* -j ACCEPT|" /etc/sysconfig/iptables; }
-          allow INPUT -d 10.99.16.20 -p tcp --dport 80"#]].assert_eq(&problem.cause.hint);
-    assert!(!locks_users_out(&manual(), &[problem]));
+          allow INPUT -d 10.99.16.20 -p tcp --dport 80
+        to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&problem.cause.hint);
+}
+
+#[test]
+fn users_may_come_through_any_card_or_tunnel() {
+    let hosts = "-A INPUT -s 10.99.16.18/31 -j ACCEPT";
+    for (interface, is_open) in [("eth1", true), ("wg0", true), ("docker0", false)] {
+        let rules = format!("*filter\n:INPUT DROP\n{REPLIES}\n{hosts}\n-A INPUT -i {interface} -j ACCEPT");
+        let mut facts = with_rules(&manual(), "lb-2", &rules);
+        let second = Address { interface: interface.to_owned(), ip: [172, 17, 0, 1].into(), prefix: 16 };
+        facts.host_mut(&host("lb-2")).unwrap().addresses.push(second);
+
+        assert_eq!(problems(&manual(), &facts).is_empty(), is_open, "{interface}");
+    }
+}
+
+#[test]
+fn only_a_table_that_was_cut_off_proves_nothing() {
+    let count = |rules: &str| problems(&manual(), &with_rules(&manual(), "lb-2", rules)).len();
+    assert_eq!(count("*filter\n:INPUT DROP\ncut"), 0);
+    assert_eq!(count("*filter\n:INPUT DROP\n*nat\n:PREROUTING ACCEPT\ncut"), 1);
+}
+
+#[test]
+fn chain_of_a_user_may_be_named_like_those_of_docker() {
+    let rules = "*filter\n:FORWARD ACCEPT\n-A DOCKER-USER -j DOCKER-USER-DENY\n-A DOCKER-USER-DENY -p tcp --dport 10081 -j DROP";
+    assert_eq!(only(&manual(), &with_rules(&manual(), "kuboard-1", rules)).cause.code, "firewall.clients");
 }
 
 #[test]

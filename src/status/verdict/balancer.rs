@@ -1,12 +1,12 @@
 //! The reasons that concern the floating address and its ports.
 
-use super::{Reasons, is_reachable};
+use super::{Evidence, Reasons, is_reachable, not_healthy};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::services::load_balancer::has_unapplied_address;
-use crate::status::{PortStatus, Status, Verdict};
+use crate::status::{PortStatus, Status};
 
 pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
     let (Some(balancer), Some(wanted)) = (&status.load_balancer, &inventory.load_balancer) else {
@@ -20,9 +20,9 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
     }
     for host in wanted.hosts.iter().filter(|_| inventory.uses_haproxy()) {
         let observed = facts.host(host).and_then(|facts| facts.balancer.as_ref());
-        if observed.is_some_and(|observed| observed.healthy.known() != Some(&true)) {
-            reasons
-                .add(Verdict::Degraded, tr!("HAProxy on {host} is not healthy", "{host} 上的 HAProxy 异常"));
+        if let Some(healthy @ (None | Some(false))) = observed.map(|observed| observed.healthy.known()) {
+            let haproxy = tr!("HAProxy on {host}", "{host} 上的 HAProxy ");
+            reasons.add(Evidence::Defect, not_healthy(&haproxy, healthy.is_some(), None));
         }
     }
     if wanted.is_local() {
@@ -36,14 +36,14 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
         // That host has a reason of its own.
         ([], Some(true) | None) if wanted.hosts.iter().any(is_unread) => {}
         ([] | [_], _) if balancer.refuses => reasons.add(
-            Verdict::Down,
+            Evidence::FailedRequest,
             choose(
                 "users get error 503, because `kuboard.audit` is `strict` and the audit log is down",
                 "用户会看到 503 错误，因为 `kuboard.audit` 为 `strict`，而审计日志不可用",
             ),
         ),
         ([], _) | ([_], Some(false)) if has_unapplied_address(inventory, facts) => reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!(
                 "{address} does not serve on port {} yet: the balancers have an earlier configuration",
                 "{address} 还没有在端口 {} 上提供服务：负载均衡仍是之前的配置",
@@ -51,14 +51,14 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
             ),
         ),
         ([], Some(true)) if !unreachable.is_empty() => reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!(
                 "{address} answers, but the balancer host that holds it is unreachable from here",
                 "{address} 有响应，但本机无法连接持有它的负载均衡主机"
             ),
         ),
         ([], Some(false)) if !unreachable.is_empty() => reasons.add(
-            Verdict::Down,
+            Evidence::FailedRequest,
             tr!(
                 "{address} does not answer, and it is unknown whether {} holds it",
                 "{address} 没有响应，也无法确定 {} 是否持有它",
@@ -66,7 +66,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
             ),
         ),
         ([], None) if !unreachable.is_empty() => reasons.add(
-            Verdict::Unknown,
+            Evidence::Missing,
             tr!(
                 "it is unknown whether {address} answers and whether {} holds it",
                 "无法确定 {address} 是否有响应，以及 {} 是否持有它",
@@ -75,27 +75,29 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
         ),
         // It may have moved during the observation.
         ([], Some(true)) => {
-            reasons.add(Verdict::Degraded, tr!("no host holds {address}", "没有主机持有 {address}"));
+            reasons.add(Evidence::Defect, tr!("no host holds {address}", "没有主机持有 {address}"));
         }
-        ([], _) => reasons.add(Verdict::Down, tr!("no host holds {address}", "没有主机持有 {address}")),
+        ([], Some(false)) => {
+            reasons.add(Evidence::FailedRequest, tr!("no host holds {address}", "没有主机持有 {address}"));
+        }
         ([holder], Some(true)) if !is_hidden(&wanted.hosts, holder, facts) => {}
         ([holder], Some(_)) => {
             reasons.add(
-                Verdict::Down,
+                Evidence::FailedRequest,
                 tr!(
                     "{address} does not answer, although {holder} holds it",
                     "{holder} 持有 {address}，但该地址没有响应"
                 ),
             );
         }
-        ([_], None) => reasons.add(
-            Verdict::Unknown,
+        ([] | [_], None) => reasons.add(
+            Evidence::Missing,
             tr!("it is unknown whether {address} answers", "无法确定 {address} 是否有响应"),
         ),
         (several, _) => {
             let names: Vec<_> = several.iter().map(HostName::as_str).collect();
             reasons.add(
-                Verdict::Degraded,
+                Evidence::Defect,
                 tr!(
                     "{address} is held by {} at the same time",
                     "{} 同时持有 {address}",
@@ -120,9 +122,9 @@ fn machines(port: &PortStatus, has_kuboard: bool, reasons: &mut Reasons) {
     let failing: Vec<_> = port.machines.iter().filter(|machine| machine.healthy == Some(false)).collect();
     let number = port.port;
     if failing.len() == port.machines.len() {
-        let verdict = if has_kuboard { Verdict::Degraded } else { Verdict::Down };
+        let evidence = if has_kuboard { Evidence::Defect } else { Evidence::FailedRequest };
         reasons.add(
-            verdict,
+            evidence,
             tr!("no machine answers behind port {number}", "端口 {number} 的后端机器都没有响应"),
         );
         return;
@@ -130,7 +132,7 @@ fn machines(port: &PortStatus, has_kuboard: bool, reasons: &mut Reasons) {
     for machine in failing {
         let why = machine.why.as_deref().unwrap_or(choose("unknown reason", "原因未知"));
         reasons.add(
-            Verdict::Degraded,
+            Evidence::Defect,
             tr!(
                 "{} fails behind port {number}: {why}",
                 "端口 {number} 的后端 {} 异常：{why}",

@@ -1,0 +1,66 @@
+//! What a reason rests on. A request or an observed state decides that a cluster is down; an inference only explains it.
+
+use std::cmp::Reverse;
+
+use crate::language::choose;
+use crate::status::Verdict;
+
+/// The kind of evidence for a reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// The cluster has less redundancy, or has drift.
+    Defect,
+    /// A fact is unknown that would show whether users are served.
+    Missing,
+    /// Users may be kept out, but no request has shown it.
+    Suspicion,
+    /// A request has failed that users need too.
+    FailedRequest,
+    /// An observed state keeps users out, even if a login can start.
+    Lockout,
+}
+
+/// The best sign of life that this machine got apart from the facts, in ascending order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Contact {
+    #[default]
+    None,
+    /// A host has accepted a connection, and its sshd has not answered in time.
+    SlowSshd,
+    /// Kuboard's address serves pages.
+    Pages,
+    /// It also starts a login, which writes to etcd.
+    Login,
+}
+
+#[derive(Default)]
+pub(super) struct Reasons(Vec<(Evidence, String)>);
+
+impl Reasons {
+    pub fn add(&mut self, evidence: Evidence, reason: impl Into<String>) {
+        self.0.push((evidence, reason.into()));
+    }
+
+    /// The verdict, and the reasons with the most serious first. `accepts_logins` is what the best replica shows on its own host.
+    pub fn conclude(mut self, accepts_logins: bool, contact: Contact) -> (Verdict, Vec<String>) {
+        let verdict = |evidence: Evidence| match evidence {
+            Evidence::Defect => Verdict::Degraded,
+            Evidence::Suspicion | Evidence::FailedRequest if contact == Contact::Login => Verdict::Degraded,
+            Evidence::Suspicion if accepts_logins => Verdict::Degraded,
+            Evidence::Suspicion | Evidence::Missing => Verdict::Unknown,
+            Evidence::FailedRequest | Evidence::Lockout => Verdict::Down,
+        };
+        self.0.dedup();
+        self.0.sort_by_key(|(evidence, _)| Reverse(verdict(*evidence)));
+
+        let worst = self.0.first().map_or(Verdict::Healthy, |(evidence, _)| verdict(*evidence));
+        if contact == Contact::Login && worst == Verdict::Degraded {
+            let overruled = choose(
+                "Kuboard starts a login for this machine, although checks on the hosts fail",
+                "主机上的检查失败，但本机可以在 Kuboard 上发起登录",
+            );
+            self.0.insert(0, (Evidence::Defect, overruled.to_owned()));
+        }
+        (worst, self.0.into_iter().map(|(_, reason)| reason).collect())
+    }
+}
