@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::Args;
 
 use crate::cli::Global;
-use crate::cli::command::{Inspection, PlannedSite, SavedFacts, base_exit, inspect, observe};
+use crate::cli::command::{Inspection, PlannedSite, SavedFacts, inspect, observe};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -16,12 +16,14 @@ use crate::cli::output::login_view::login_view;
 use crate::cli::output::status_view::{full_status_view, status_view, unbuilt_view};
 use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
+use crate::codes::{ETCD_HARMFUL_SETTING, HOST_LATE, KUBOARD_NAME};
 use crate::event::Silent;
 use crate::facts::Facts;
 use crate::host::fleet::ConnectLimits;
-use crate::plan::model::Planning;
+use crate::plan::model::{Finding, Planning};
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits};
 use crate::services::etcd::FsyncSource;
+use crate::services::network;
 use crate::status::{ClusterState, Contact, Status, Verdict, metrics, status_with};
 
 /// Hosts that do not answer delay the status by 4 s. If other hosts are slow too, this machine may be the slow one, and they
@@ -49,8 +51,8 @@ Verdicts: healthy; degraded (works, but is less safe or differs from the
 inventory); down; unknown.
 
 Exit codes: 0 if a verdict is printed; with --check 4 if a host is unreachable,
-5 if a finding blocks, 10 if the cluster is not healthy; with --history 4 if no
-host answers.")]
+5 if a finding blocks, 10 if the cluster is not healthy or a firewall blocks it;
+with --history 4 if no host answers.")]
 pub struct StatusArgs {
     #[command(flatten)]
     inventory: InventoryArg,
@@ -91,8 +93,26 @@ pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -
     let planned = inspect(site, &args.saved, Vec::new(), Inspection::Status, global, console).await?;
     let PlannedSite { site, facts, planning, contact } = &planned;
     let verdict = print(site, facts, planning, *contact, console, false)?;
-    let exit = if verdict == Verdict::Healthy { Exit::Ok } else { Exit::Pending };
-    Ok(if args.check { Exit::first_of([base_exit(&planned), exit]) } else { Exit::Ok })
+    Ok(if args.check { check_exit(&planned, verdict) } else { Exit::Ok })
+}
+
+/// Monitoring jobs treat 10 as a warning and 5 as a failure. So a fault of the network, or a setting that only stops the next change, gives 10.
+fn check_exit(PlannedSite { site, facts, planning, .. }: &PlannedSite, verdict: Verdict) -> Exit {
+    let problems = network::harmful_problems(&site.inventory, facts);
+    let only_degrades = |finding: &Finding| {
+        [ETCD_HARMFUL_SETTING, HOST_LATE, KUBOARD_NAME].contains(&finding.code.as_str())
+            || problems.iter().any(|problem| problem.is_reported_by(finding))
+    };
+
+    if facts.has_unreachable_host() {
+        Exit::Unreachable
+    } else if planning.findings.iter().any(|finding| finding.blocks() && !only_degrades(finding)) {
+        Exit::Blocked
+    } else if verdict == Verdict::Healthy {
+        Exit::Ok
+    } else {
+        Exit::Pending
+    }
 }
 
 fn history(planned: &PlannedSite, console: &Console) -> Result<Exit, CliError> {

@@ -13,7 +13,7 @@ use crate::language::{Text, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 
-pub(super) const HARMFUL: &str = "etcd.harmful-setting";
+pub(super) const HARMFUL: &str = crate::codes::ETCD_HARMFUL_SETTING;
 
 enum Bound {
     AtLeast(&'static str),

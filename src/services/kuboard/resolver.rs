@@ -8,6 +8,7 @@ use url::Url;
 use super::names::{CONTAINER, KEY_IN_CONTAINER};
 use super::requests::PROCESSES;
 use super::state::runs;
+use crate::codes::KUBOARD_NAME;
 use crate::event::Cause;
 use crate::facts::late::Late;
 use crate::facts::later::Resolution;
@@ -117,7 +118,7 @@ impl Server {
             "write the server's address in the network into {key}. Or add it to /etc/hosts on these hosts, then run `kuboard-ha up`:\n  ADDRESS {name}",
             "请在 {key} 中填写该服务器在网络中的地址；或在这些主机的 /etc/hosts 中添加下面一行，然后执行 `kuboard-ha up`：\n  ADDRESS {name}"
         );
-        Some((Cause::new("kuboard.name", message, hint), why))
+        Some((Cause::new(KUBOARD_NAME, message, hint), why))
     }
 }
 

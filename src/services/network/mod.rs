@@ -69,6 +69,10 @@ pub(crate) enum Harm {
 }
 
 impl Problem {
+    pub fn is_reported_by(&self, finding: &Finding) -> bool {
+        finding.host.as_ref() == Some(&self.host) && finding.code == self.cause.code
+    }
+
     /// Whether a finding with this code only repeats the problem.
     pub fn explains(&self, host: &HostName, code: &str) -> bool {
         // The commands for a firewall restore Docker's rules too.
