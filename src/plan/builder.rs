@@ -76,6 +76,8 @@ pub struct PlanBuilder<'a> {
     pub is_first_part: bool,
     /// The jobs after which etcd serves clients, if no member stops between them and [`Milestone::StoreReady`].
     pub(crate) store_serving: Option<Vec<JobId>>,
+    /// Whether findings block all that is not urgent, so that healthy members of etcd stay as they are.
+    pub(crate) only_repairs: bool,
 }
 
 impl<'a> PlanBuilder<'a> {
@@ -99,6 +101,7 @@ impl<'a> PlanBuilder<'a> {
             goal,
             is_first_part: false,
             store_serving: None,
+            only_repairs: false,
         }
     }
 

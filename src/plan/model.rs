@@ -33,6 +33,11 @@ impl Planning {
     pub fn is_blocked(&self) -> bool {
         self.findings.iter().any(Finding::blocks)
     }
+
+    /// Whether it is only the urgent part of a plan that findings block.
+    pub(crate) fn only_repairs(&self) -> bool {
+        self.findings.iter().any(|finding| finding.code == crate::codes::ONLY_REPAIR)
+    }
 }
 
 /// Jobs in stages. Stages are only headings: jobs of different stages may run at the same time.

@@ -10,6 +10,7 @@ pub mod preflight;
 mod prepare;
 pub mod shown;
 pub mod undone;
+pub(crate) mod urgent;
 
 use crate::codes::QUESTDB_BEGINS_EMPTY;
 use crate::facts::Facts;
@@ -30,6 +31,11 @@ pub(crate) use prepare::is_conflict;
 
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
+    urgent::part_of(plan_whole(inventory, facts, goal), inventory, facts, goal)
+}
+
+/// Like [`plan`], but a blocked plan keeps all its jobs, also if some of them are urgent.
+pub(crate) fn plan_whole(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     late::plan(inventory, facts, goal, |known| plan_known(inventory, known, goal))
 }
 
@@ -65,7 +71,7 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         }
         _ => converge(&mut builder),
     }
-    check_rest(&mut builder);
+    check_rest(&mut builder, deploy);
     if let Goal::Prepare { .. } = goal {
         builder.keep_installations();
         builder.end_part(Rest::CheckedLater);
@@ -130,7 +136,7 @@ pub(crate) fn deployment(inventory: &Inventory, facts: &Facts) -> Plan {
 }
 
 /// Plans the rest from the predicted facts, so that an operation is refused before its first change and not halfway.
-fn check_rest(builder: &mut PlanBuilder<'_>) {
+fn check_rest(builder: &mut PlanBuilder<'_>, plan_rest: fn(&mut PlanBuilder<'_>)) {
     // A host that is left out can keep replicas from restarting with new secrets.
     let may_stall = matches!(builder.goal, Goal::RotateSecrets(_)) && !builder.observed.without.is_empty();
     let is_checked = may_stall || builder.rest() == Some(Rest::CheckedNow);
@@ -139,7 +145,8 @@ fn check_rest(builder: &mut PlanBuilder<'_>) {
     }
     let predicted = builder.facts.clone();
     let mut rest = new_builder(builder.inventory, &predicted, &Goal::Converge);
-    deploy(&mut rest);
+    rest.only_repairs = builder.only_repairs;
+    plan_rest(&mut rest);
     let (_, _, findings) = rest.into_parts();
     // The warnings of an adoption describe the services that run now. Those after a restore depend on data that is unknown yet.
     let shows_warnings = adoption::is_pending(builder);

@@ -7,6 +7,7 @@ use super::outcome::{Outcome, RunError, RunResult, losses};
 use crate::facts::Facts;
 use crate::host::cancel::Cancel;
 use crate::plan::model::{Plan, Planning, Risk};
+use crate::planner::urgent;
 
 /// How many plans a run applies before it gives up.
 const ROUNDS: u32 = 5;
@@ -49,6 +50,7 @@ pub async fn converge(
     let (mut confirmed, mut confirmed_losses) = (Risk::None, BTreeSet::new());
     // Whether the last plan was complete, so that nothing should be left to do.
     let (mut is_complete, mut rounds_without_changes) = (false, 0);
+    let mut urgent_jobs = Vec::new();
     loop {
         outcome.rounds += 1;
         outcome.facts = tokio::select! {
@@ -61,6 +63,7 @@ pub async fn converge(
         let end = if cancel.is_cancelled() {
             Some(RunResult::Interrupted)
         } else if outcome.planning.is_blocked() {
+            outcome.planning.findings.extend(urgent::report(&urgent_jobs));
             Some(RunResult::Blocked)
         } else if plan.is_empty() {
             Some(if outcome.changed == 0 { RunResult::Unchanged } else { RunResult::Converged })
@@ -86,6 +89,9 @@ pub async fn converge(
         // A lost connection or another run can cause one round without changes. Two mean that there is no progress.
         rounds_without_changes = if applied.changed == 0 { rounds_without_changes + 1 } else { 0 };
         is_complete = applied.is_complete();
+        if is_complete && outcome.planning.only_repairs() {
+            urgent_jobs.extend(plan.jobs.iter().cloned());
+        }
         let is_last_part = !outcome.planning.is_first_part;
         outcome.replan_reasons = applied.replan_reasons();
         outcome.failed = applied.failed;

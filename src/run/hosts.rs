@@ -15,7 +15,7 @@ use tokio::io::AsyncWrite;
 use tokio::sync::Semaphore;
 
 use super::Target;
-use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, apply_and_log_in, lease};
+use super::apply::{ApplyContext, ApplyOutcome, LeaseError, apply, apply_and_log_in, lease_writable};
 use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::disk_speed::DiskSpeed;
@@ -264,7 +264,7 @@ impl Cluster for Hosts<'_> {
         let mut planning = match &self.reviewed {
             Some(reviewed) => reviewed.plan(&self.target, facts, self.record.is_some()),
             // `status` has limits, and shows all drift.
-            None if self.options.observe.is_some() => self.target.plan(facts),
+            None if self.options.observe.is_some() => self.target.plan_whole(facts),
             None => self.target.plan_next(facts),
         };
         if self.record.is_some() {
@@ -301,7 +301,8 @@ impl Hosts<'_> {
     async fn lock_and_apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let options = self.options.clone();
         let events = options.events.as_ref();
-        match lease(&mut self.sessions, events, &options.cancel).await {
+        let is_idle = |host: &HostName| plan.jobs.iter().all(|job| job.host != *host);
+        match lease_writable(&mut self.sessions, is_idle, events, &options.cancel).await {
             Ok(false) => {}
             // The plan was made from outdated facts.
             Ok(true) => return Ok(ApplyOutcome { other_run: true, ..ApplyOutcome::default() }),

@@ -35,6 +35,7 @@ use crate::plan::model::{Finding, Planning};
 use crate::planner::late::continue_frozen;
 use crate::planner::shown::record_findings;
 use crate::planner::undone::undone_changes;
+use crate::planner::urgent;
 use crate::resource::HostName;
 use crate::secret::{Fingerprint, Secret, SecretId};
 use crate::services::clusters::expired_certificates;
@@ -99,7 +100,16 @@ impl Target<'_> {
     /// Plans from these facts, and adds the advice about the inventory, the check of the certificate and the record of the
     /// findings.
     pub fn plan(&self, facts: &Facts) -> Planning {
-        let mut planning = crate::planner::plan(self.inventory, facts, self.goal);
+        let mut planning = urgent::part_of(self.plan_whole(facts), self.inventory, facts, self.goal);
+        if planning.only_repairs() {
+            bundle::report_missing(self.inventory, facts, self.goal, &mut planning);
+        }
+        planning
+    }
+
+    /// Like [`Self::plan`], with all drift and all blocks, also if an urgent repair could go ahead.
+    pub(crate) fn plan_whole(&self, facts: &Facts) -> Planning {
+        let mut planning = crate::planner::plan_whole(self.inventory, facts, self.goal);
         if !self.goal.applies_inventory() {
             return planning;
         }

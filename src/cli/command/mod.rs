@@ -171,7 +171,10 @@ async fn inspect(
     if let Some(path) = &saved.facts {
         let mut facts: Facts = load_facts(path)?;
         facts.leave_out(&without);
-        let planning = site.target().plan(&facts);
+        let planning = match inspection {
+            Inspection::Status => site.target().plan_whole(&facts),
+            _ => site.target().plan(&facts),
+        };
         return Ok(PlannedSite { site, facts, planning, contact: Contact::None });
     }
     let site = site.with_secrets()?;

@@ -14,6 +14,7 @@ use crate::cli::output::text::{
     Canvas, Tone, clean, clean_line, columns, hosts_match, names, new_evidence, wrap,
 };
 use crate::cli::site::Site;
+use crate::codes::ONLY_REPAIR;
 use crate::facts::Facts;
 use crate::inventory::model::EnvValue;
 use crate::plan::goal::Goal;
@@ -79,7 +80,9 @@ pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Can
                     "{cluster}：{changes}；其余变更{blocked}"
                 ),
             };
-            let (text, ending) = (findings_view(&findings, canvas), canvas.wrapped(&ending));
+            let repaired = outcome.planning.findings.iter().filter(|finding| finding.code == ONLY_REPAIR);
+            let repaired: String = repaired.map(|finding| canvas.wrapped(&finding.message)).collect();
+            let (text, ending) = (findings_view(&findings, canvas), repaired + &canvas.wrapped(&ending));
             if has_login(&findings) { ending + &text } else { text + &ending }
         }
         RunResult::Declined => {

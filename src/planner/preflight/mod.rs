@@ -46,7 +46,7 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
         system::find(inventory, host, &services, observed, &mut findings);
         versions::find(inventory, host, &services, observed, &mut findings);
         space::find(inventory, host, &services, observed, busy.contains(host), &mut findings);
-        paths::find(inventory, host, &services, observed, &mut findings);
+        paths::find(host, &paths::used(inventory, host, observed), &services, observed, &mut findings);
         ports::find(host, &services, observed, &mut findings);
         monitoring::find(inventory, host, observed, &mut findings);
         foreign::find(inventory, host, &services, observed, &mut findings);
@@ -56,6 +56,26 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
     clock::find(inventory, facts, &mut findings);
     notes::find(inventory, facts, &mut findings);
     findings.sort();
+    findings
+}
+
+/// The findings about the hosts of etcd that concern etcd itself.
+pub(super) fn for_etcd(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for host in &inventory.etcd.hosts {
+        let Some(observed) = facts.host(host) else { continue };
+        let mut profile = Service::Etcd.profile(inventory, host);
+        profile.ports.retain(|port| Some(port.number) != inventory.metrics_port(host));
+        let folders = profile.folders.iter().map(|folder| folder.path.clone()).collect();
+        let services = [Placed { service: Service::Etcd, profile }];
+
+        system::find(inventory, host, &services, observed, &mut findings);
+        findings.extend(versions::systemd(host, &services, observed));
+        space::find(inventory, host, &services, observed, busy.contains(host), &mut findings);
+        paths::find(host, &folders, &services, observed, &mut findings);
+        ports::find(host, &services, observed, &mut findings);
+        foreign::find(inventory, host, &services, observed, &mut findings);
+    }
     findings
 }
 

@@ -1,5 +1,7 @@
 //! Paths that a service cannot use: links that lead nowhere or into a temporary directory, and closed parents.
 
+use std::collections::BTreeSet;
+
 use crate::diagnosis::path::closed;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::probe::paths::DeadEnd;
@@ -16,17 +18,22 @@ const UNUSABLE: &str = "path.unusable";
 /// Our units have their own, empty ones (`PrivateTmp`).
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
 
-pub(super) fn find(
-    inventory: &Inventory,
-    host: &HostName,
-    services: &[Placed],
-    observed: &HostFacts,
-    findings: &mut Vec<Finding>,
-) {
+/// The paths of all services on a host.
+pub(super) fn used(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> BTreeSet<String> {
     let mut paths = recovery::paths(inventory, host);
     if inventory.kuboard.hosts.contains(host) {
         paths.insert(observed.docker_root().to_owned());
     }
+    paths
+}
+
+pub(super) fn find(
+    host: &HostName,
+    paths: &BTreeSet<String>,
+    services: &[Placed],
+    observed: &HostFacts,
+    findings: &mut Vec<Finding>,
+) {
     findings.extend(paths.iter().filter_map(|path| unusable(host, observed, path)));
     for placed in services {
         // A service that runs must still be repaired and backed up. Its next start fails.

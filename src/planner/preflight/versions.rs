@@ -25,7 +25,7 @@ pub(super) fn find(
     findings.extend(systemd(host, services, observed).or_else(|| haproxy(inventory, host, observed)));
 }
 
-fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts) -> Option<Finding> {
+pub(super) fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts) -> Option<Finding> {
     let version = observed.system.systemd.filter(|version| *version < SYSTEMD)?;
     let is_set_up = services.iter().all(|placed| observed.has_written(placed.profile.configuration));
     let severity =

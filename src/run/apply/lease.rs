@@ -7,9 +7,9 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::event::{Event, EventSink};
-use crate::host::HostError;
 use crate::host::cancel::Cancel;
 use crate::host::session::{Holder, Lease, Session};
+use crate::host::{HostError, HostErrorKind};
 use crate::language::tr;
 use crate::resource::HostName;
 
@@ -59,8 +59,21 @@ pub async fn lease(
     sink: &dyn EventSink,
     cancel: &Cancel,
 ) -> Result<bool, Vec<LeaseError>> {
+    lease_writable(sessions, |_| false, sink, cancel).await
+}
+
+/// Like [`lease`], but closes the session of an idle host that cannot write its lock. No other run can change that host either.
+pub(in crate::run) async fn lease_writable(
+    sessions: &mut BTreeMap<HostName, Session>,
+    is_idle: impl Fn(&HostName) -> bool,
+    sink: &dyn EventSink,
+    cancel: &Cancel,
+) -> Result<bool, Vec<LeaseError>> {
     let (mut stale, mut errors) = (false, Vec::new());
     let mut asked = join_all(sessions.values_mut().map(LeaseRequest::send)).await;
+    let broken = asked.extract_if(.., |request| request.is_broken() && is_idle(request.session.host()));
+    let left_out: Vec<HostName> = broken.map(|request| request.session.host().clone()).collect();
+
     if asked.first().is_some_and(|first| !first.is_granted()) {
         let first = asked.remove(0);
         join_all(asked.iter_mut().map(LeaseRequest::withdraw)).await;
@@ -72,6 +85,7 @@ pub async fn lease(
             Err(error) => errors.push(error),
         }
     }
+    sessions.retain(|host, _| !left_out.contains(host));
     if errors.is_empty() { Ok(stale) } else { Err(errors) }
 }
 
@@ -87,6 +101,10 @@ struct LeaseRequest<'s> {
 impl<'s> LeaseRequest<'s> {
     async fn send(session: &'s mut Session) -> Self {
         Self { was_leased: session.is_leased(), answer: Some(session.lease().await), session }
+    }
+
+    fn is_broken(&self) -> bool {
+        matches!(&self.answer, Some(Err(error)) if error.kind == HostErrorKind::Broken)
     }
 
     fn is_granted(&self) -> bool {

@@ -18,6 +18,7 @@ use std::path::PathBuf;
 
 use futures::future::BoxFuture;
 
+pub(super) use self::lease::lease_writable;
 pub use self::lease::{LeaseError, lease};
 pub(crate) use self::login::apply_and_log_in;
 pub use self::run::{ApplyContext, apply};

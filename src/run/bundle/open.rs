@@ -122,7 +122,7 @@ pub(in crate::run) fn report_missing(
 ) {
     let Some(bundle) = &inventory.bundle else { return };
     // The first part of an operation must not start if a later one cannot end.
-    let later = (*goal != Goal::MoveOut).then(|| deployment(inventory, facts));
+    let later = (*goal != Goal::MoveOut && !planning.only_repairs()).then(|| deployment(inventory, facts));
     let mut hosts: BTreeSet<_> = staged(&planning.plan)
         .chain(later.iter().flat_map(staged))
         .filter(|(_, artifact)| {
@@ -131,7 +131,8 @@ pub(in crate::run) fn report_missing(
         .map(|(host, _)| host.clone())
         .collect();
     // The digests of the image are those of the bundle, so the inventory cannot add one.
-    let without_image = planning.findings.extract_if(.., |finding| finding.code == KUBOARD_NO_DIGEST);
+    let without_image =
+        planning.findings.extract_if(.., |finding| finding.code == KUBOARD_NO_DIGEST && finding.blocks());
     hosts.extend(without_image.filter_map(|finding| finding.host));
     for host in hosts {
         let Some(arch) = facts.host(&host).and_then(|observed| observed.system.arch) else { continue };

@@ -48,8 +48,8 @@ pub use off_site::newest_copy;
 pub use probe::{described, is_name, probe};
 pub use requested::take;
 pub(crate) use requested::{SKIPPED, is_possible};
+pub(crate) use restore::{STAGE as RESTORE_STAGE, lacks_undo, resolve, returned_members, undo};
 pub use restore::{has_begun, restore};
-pub(crate) use restore::{lacks_undo, resolve, returned_members, undo};
 
 pub(crate) const STAGE: &str = "backup";
 const SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";

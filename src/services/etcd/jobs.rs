@@ -57,7 +57,9 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
         return;
     }
     let admitted = planner.prepare();
-    planner.install_other_releases();
+    if !planner.builder.only_repairs {
+        planner.install_other_releases();
+    }
     let started = planner.start();
     let formed = planner.form(&started);
     let formed = switch::correct_urls(planner.builder, &planner.members, &formed);
@@ -76,7 +78,9 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
         };
     }
     let repaired = planner.repair(&serving);
-    planner.roll(&repaired);
+    if !planner.builder.only_repairs {
+        planner.roll(&repaired);
+    }
 }
 
 /// Whether the plan has jobs for a member in this state.

@@ -78,6 +78,7 @@ pub use install::directory;
 pub(crate) use install::provide_programs;
 pub(crate) use leadership::{hand_over_leadership, has_rejoined, other_healthy_members, others_are_healthy};
 pub use profile::profile;
+pub(crate) use repair::needs_repair;
 pub(crate) use requests::read_data_ids;
 pub use requests::requests;
 pub(crate) use restore::{record_restored_cluster, set_aside};

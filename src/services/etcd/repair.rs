@@ -8,10 +8,14 @@ use super::assessment::{Assessment, ClusterState, MemberState};
 use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
 use super::{peer_url, tls};
+use crate::facts::Facts;
+use crate::facts::operations::Journal;
 use crate::facts::service::Member;
+use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
+use crate::secret::SecretId;
 
 /// One change of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +46,12 @@ impl EtcdPlanner<'_, '_> {
             }
             done.push(next.clone());
             match next {
+                // The replicas still use it.
+                Some(Repair::Remove(member))
+                    if self.builder.only_repairs && !quorum.is_in_the_way(&member) =>
+                {
+                    break;
+                }
                 Some(Repair::Remove(member)) => last = vec![self.remove(&member, &quorum, &last)],
                 Some(Repair::Retire(host, state)) => last = vec![self.retire(&host, &state, &quorum, &last)],
                 Some(Repair::Join(host)) => {
@@ -135,9 +145,7 @@ impl VotingMembers {
     fn next(&self, assessment: &Assessment) -> Option<Repair> {
         let first = |wanted: fn(&MemberState) -> bool| assessment.hosts(wanted).into_iter().next();
         let mut extras = assessment.extras.iter().filter(|member| self.survives_without(member));
-        // etcd rejects new members while a voter is down or another member is still a learner.
-        let obstructs = |member: &&Member| member.learner || !self.is_alive(member);
-        if let Some(member) = extras.clone().find(obstructs) {
+        if let Some(member) = extras.clone().find(|member| self.is_in_the_way(member)) {
             return Some(Repair::Remove(member.clone()));
         }
         if let Some(host) = first(|state| *state == MemberState::JoinInterrupted) {
@@ -162,9 +170,14 @@ impl VotingMembers {
             assessment.hosts(needs_replacement).iter().filter_map(|host| self.entry(host)).collect();
         self.listed
             .iter()
-            .filter(|member| member.learner || !self.is_alive(member))
+            .filter(|member| self.is_in_the_way(member))
             .filter(|member| !replaced.contains(member))
             .collect()
+    }
+
+    /// etcd rejects new members while a voter is down or another member is still a learner.
+    fn is_in_the_way(&self, member: &Member) -> bool {
+        member.learner || !self.is_alive(member)
     }
 
     fn is_alive(&self, member: &Member) -> bool {
@@ -258,6 +271,29 @@ impl VotingMembers {
         }
         all
     }
+}
+
+/// Whether a cluster that has served lacks a member that it had. One that only grows needs no repair.
+pub(crate) fn needs_repair(inventory: &Inventory, facts: &Facts) -> bool {
+    let assessment = assess(inventory, facts);
+    let views = MemberView::all(inventory, facts);
+    let answers = views.iter().filter_map(|view| view.etcd).flat_map(|etcd| &etcd.answering);
+    let silent: Vec<&String> = answers.filter(|(_, answers)| !**answers).map(|(url, _)| url).collect();
+    let has_lost_member =
+        assessment.extras.iter().any(|member| member.peer_urls.iter().any(|url| silent.contains(&url)));
+    let is_just_restored = assessment.voters == 1 && Journal::of(inventory, facts).done().next().is_some();
+
+    let token = SecretId::new(SecretId::ETCD_TOKEN);
+    let is_broken = |(host, state): (&HostName, &MemberState)| match state {
+        MemberState::Healthy | MemberState::Unreachable { .. } => false,
+        // A replacement gives the host the token before it removes the former member.
+        MemberState::New => {
+            is_just_restored || facts.host(host).is_some_and(|observed| observed.secrets.contains_key(&token))
+        }
+        _ => true,
+    };
+    views.iter().any(|view| view.recorded_cluster().is_some())
+        && (has_lost_member || assessment.members.iter().any(is_broken))
 }
 
 /// Whether a member must be replaced because its data is gone or cannot be trusted.

@@ -37,11 +37,12 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
                 observed.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref()?.agent_key.clone());
             observed.secrets.extend(found.map(|print| (SecretId::new(SecretId::AGENT_KEY), print)));
         }
-        Action::Call(call) if call.name == STOP => {
+        Action::Call(call) if [STOP, super::pause::RESUME].contains(&call.name) => {
             if let Observed::Known(Some(docker)) = &mut observed.docker
                 && let Some(container) = docker.containers.get_mut(CONTAINER)
             {
-                (container.running, container.exit_code) = (false, Some(0));
+                container.running = call.name != STOP;
+                container.exit_code = (!container.running).then_some(0);
             }
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));

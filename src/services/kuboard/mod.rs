@@ -17,6 +17,7 @@ mod missing_agents;
 mod names;
 mod network;
 mod overlap;
+pub(crate) mod pause;
 mod plan;
 mod profile;
 mod read;

@@ -15,8 +15,8 @@ use crate::services::common::jobs::RUN_JOB;
 use crate::services::common::names::is_importing;
 use crate::services::common::units;
 use crate::services::kuboard::names::{
-    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, REPLACED, SERVED,
-    container,
+    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, PAUSED, REPLACED,
+    SERVED, container,
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
@@ -182,6 +182,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
         );
     }
     job.record(SERVED, "yes");
+    job.forget(PAUSED, Reason::Needed(tr!("the replica works again", "副本已恢复工作")));
     resolver::record(job);
     job.forget(
         &Service::Kuboard.adopted(),
@@ -295,7 +296,7 @@ pub fn renew(inventory: &Inventory, host: &HostName, observed: Option<&HostFacts
 }
 
 /// Why the container must be replaced, if it must. Containers that kuboard-ha did not create are reported by `check`.
-fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Reason> {
+pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Reason> {
     let wanted = spec(inventory, host, Some(observed));
     let Some(found) = observed.docker.known()?.as_ref()?.containers.get(CONTAINER) else {
         return Some(Reason::Missing);
@@ -348,6 +349,7 @@ pub fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> 
         let reason =
             Reason::Needed(tr!("it must not write while its data is replaced", "替换数据期间它不能写入"));
         let resource = ResourceId::new("container", CONTAINER);
+        job.record(PAUSED, "yes");
         job.call(resource, Procedure::new(STOP, text, args), reason, Risk::Restart, limits::START);
     }
     job.done()

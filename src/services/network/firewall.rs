@@ -8,7 +8,7 @@ use super::evidence::{is_new, stands_for, works};
 use super::opening::{Filter, Opening, Openings, Traffic};
 use super::path::{Paths, docker_writes_rules};
 use super::table::Connection;
-use super::{BLOCKED, Harm, Problem};
+use super::{BLOCKED, Harm, Problem, Stake};
 use crate::event::Cause;
 use crate::facts::HostFacts;
 use crate::facts::rules::Hook;
@@ -23,6 +23,7 @@ struct Blocked {
     openings: Openings,
     harm: Harm,
     closes_entrance: bool,
+    stake: Stake,
     /// Whether a connection has failed that no rule explains.
     is_unexplained: bool,
 }
@@ -72,6 +73,7 @@ fn add_stopped<'f>(
         let host = blocked.entry(passage.host).or_default();
         let opening = Opening::of(&passage.packet, connection.is_public);
         host.openings.add(Some(Filter::of(stop, &passage.packet, passage.observed)), opening);
+        host.stake = host.stake.max(connection.stake(inventory));
         host.closes_entrance |= connection.is_entrance(inventory);
         host.harm = host.harm.max(match works {
             _ if connection.is_optional => Harm::Optional,
@@ -98,6 +100,7 @@ fn add_unexplained<'f>(
     let host = blocked.entry(arrival.host).or_default();
     host.openings.add(Filter::assumed(arrival.observed).filter(|_| is_suspect), opening);
     host.is_unexplained = true;
+    host.stake = host.stake.max(connection.stake(paths.inventory));
     host.harm = host.harm.max(if is_new(paths.inventory, paths.facts, connection) {
         Harm::FailsUp
     } else {
@@ -177,6 +180,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         cause: Cause::new(code, message, hint.join("\n")),
         harm: blocked.harm,
         closes_entrance: blocked.closes_entrance,
+        stake: blocked.stake,
     }
 }
 
@@ -209,6 +213,7 @@ pub(super) fn missing_docker_rules<'f>(
         cause: kuboard::missing_rules(),
         harm: if kuboard::runs(observed) { Harm::Fails } else { Harm::FailsUp },
         closes_entrance,
+        stake: Stake::Replicas,
     })
 }
 

@@ -27,6 +27,7 @@ use crate::facts::{Facts, rules};
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;
 use crate::inventory::ports::ports;
+use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::kuboard;
@@ -53,6 +54,18 @@ pub(crate) struct Problem {
     pub harm: Harm,
     /// Whether users cannot open Kuboard through this host.
     pub closes_entrance: bool,
+    pub stake: Stake,
+}
+
+/// What an urgent repair would need of the connections of a problem, in ascending order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stake {
+    #[default]
+    Nothing,
+    /// A replica that stops may not start again, or not reach etcd.
+    Replicas,
+    /// The members of etcd need them.
+    Members,
 }
 
 /// What a problem does, from least to worst.
@@ -103,6 +116,22 @@ pub(crate) fn harmful_problems(inventory: &Inventory, facts: &Facts) -> Vec<Prob
 }
 
 fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
+    let mut problems = causes(inventory, facts);
+    for Problem { cause, harm, .. } in &mut problems {
+        let setting = match harm {
+            Harm::Latent | Harm::Fails => format!("accept: [{}]", cause.code),
+            Harm::FailsUp if cause.code == BLOCKED => "firewall: off".to_owned(),
+            Harm::FailsUp | Harm::Optional => continue,
+        };
+        cause.hint += &tr!(
+            "\nto go on in spite of it, write `{setting}` in the inventory",
+            "\n如果要忽略它并继续，请在清单中写上 `{setting}`"
+        );
+    }
+    problems
+}
+
+fn causes(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
     let mut problems = mtu::problems(inventory, facts);
     let has_suspects = |network: &Network| network.rules.is_some() || !network.strangers.is_empty();
     if facts.connections.is_empty() && !any_host(facts, has_suspects) {
@@ -125,6 +154,7 @@ fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
             Some(problem) => {
                 problem.harm = problem.harm.max(missing.harm);
                 problem.closes_entrance |= missing.closes_entrance;
+                problem.stake = problem.stake.max(missing.stake);
             }
             None => problems.push(missing),
         }

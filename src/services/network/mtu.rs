@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::evidence::lacks_service;
 use super::path::interface_of;
-use super::{Harm, Problem};
+use super::{Harm, Problem, Stake};
 use crate::event::Cause;
 use crate::facts::connections::LARGE_PACKETS;
 use crate::facts::requests::Probe;
@@ -77,6 +77,7 @@ pub(super) fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
 
 fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&HostName]) -> Problem {
     let is_new = peers.iter().chain([&host]).any(|end| lacks_service(inventory, facts, end));
+    let members = &inventory.etcd.hosts;
     let names = peers.iter().map(|peer| peer.as_str()).collect::<Vec<_>>().join(", ");
     let peer = inventory.address(peers.first().unwrap_or(&host));
     let card = facts
@@ -109,5 +110,10 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
         cause: Cause::new("network.mtu", message, hint),
         harm: if is_new { Harm::FailsUp } else { Harm::Fails },
         closes_entrance: false,
+        stake: if members.contains(host) && peers.iter().any(|peer| members.contains(peer)) {
+            Stake::Members
+        } else {
+            Stake::Nothing
+        },
     }
 }

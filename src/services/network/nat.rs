@@ -7,7 +7,7 @@ use super::entrance::has_stranger;
 use super::evidence::{is_installed, works};
 use super::path::Paths;
 use super::table::Connection;
-use super::{Harm, Problem, TAKEN};
+use super::{Harm, Problem, Stake, TAKEN};
 use crate::event::Cause;
 use crate::facts::HostFacts;
 use crate::facts::rules::Stop;
@@ -24,6 +24,7 @@ struct Taken<'f> {
     rule: Option<Stop<'f>>,
     harm: Harm,
     closes_entrance: bool,
+    stake: Stake,
 }
 
 /// The problems, and the connections that they leave for other causes.
@@ -56,6 +57,7 @@ pub(super) fn problems<'f>(
         let found = taken.entry((host, port)).or_default();
         found.addresses.insert(connection.address);
         found.rule = found.rule.take().or(rule);
+        found.stake = found.stake.max(connection.stake(inventory));
         found.closes_entrance |= connection.is_entrance(inventory);
         found.harm = found.harm.max(match connection.is_optional {
             _ if is_new => Harm::FailsUp,
@@ -139,6 +141,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         cause: Cause::new(TAKEN, message, hint),
         harm: taken.harm,
         closes_entrance: taken.closes_entrance,
+        stake: taken.stake,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use super::Stake;
 use crate::facts::Facts;
 use crate::inventory::ports::{Callers, Port, ports};
 use crate::inventory::{Inventory, Service};
@@ -50,6 +51,17 @@ impl Connection<'_> {
     /// The same connection, if a process of the host had the port.
     pub fn past_docker(&self) -> Self {
         Self { is_published: false, ..*self }
+    }
+
+    pub(super) fn stake(&self, inventory: &Inventory) -> Stake {
+        match self.to {
+            _ if self.is_optional => Stake::Nothing,
+            Some((Service::Etcd, _)) if matches!(self.from, Origin::Host(from) if inventory.etcd.hosts.contains(from)) => {
+                Stake::Members
+            }
+            Some((Service::Etcd | Service::EtcdProxy, _)) => Stake::Replicas,
+            _ => Stake::Nothing,
+        }
     }
 
     /// Whether browsers open Kuboard through it.

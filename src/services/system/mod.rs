@@ -76,6 +76,9 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
     let is_source = *builder.goal == Goal::MoveOut;
     builder.stage(STAGE, choose("Operating system", "操作系统"));
     for host in inventory.hosts.keys().filter(|host| is_source || !Service::on(inventory, host).is_empty()) {
+        if builder.only_repairs && !inventory.etcd.hosts.contains(host) {
+            continue;
+        }
         let mut job = builder.installation("system.prepare", STAGE, host);
         if job.host().is_some_and(|observed| observed.system.package_manager.is_some()) {
             job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));

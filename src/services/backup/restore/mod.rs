@@ -22,7 +22,7 @@ use crate::services::etcd;
 
 use decision::{RestoreDecision, decide};
 
-const STAGE: &str = "restore";
+pub(crate) const STAGE: &str = "restore";
 
 /// Adds the jobs of a restore that was requested or interrupted. Everything else is planned afterwards, because it depends on the restored
 /// data.
