@@ -11,6 +11,7 @@ use super::Observed;
 use super::late::Late;
 use super::ownership::Ownership;
 use super::probe::docker::ReplicaSetup;
+use super::probe::routes::Route;
 use super::probe::sizes::DirectorySize;
 use super::rules::Ruleset;
 use crate::limits::Pace;
@@ -78,6 +79,9 @@ pub(crate) struct Balancer {
 pub(crate) struct Network {
     /// The address from which the host sees this login come.
     pub ssh_client: Option<IpAddr>,
+    /// By the address of each host with an access list.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub routes: BTreeMap<IpAddr, Route>,
     /// Whether the kernel's packet filter has the present access lists.
     pub filters_ports: bool,
     /// Whether the kernel has the present rules for outgoing connections.

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::facts::model::{Active, Facts, HostFacts, UnitState};
+use crate::facts::probe::routes;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::ports::{Callers, ports_of};
@@ -133,6 +134,13 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     for service in Service::RESTRICTED.into_iter().filter(|service| service.hosts(inventory).contains(host)) {
         requests.files.insert(service.access_file(), FileRequest::default());
         requests.ports.insert(service.client_port(inventory));
+    }
+    let used =
+        Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(&host));
+    let servers = used.flat_map(|service| service.hosts(inventory)).filter(|server| *server != host);
+    let servers: BTreeSet<IpAddr> = servers.map(|server| inventory.address(server)).collect();
+    if !servers.is_empty() {
+        requests.probes.push(routes::probe(&servers));
     }
     if filter::hosts(inventory).contains(host) {
         filter::requests(requests);

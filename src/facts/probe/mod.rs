@@ -8,6 +8,7 @@ pub mod http;
 pub mod network;
 pub mod parts;
 pub(crate) mod paths;
+pub(crate) mod routes;
 pub(crate) mod sizes;
 pub mod storage;
 pub mod system;

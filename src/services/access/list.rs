@@ -8,11 +8,12 @@ use minijinja::value::Serde;
 use serde::Serialize;
 
 use super::networks::{admitted, has_bridge};
-use crate::facts::model::{Facts, HostFacts};
+use crate::facts::model::{Address, Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
 use crate::services::Service;
+use crate::services::common::earlier_plans;
 use crate::services::common::names::PROXY_BRIDGE;
 use crate::template;
 
@@ -47,7 +48,7 @@ impl AccessList {
         let mut list = Self::default();
         for client in &clients {
             let known = match facts.host(client) {
-                Some(observed) => permanent_addresses(observed, floating),
+                Some(observed) => source_addresses(observed, listens_on, floating),
                 None => present.0.get(client.as_str()).cloned().unwrap_or_default(),
             };
             list.add(client.as_str(), known);
@@ -141,10 +142,31 @@ impl AccessList {
     }
 }
 
-/// The addresses that the host connects from, without the floating address.
-fn permanent_addresses(observed: &HostFacts, floating: Option<IpAddr>) -> BTreeSet<Network> {
-    let own = observed.addresses.iter().filter(|own| !is_virtual(&own.interface) && Some(own.ip) != floating);
-    own.map(|own| own.ip.into()).collect()
+/// The addresses from which a host and its containers connect to `server`, without our floating address.
+fn source_addresses(observed: &HostFacts, server: IpAddr, floating: Option<IpAddr>) -> BTreeSet<Network> {
+    let real =
+        observed.addresses.iter().filter(|own| !is_virtual(&own.interface) && Some(own.ip) != floating);
+    let real: Vec<&Address> = real.collect();
+    let route = observed.capabilities.network.routes.get(&server);
+    let is_neighbour = real.iter().any(|own| own.holds(server));
+
+    let is_source = |own: &Address| {
+        let faces_server = match route {
+            _ if is_neighbour => own.holds(server),
+            Some(route) => own.interface == route.interface,
+            None => true,
+        };
+        faces_server && is_primary(own, &real) || route.is_some_and(|route| route.source == own.ip)
+    };
+    let admits_all = earlier_plans::is_before_1_2(observed);
+    real.iter().filter(|own| admits_all || is_source(own)).map(|own| own.ip.into()).collect()
+}
+
+/// Whether the kernel may choose an address by itself, as it does for the packets of containers. A floating address has no network, or
+/// follows another IPv4 address of its network.
+fn is_primary(own: &Address, all: &[&Address]) -> bool {
+    let first = all.iter().find(|other| other.interface == own.interface && other.holds(own.ip));
+    own.network() != own.ip.into() && (own.ip.is_ipv6() || first == Some(&own))
 }
 
 pub(crate) fn is_virtual(interface: &str) -> bool {

@@ -63,8 +63,9 @@ fn balancers_check_questdb_if_the_audit_log_is_strict() {
 }
 
 #[test]
-fn all_permanent_addresses_of_a_client_may_connect() {
+fn client_without_a_known_route_may_connect_from_each_card() {
     let (inventory, mut facts) = observed();
+    facts.host_mut(&name("kuboard-1")).unwrap().addresses.clear();
     add_address(&mut facts, "kuboard-1", "eth1", "192.168.7.21", 24);
     add_address(&mut facts, "kuboard-1", "br-ex", "192.168.8.21", 24);
     for (interface, address) in [
@@ -96,12 +97,12 @@ fn all_permanent_addresses_of_a_client_may_connect() {
 #[test]
 fn unreachable_client_keeps_its_addresses() {
     let (inventory, mut facts) = observed();
-    add_address(&mut facts, "etcd3", "eth1", "192.168.7.13", 24);
+    add_address(&mut facts, "etcd3", "eth1", "10.99.16.113", 24);
     restrict(&inventory, &mut facts, Service::Etcd, "etcd1");
     let before = AccessList::wanted(Service::Etcd, &inventory, &facts, &name("etcd1"));
     facts.hosts.insert(name("etcd3"), HostState::unreachable("timed out"));
     assert_eq!(AccessList::wanted(Service::Etcd, &inventory, &facts, &name("etcd1")), before);
-    assert!(before.admits(ip("192.168.7.13")));
+    assert!(before.admits(ip("10.99.16.113")));
 }
 
 #[test]

@@ -12,9 +12,11 @@ use crate::plan::model::{Finding, Severity};
 const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
 const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 const CONTAINER_HOSTS: &str = "/etc/hosts";
+/// It stands for the changes that no single file shows.
+const RELEASE_1_2: &str = "1.2";
 
 /// For each release, the files that it has changed. The cluster must also work with the earlier ones.
-const REVISIONS: [&[&str]; 2] = [
+const REVISIONS: [&[&str]; 3] = [
     // 1.0
     &[
         "/etc/keepalived/keepalived.conf",
@@ -56,6 +58,8 @@ const REVISIONS: [&[&str]; 2] = [
         units::PORTS.file,
         units::RETENTION.file,
     ],
+    // 1.2
+    &[RELEASE_1_2],
 ];
 
 /// The revision of the plans that this version saves.
@@ -80,6 +84,11 @@ fn lacks(observed: &HostFacts, path: &str) -> bool {
 /// HAProxy then runs with a configuration whose digest this version does not know.
 pub(crate) fn keeps_haproxy(observed: &HostFacts) -> bool {
     observed.keeps(HAPROXY)
+}
+
+/// Before 1.2, access lists had all addresses of a host, and the files of the judge had no directory.
+pub(crate) fn is_before_1_2(observed: &HostFacts) -> bool {
+    observed.keeps(RELEASE_1_2)
 }
 
 /// Before 1.1, a replica got no names from `/etc/hosts`.
