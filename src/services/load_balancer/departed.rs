@@ -19,6 +19,8 @@ use crate::services::common::names::removal_command;
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
 
+const GONE: &str = "balancer.gone";
+
 /// Hosts in the inventory that are no longer balancers, but may still run HAProxy and Keepalived.
 pub(super) fn former(inventory: &Inventory, facts: &Facts) -> Vec<HostName> {
     let balancers = inventory.load_balancer.as_ref().map(|balancer| &balancer.hosts);
@@ -52,40 +54,32 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[Jo
 
 /// Peers in the configuration of our Keepalived that are no longer in the inventory.
 pub(super) fn peers(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Finding> {
-    let mut found: BTreeMap<IpAddr, (Vec<&HostName>, bool)> = BTreeMap::new();
-    for host in &balancer.hosts {
-        let Some(observed) = builder.observed.host(host).and_then(|observed| observed.balancer.as_ref())
-        else {
-            continue;
-        };
-        for (peer, alive) in observed.peers.iter().filter(|(peer, _)| is_stranger(builder, **peer)) {
-            let entry = found.entry(*peer).or_default();
-            entry.0.push(host);
-            entry.1 |= alive;
+    let mut found: BTreeMap<IpAddr, bool> = BTreeMap::new();
+    for observed in balancer.hosts.iter().filter_map(|host| builder.observed.host(host)?.balancer.as_ref()) {
+        for (peer, answers) in observed.peers.iter().filter(|(peer, _)| is_stranger(builder, **peer)) {
+            *found.entry(*peer).or_default() |= answers;
         }
     }
-    found.into_iter().map(|(peer, (sources, alive))| former_peer(balancer, peer, &sources, alive)).collect()
+    found.into_iter().map(|(peer, answers)| former_peer(builder.inventory, balancer, peer, answers)).collect()
 }
 
-/// The finding for a former balancer, which the Keepalived configuration of `sources` contains.
-fn former_peer(balancer: &LoadBalancer, peer: IpAddr, sources: &[&HostName], alive: bool) -> Finding {
-    let names: Vec<&str> = sources.iter().map(|host| host.as_str()).collect();
-    let names = names.join(choose(" and ", "、"));
+/// The finding for a former balancer. Another machine may have its address now, which only the user knows.
+fn former_peer(inventory: &Inventory, balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding {
     let address = balancer.address;
     let history = tr!(
         "The machine at {peer} was a balancer and is no longer in the inventory",
         "{peer} 上的机器曾是负载均衡，现在已不在清单中"
     );
-    if !alive {
+    if !answers {
         let message = tr!(
-            "{history}. It is off. If it starts again, its Keepalived also takes {address}.",
-            "{history}。它已关机。如果再次开机，它的 Keepalived 也会占用 {address}。"
+            "{history}. It does not answer. If it runs or starts again, its Keepalived also takes {address}.",
+            "{history}。它没有响应。如果它仍在运行或再次开机，它的 Keepalived 也会占用 {address}。"
         );
         let hint = tr!(
             "before it joins this network again, run on {peer}:\n  systemctl disable keepalived haproxy",
             "在它重新接入这个网络之前，在 {peer} 上执行：\n  systemctl disable keepalived haproxy"
         );
-        return Finding::cluster(Severity::Warning, "balancer.gone", message).hint(hint);
+        return Finding::cluster(Severity::Warning, GONE, message).hint(hint);
     }
     let message = tr!(
         "{history}, but it is still on the network. Once the other balancers stop sending it adverts, its Keepalived also takes \
@@ -93,11 +87,12 @@ fn former_peer(balancer: &LoadBalancer, peer: IpAddr, sources: &[&HostName], ali
         "{history}，但仍在网络中。其他负载均衡不再向它发送通告后，它的 Keepalived 也会占用 {address}，届时会有两台机器响应。"
     );
     let hint = tr!(
-        "stop Keepalived on {peer}, remove it from the peers on {names}, then run `kuboard-ha up`:\n  systemctl disable --now \
-         keepalived haproxy\n  sed -i '/^ *{peer}$/d' {KEEPALIVED_CONF}",
-        "停止 {peer} 上的 Keepalived，在 {names} 上把它从 peer 列表中删除，再执行 `kuboard-ha up`：\n  systemctl disable --now keepalived haproxy\n  sed -i '/^ *{peer}$/d' {KEEPALIVED_CONF}"
+        "add it to `hosts` again, without a role. `kuboard-ha up` then stops its balancer\nif another machine has this address now, \
+         write `accept: [{GONE}]` in the inventory",
+        "请把它加回 `hosts`，但不分配角色，`kuboard-ha up` 会停止它的负载均衡\n如果这个地址已属于另一台机器，请在清单中写上 `accept: [{GONE}]`"
     );
-    Finding::cluster(Severity::Blocked, "balancer.gone", message).hint(hint)
+    let severity = if inventory.accept.contains(GONE) { Severity::Warning } else { Severity::Blocked };
+    Finding::cluster(severity, GONE, message).hint(hint)
 }
 
 /// Replicas in the configuration of our HAProxy that are no longer in the inventory.

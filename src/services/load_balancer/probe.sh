@@ -9,15 +9,9 @@ listen() { perl_or_python 5 "$listen_perl" "$listen_python" "$own" && echo 'list
 is_ours=$(recorded "file $conf")
 if [ -z "$hex" ] && [ -z "$is_ours" ]; then listen & fi
 
-# Peers that are no longer in the inventory. A firewall may block the connection, but the connection also starts an ARP request. If that
-# fails, the host is off.
+# Peers that are no longer in the inventory. Only a machine accepts or refuses a connection, while a router may answer ARP in its place.
 peer() {
-	# shellcheck disable=SC2016  # the inner bash expands its own arguments
-	timeout 1 bash -c 'exec 3<>"/dev/tcp/$1/22"' - "$1" 2>/dev/null || true
-	case $(ip neigh show to "$1" 2>/dev/null) in
-	*FAILED* | *INCOMPLETE*) echo "peer $1 no" ;;
-	*) echo "peer $1 yes" ;;
-	esac
+	if at_address host "$1" 22; then echo "peer $1 yes"; else echo "peer $1 no"; fi
 }
 if [ -n "$is_ours" ]; then
 	# shellcheck disable=SC2013  # addresses contain no spaces
