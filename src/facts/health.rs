@@ -44,6 +44,8 @@ pub(crate) enum BalancerVerdict {
     Deaf,
     /// Its connections to other hosts fail now and then.
     Lossy,
+    /// It gets the adverts of the holder, but no answer to its beacons.
+    Unanswered,
     /// The check cannot probe the network.
     Blind,
     /// The check has given no verdict for some time.

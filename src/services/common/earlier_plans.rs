@@ -59,7 +59,7 @@ const REVISIONS: [&[&str]; 3] = [
         units::RETENTION.file,
     ],
     // 1.2
-    &[RELEASE_1_2],
+    &[RELEASE_1_2, "/etc/keepalived/keepalived.conf", HAPROXY, JUDGE, units::KEEPALIVED.drop_in],
 ];
 
 /// The revision of the plans that this version saves.

@@ -36,6 +36,8 @@ fn warning(host: &HostName, reason: String, cause: Cause) -> Fault {
 fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault> {
     let verdict = observed.health.balancer.filter(|_| observed.runs(KEEPALIVED.name))?;
     let (reason, cause) = match verdict {
+        // No failover is lost while adverts arrive, so the balancer only warns.
+        BalancerVerdict::Unanswered => return None,
         BalancerVerdict::Deaf => (
             tr!(
                 "the balancer on {host} misses the VRRP adverts of {holder}",

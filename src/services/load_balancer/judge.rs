@@ -6,11 +6,15 @@ use minijinja::context;
 
 use super::files::{OVERDUE, SCRIPT, Wanted};
 use super::{HEALTH_PORT, TLS_PORT};
+use crate::facts::health::BalancerVerdict;
 use crate::inventory::Inventory;
+use crate::inventory::model::LoadBalancer;
+use crate::language::choose;
+use crate::plan::builder::PlanBuilder;
 use crate::plan::diff::FileWanted;
-use crate::plan::model::Check;
+use crate::plan::model::{Check, Finding, Severity};
 use crate::render::{RenderError, render};
-use crate::resource::HostName;
+use crate::resource::{HostName, Sha256Digest};
 use crate::services::common::earlier_plans;
 use crate::services::common::names::VERDICT_FILES;
 use crate::shell::quote;
@@ -50,6 +54,8 @@ impl Wanted<'_> {
             own => in_full(own),
             router_id => balancer.virtual_router_id,
             peers => peers.iter().copied().map(in_full).collect::<Vec<_>>(),
+            tag => tag(inventory, own),
+            peer_tags => peers.iter().map(|peer| tag(inventory, *peer)).collect::<Vec<_>>(),
             place => peers.iter().filter(|peer| **peer < own).count(),
             ports,
             direct => inventory.direct_ports(),
@@ -66,6 +72,31 @@ impl Wanted<'_> {
         let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
         Ok(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) })
     }
+}
+
+/// Warns about standbys that have asked the holder in vain.
+pub(super) fn report_lost_beacons(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
+    for host in &balancer.hosts {
+        let verdict = builder.observed.host(host).and_then(|observed| observed.health.balancer);
+        if verdict != Some(BalancerVerdict::Unanswered) {
+            continue;
+        }
+        let message = choose(
+            "This balancer gets the VRRP adverts of the holder, but not its beacons. If a firewall ever blocks VRRP, two hosts will hold \
+             the floating address.",
+            "这台负载均衡能收到持有者的 VRRP 通告，但收不到它的信标。一旦防火墙拦截 VRRP，就会有两台主机同时持有浮动 IP。",
+        );
+        let hint = choose(
+            "let the network pass ARP probes between the balancers, or set `load_balancer.failover: vrrp`",
+            "请让网络放行负载均衡之间的 ARP 探测包，或者设置 `load_balancer.failover: vrrp`",
+        );
+        builder.find(Finding::on(host, Severity::Warning, "vip.no-beacons", message).hint(hint));
+    }
+}
+
+/// The name of a balancer in its beacons: 8 hexadecimal digits.
+fn tag(inventory: &Inventory, balancer: IpAddr) -> String {
+    Sha256Digest::of(format!("{} {balancer}", inventory.cluster).as_bytes()).as_str()[..8].to_owned()
 }
 
 /// Servers on different other hosts, to which a balancer must be able to connect anyway.

@@ -7,13 +7,36 @@ readonly HOLDER=10 CLAIM=20 LOSSY=-20 POOR=-20 ISOLATED=-20 NO_HAPROXY=-60
 readonly SETTLED=5 TRUST=15
 # For counters that gain 2 in a bad round and lose 1 in a good one.
 readonly ALARM=6
+# A host sends beacons for TALK rounds after the last reason for them. A foreign owner gets an announcement once in PAUSE rounds.
+readonly TALK=10 PAUSE=20
+
+# What a round passes on to the next, with the first values.
+readonly state=(
+	held=0            # since this host has the address, up to SETTLED
+	outranked=0       # with a better holder
+	heard=0           # in a row with adverts
+	vacant=0          # in a row without a beacon of a holder
+	unanswered=0      # in which this host asked a holder whose adverts it hears, since the last beacon
+	hidden=0          # in which the address did not answer on its holder; see ALARM
+	steady=0          # in a row in which it answered
+	lossy=0           # in which this host lost packets; see ALARM
+	changing=0        # since the number of lost backends differs from $poor
+	"talks=$TALK"     # left in which to send beacons
+	pause=0           # left until the next announcement to a foreign owner
+	poor=0            # the number of backends that count as lost
+	attempts=1        # the number of connections to each target in the next round
+	announces=0       # whether the next round announces the address
+	standing=0        # what the beacons say: of two holders, the higher one stays
+	claim=ready       # whether this host takes the address from a hidden holder: ready, made or spent
+	"known=${ports[0]}" # the ports that have answered once, because a firewall may admit only the users of the others
+)
 
 recall() {
-	read -r _ before _ keepalived held outranked heard vacant hidden steady lossy poor changing attempts announces standing claim known <"$memory"
-	[ "$keepalived" != "$PPID" ] || return 0
-	held=0 outranked=0 heard=0 vacant=0 hidden=0 steady=0 lossy=0 poor=0 changing=0 attempts=1 announces=0 standing=0 claim=ready
-	# Other ports count once they have answered, because a firewall may admit only their users.
-	known=${ports[0]}
+	local keepalived values value
+	declare -g "${state[@]}"
+	read -r _ before owner keepalived values <"$memory"
+	[ "$keepalived" = "$PPID" ] || owner=- values=''
+	for value in $values; do [[ $value != [a-z]*=* ]] || declare -g "$value"; done
 } 2>/dev/null
 
 # A frozen HAProxy still accepts connections, so only an answer counts. 503 means that it has lost most servers of that backend.
@@ -37,12 +60,12 @@ hear_haproxy() {
 	done
 }
 
-# Runs survey.pl or survey.py ADDRESS INTERFACE-INDEX MAC STANDING ANNOUNCES IP=PORT... On a holder, it broadcasts a beacon: an ARP probe,
-# or a neighbour solicitation, with the standing in a spare field. That passes the firewalls that block adverts. IPv6 addresses have all
-# their digits. It prints these lines:
+# Runs survey.pl or survey.py ADDRESS INTERFACE-INDEX MAC TAG STANDING TALKS ANNOUNCES IP=PORT... With TALKS, it broadcasts two beacons: ARP
+# probes, or neighbour solicitations, with the tag and the standing in a spare field. They pass the firewalls that block adverts. A host
+# without the address sends the standing 0, which asks for the holder's beacons. IPv6 addresses have all their digits. It prints these lines:
 #   open IP=PORT         for each connection that was accepted
 #   advert FROM ID       for each VRRP advert
-#   beacon STANDING      for each beacon of another holder
+#   beacon STANDING TAG  for each request of another machine for the address. Only the tag of a peer makes it a beacon
 #   owner MAC            for each ARP packet of another machine with the address
 #   holds true|false     last
 survey() {
@@ -54,7 +77,7 @@ survey() {
 	done
 	((held)) || targets+=("${direct[@]/#/$own=}")
 
-	set -- "$address" "$index" "${mac:-00:00:00:00:00:00}" "$standing" "$announces" "${targets[@]}"
+	set -- "$address" "$index" "${mac:-00:00:00:00:00:00}" "$tag" "$standing" "$((talks > 0 || announces))" "$announces" "${targets[@]}"
 	! command -v perl >/dev/null || exec perl -e "$survey_perl" "$@"
 	! command -v python3 >/dev/null || exec python3 -I -S -c "$survey_python" "$@"
 	exec /usr/libexec/platform-python -I -S -c "$survey_python" "$@"
@@ -62,12 +85,14 @@ survey() {
 
 read_survey() {
 	local kind value id
-	holds='' hears=false rival=-1 owner=-
+	holds='' hears=false rival=-1 is_asked=0
+	# A holder remembers another owner until it has announced the address. An owner that is still there answers the beacons.
+	((held && !announces)) || owner=-
 	while read -r kind value id; do
 		case $kind in
 		open) opened[$value]=$((${opened[$value]:-0} + 1)) ;;
 		advert) [[ $id != "$router_id" || " ${peers[*]} " != *" $value "* ]] || hears=true ;;
-		beacon) rival=$((value > rival ? value : rival)) ;;
+		beacon) [[ " ${peer_tags[*]} " != *" $id "* ]] || is_asked=1 rival=$((value > 0 && value > rival ? value : rival)) ;;
 		owner) owner=$value ;;
 		holds) holds=$value && break ;;
 		esac
@@ -97,10 +122,10 @@ judge_holder() {
 	local port answered is_bad=0
 	for port in "${ports[@]}"; do
 		answered=${opened[$address=$port]:-0}
-		[[ $answered = 0 || " $known " = *" $port "* ]] || known+=" $port"
+		[[ $answered = 0 || ,$known, = *,$port,* ]] || known+=,$port
 		# This host would do no better on a port that its own service does not serve.
 		[[ " ${direct[*]} " != *" $port "* || -n ${opened[$own=$port]} ]] || continue
-		[[ $answered = "$attempts" || " $known " != *" $port "* ]] || is_bad=1 has_missed=1
+		[[ $answered = "$attempts" || ,$known, != *,$port,* ]] || is_bad=1 has_missed=1
 	done
 
 	steady=$((is_bad ? 0 : steady + 1))
@@ -153,12 +178,27 @@ judge_rival() {
 
 	# A holder waits longer: the other one may be about to notice its own fault.
 	is_out=$((outranked >= (held ? 3 : 2)))
-	# This repairs the ARP caches that another machine has taken.
-	announces=$((held > 1 && rival < standing))
+}
+
+# choose_signals FORMER-STANDING : while all is well, nobody has a reason to send anything.
+choose_signals() {
+	local has_reason=0
+	if ((rival >= 0 || held)); then unanswered=0; elif ((talks && heard)); then ((++unanswered)); fi
+	if $holds; then
+		((was_held && standing == $1 && !is_asked && !heard)) || has_reason=1
+	else
+		((heard && !outranked && !lossy)) || has_reason=1
+	fi
+	talks=$((has_reason ? TALK : talks > 0 ? talks - 1 : 0))
+
+	# An announcement repairs the ARP caches that another machine has taken. A peer that asks may have held the address for a moment.
+	announces=0 pause=$((pause > 0 ? pause - 1 : 0))
+	((held > 1 && rival < standing)) || return 0
+	if ((is_asked)) || [[ $owner != - && $pause = 0 ]]; then announces=1 pause=$PAUSE; fi
 }
 
 judge() {
-	local has_missed=0 was_held=$held
+	local has_missed=0 was_held=$held former_standing=$standing
 	judge_links
 	count_tenure
 	((was_held || held)) || judge_holder
@@ -171,8 +211,10 @@ judge() {
 	# Isolation counts only between two holders: the servers may simply be off. Like VRRP, equals are ordered by their addresses.
 	standing=$(((200 + rank + is_isolated * ISOLATED + has_no_haproxy * NO_HAPROXY) * 256 + place))
 	judge_rival
+	choose_signals "$former_standing"
 
 	verdict=fit
+	((unanswered < TALK - 2)) || verdict=unanswered
 	((poor == 0)) || verdict=poor
 	[ "$claim" != made ] || verdict=claims
 	((is_out == 0)) || verdict=deaf
@@ -182,16 +224,17 @@ judge() {
 # publish FILE NUMBER
 publish() {
 	local present
-	read -r present <"$1"
+	read -r present 2>/dev/null <"$1"
 	[ "$present" = "$2" ] || echo "$2" >"$1"
 }
 
 # Rounds overlap on a busy host, so one write replaces the whole line, and the file is never empty.
 remember() {
-	local now
+	local now line name
 	read -r now _ </proc/uptime
-	set -- "${now%.*} $verdict $owner $PPID $held $outranked $heard $vacant $hidden $steady $lossy $poor $changing $attempts $announces"
-	printf '%-200s\n' "$1 $standing $claim $known" 1<>"$memory"
+	line="${now%.*} $verdict $owner $PPID"
+	for name in "${state[@]%%=*}"; do line+=" $name=${!name}"; done
+	printf '%-500s\n' "$line" 1<>"$memory"
 	[ "$verdict" = "${before:-fit}" ] || logger -t kuboard-ha "${meanings[$verdict]}"
 }
 
@@ -200,14 +243,15 @@ declare -A opened meanings=(
 	[poor]='HAProxy has lost most of its servers: another balancer may take the address'
 	[claims]="$address does not answer reliably on its holder: this balancer takes it"
 	[deaf]="no adverts arrive from the holder of $address: this balancer leaves it there"
+	[unanswered]="adverts arrive from the holder of $address, but no beacons"
 	[lossy]='this host loses packets: another balancer may take the address'
 	[blind]='cannot probe the network with perl or python3: only VRRP and HAProxy decide'
 )
 questions=()
 
 ask_haproxy
-# The configuration of version 1.0 has no such files, and runs this as nobody.
-[ -w "$rank_file" ] || { hear_haproxy 0.8; exit; }
+# Until Keepalived has reloaded, it may run this as nobody, and without the directory.
+[ -w "${rank_file%/*}" ] || { hear_haproxy 0.8; exit; }
 
 recall
 if read_survey < <(survey 2>/dev/null); then is_blind=false; else is_blind=true; fi

@@ -65,6 +65,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     }
     if !balancer.is_local() {
         address::find(builder, balancer);
+        judge::report_lost_beacons(builder, balancer);
     }
     strict_audit::find(builder);
     rollout::rollout(builder, balancer);

@@ -188,6 +188,7 @@ fn verdict(word: &str) -> Option<BalancerVerdict> {
     match word {
         "deaf" => Some(BalancerVerdict::Deaf),
         "lossy" => Some(BalancerVerdict::Lossy),
+        "unanswered" => Some(BalancerVerdict::Unanswered),
         "blind" => Some(BalancerVerdict::Blind),
         "stale" => Some(BalancerVerdict::Stale),
         "unread" => Some(BalancerVerdict::Unread),

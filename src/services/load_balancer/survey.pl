@@ -3,7 +3,7 @@
 my ($INET, $INET6, $PACKET, $NONBLOCK) = (2, 10, 17, 2048);
 my ($STREAM, $DGRAM, $RAW) = map { $_ | $NONBLOCK } 1, 2, 3;
 
-my ($floating, $index, $mac, $standing, $announces, @targets) = @ARGV;
+my ($floating, $index, $mac, $tag, $standing, $talks, $announces, @targets) = @ARGV;
 
 sub family { $_[0] =~ /:/ ? $INET6 : $INET }
 sub bytes { $_[0] =~ /:/ ? pack("H*", $_[0] =~ tr/://dr) : pack("C4", split /\./, $_[0]) }
@@ -27,18 +27,19 @@ sub holds {
 
 socket(my $vrrp, $family, $RAW, 112) or die "socket: $!\n";
 my ($link, $everyone, $beacon, $announcement);
-my $mark = "KBHA" . pack("n", $standing);
+sub mark { pack("H8 n", $tag, holds() ? $standing : 0) }
 if ($is_v4) {
     $everyone = pack("S n i x3 C a8", $PACKET, 0x806, $index, 6, "\xff" x 6);
     socket($link, $PACKET, $DGRAM, 0) && bind($link, $everyone) or die "socket: $!\n";
     my $request = pack("n n C C n a6", 1, 0x800, 6, 4, 1, $mac);
-    ($beacon, $announcement) = ("$request\0\0\0\0$mark$address", "$request$address\0\0\0\0\0\0$address");
+    $beacon = sub { "$request\0\0\0\0" . mark() . $address };
+    $announcement = "$request$address\0\0\0\0\0\0$address";
 } else {
     $everyone = endpoint("ff02:0000:0000:0000:0000:0000:0000:0001", 0, $index);
     socket($link, $family, $RAW, 58) or die "socket: $!\n";
     # IPV6_MULTICAST_HOPS and IPV6_MULTICAST_LOOP.
     setsockopt($link, 41, 18, 255) && setsockopt($link, 41, 19, 0) or die "setsockopt: $!\n";
-    $beacon = pack("C x7 a16 n a6 n a6", 135, $address, 0x0101, $mac, 0x0e01, $mark);
+    $beacon = sub { pack("C x7 a16 n a6 n a6", 135, $address, 0x0101, $mac, 0x0e01, mark()) };
     $announcement = pack("C x3 C x3 a16 n a6", 136, 0x20, $address, 0x0201, $mac);
 }
 
@@ -55,7 +56,7 @@ for my $target (@targets) {
 
 send($link, $announcement, 0, $everyone) if $announces && holds();
 for my $seconds (0.5, 0.1) {
-    send($link, $beacon, 0, $everyone) if holds();
+    send($link, $beacon->(), 0, $everyone) if $talks;
     my $left = $seconds;
     while ($left > 0) {
         my $ready = "";
@@ -85,7 +86,7 @@ for (1 .. 2000) {
     }
     next if $from eq $mac;
     print "owner ", join(":", unpack("(H2)6", $from)), "\n" if $owned eq $address;
-    print "beacon ", unpack("x4 n", $seen), "\n" if $asked eq $address && $seen =~ /^KBHA/;
+    printf("beacon %d %s\n", reverse unpack("H8 n", $seen)) if $asked eq $address && $seen =~ /[^\0]/;
 }
 print "holds ", (holds() ? "true" : "false"), "\n";
 # The kernel takes its time to close a packet socket.

@@ -18,7 +18,7 @@ def text(ip: str) -> str:
     return ":".join(f"{group:04x}" for group in groups)
 
 
-floating, index, own_mac, standing, announces = sys.argv[1:6]
+floating, index, own_mac, tag, standing, talks, announces = sys.argv[1:8]
 mac = bytes.fromhex(own_mac.replace(":", ""))
 packed = socket.inet_pton(family(floating), floating)
 is_v4 = family(floating) == socket.AF_INET
@@ -37,27 +37,25 @@ def holds() -> bool:
 
 
 vrrp = socket.socket(family(floating), socket.SOCK_RAW, 112)
-mark = b"KBHA" + struct.pack("!H", int(standing))
 if is_v4:
     everyone = (socket.if_indextoname(int(index)), 0x806, 0, 0, b"\xff" * 6)
     link = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0)
     link.bind(everyone)
     request = struct.pack("!HHBBH6s", 1, 0x800, 6, 4, 1, mac)
-    beacon = request + bytes(4) + mark + packed
+    before_mark, after_mark = request + bytes(4), packed
     announcement = request + packed + bytes(6) + packed
 else:
     everyone = ("ff02::1", 0, 0, int(index))
     link = socket.socket(socket.AF_INET6, socket.SOCK_RAW, 58)
     link.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
     link.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
-    beacon = struct.pack("!B7x16sH6sH6s", 135, packed, 0x0101, mac, 0x0E01, mark)
+    before_mark, after_mark = struct.pack("!B7x16sH6sH", 135, packed, 0x0101, mac, 0x0E01), b""
     announcement = struct.pack("!B3xB3x16sH6s", 136, 0x20, packed, 0x0201, mac)
 
 
 def broadcast(packet: bytes) -> None:
     try:
-        if holds():
-            link.sendto(packet, everyone)
+        link.sendto(packet, everyone)
     except OSError:
         pass
 
@@ -73,7 +71,7 @@ def received(source: socket.socket, limit: int) -> list:
 
 
 pending = {}
-for target in sys.argv[6:]:
+for target in sys.argv[8:]:
     ip, port = target.split("=")
     tcp = socket.socket(family(ip), socket.SOCK_STREAM)
     tcp.setblocking(False)
@@ -83,10 +81,11 @@ for target in sys.argv[6:]:
     if tcp.connect_ex((ip, int(port))) in (0, 115):  # EINPROGRESS
         pending[tcp] = target
 
-if announces == "1":
+if announces == "1" and holds():
     broadcast(announcement)
 for seconds in (0.5, 0.1):
-    broadcast(beacon)
+    if talks == "1":
+        broadcast(before_mark + bytes.fromhex(tag) + struct.pack("!H", int(standing) if holds() else 0) + after_mark)
     end = time.monotonic() + seconds
     while seconds > 0:
         for tcp in select.select([], list(pending), [], seconds)[1]:
@@ -106,7 +105,7 @@ for packet, _ in received(link, 2000):
         owned = asked if kind == 136 and len(packet) >= 32 else b""
     if source != mac and owned == packed:
         print("owner", ":".join(f"{byte:02x}" for byte in source))
-    if source != mac and asked == packed and seen.startswith(b"KBHA"):
-        print("beacon", struct.unpack("!4xH", seen)[0])
+    if source != mac and asked == packed and any(seen):
+        print("beacon", struct.unpack("!4xH", seen)[0], seen[:4].hex())
 # The kernel takes its time to close a packet socket.
 print("holds", "true" if holds() else "false", flush=True)
