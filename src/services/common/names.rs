@@ -9,8 +9,8 @@ use crate::plan::model::Job;
 use crate::resource::Network;
 use crate::services::common::units;
 
-/// The start of the names of the files with a balancer's verdict about itself. SELinux lets Keepalived use such names.
-pub(crate) const VERDICT_FILES: &str = "/run/keepalived.kuboard-ha";
+/// The directory with a balancer's verdict about itself. Older SELinux policies let Keepalived watch such a name, but not `/run`.
+pub(crate) const VERDICT_DIRECTORY: &str = "/run/keepalived.kuboard-ha";
 /// The name of a replica's container.
 pub const CONTAINER: &str = "kuboard";
 /// The environment of a replica.

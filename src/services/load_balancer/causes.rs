@@ -104,8 +104,8 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
                 "Keepalived 的检查脚本已有 15 秒没有给出结果。",
             ),
             tr!(
-                "run `kuboard-ha up`. If that does not help, read its log on the host:\n  journalctl -u keepalived -n 30 --no-pager",
-                "请执行 `kuboard-ha up`。如果无效，请在该主机上查看日志：\n  journalctl -u keepalived -n 30 --no-pager"
+                "run `kuboard-ha up`. If that does not help, reload Keepalived on the host and read its log:\n  systemctl reload keepalived\n  journalctl -u keepalived -n 30 --no-pager",
+                "请执行 `kuboard-ha up`。如果无效，请在该主机上重新加载 Keepalived 并查看日志：\n  systemctl reload keepalived\n  journalctl -u keepalived -n 30 --no-pager"
             ),
         ),
     };

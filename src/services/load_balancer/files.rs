@@ -18,7 +18,6 @@ use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, Part, SecretForm, Sha256Digest};
 use crate::secret::SecretId;
 use crate::services::access::forward;
-use crate::services::common::names::VERDICT_FILES;
 use crate::template;
 
 use super::place::Placement;
@@ -207,7 +206,7 @@ impl Wanted<'_> {
             cluster => inventory.cluster.as_str(),
             host => host.as_str(),
             judge => if self.has_judge() { SCRIPT } else { "" },
-            files => VERDICT_FILES,
+            files => self.verdict_files(),
             track_file => if is_older(TRACK_FILE) { "vrrp_track_file" } else { "track_file" },
             machine_script => if inventory.direct_ports().is_empty() { "" } else { MACHINE_SCRIPT },
             interface => place.interface.as_str(),

@@ -16,7 +16,7 @@ use crate::plan::model::{Check, Finding, Severity};
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, Sha256Digest};
 use crate::services::common::earlier_plans;
-use crate::services::common::names::VERDICT_FILES;
+use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::shell::quote;
 use crate::template;
 
@@ -26,6 +26,12 @@ const LINKS: usize = 3;
 impl Wanted<'_> {
     pub(super) fn has_judge(self) -> bool {
         self.inventory.uses_haproxy() || !self.observed.is_some_and(earlier_plans::lacks_judge)
+    }
+
+    /// The start of the paths of the files that the judge writes.
+    pub(super) fn verdict_files(self) -> String {
+        let separator = if self.observed.is_some_and(earlier_plans::is_before_1_2) { '.' } else { '/' };
+        format!("{VERDICT_DIRECTORY}{separator}")
     }
 
     pub(super) fn judge(self, host: &HostName, device: &str) -> Result<FileWanted, RenderError> {
@@ -62,7 +68,7 @@ impl Wanted<'_> {
             links => links.map(|link| format!("{}={}", in_full(link.ip()), link.port())).collect::<Vec<_>>(),
             health_port => HEALTH_PORT,
             backends,
-            files => VERDICT_FILES,
+            files => self.verdict_files(),
             overdue => OVERDUE,
             perl => include_str!("survey.pl"),
             python => include_str!("survey.py"),

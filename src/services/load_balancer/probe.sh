@@ -1,7 +1,6 @@
 # Observes a balancer, quick checks first. Arguments: address and port (the floating address), hex (address as 32 digits, empty for
 # IPv4), health (HAProxy's health port), own (this host's address), known (addresses of the balancers), others (of some hosts), conf (Keepalived's file), kind
-# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address), files
-# (see verdict.sh).
+# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address).
 
 # Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. listen.pl and listen.py let the kernel
 # collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each.
@@ -28,7 +27,7 @@ else
 		at == address && $1 == "/32" && $3 == "LOCAL" { found = 1 }
 		END { print found ? "holds yes" : "holds no" }' /proc/net/fib_trie
 fi
-verdict "$files"
+verdict "$conf"
 http_limit=2
 if [ "$kind" != host ]; then
 	runs=$(http_get 127.0.0.1 "$health" /configuration)

@@ -12,7 +12,6 @@ use crate::inventory::model::LoadBalancer;
 use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
-use crate::services::common::names::VERDICT_FILES;
 use crate::shell::{Procedure, TITLE, perl_or_python};
 
 use super::files::{self, CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
@@ -85,7 +84,6 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             ("known", known.join(" ")),
             ("others", others.join(" ")),
             ("conf", files::KEEPALIVED_CONF.to_owned()),
-            ("files", VERDICT_FILES.to_owned()),
         ],
     );
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });

@@ -1,9 +1,14 @@
-# verdict FILES : prints what judge.sh has found, and sets $owner to the hardware address of another machine with the floating address.
+# verdict CONFIGURATION : prints what judge.sh has found, and sets $owner to the hardware address of another machine with the floating address.
 verdict() {
 	owner=-
-	[ -e "$1.rank" ] || return 0
+	files=
+	while read -r word file; do
+		case "$word $file" in 'file /run/'*kuboard-ha?rank) files=${file%rank} ;; esac
+	done <"$1"
+	[ -n "$files" ] && is_active keepalived.service || return 0
+
 	read -r now _ </proc/uptime
-	if read -r since word owner keepalived _ <"$1.memory" && [ $((${now%.*} - since)) -lt 15 ]; then
+	if read -r since word owner keepalived _ <"${files}memory" && [ $((${now%.*} - since)) -lt 15 ]; then
 		# SELinux or a limit of the kernel can refuse the watches of inotify.
 		for file in "/proc/$keepalived/fdinfo"/*; do
 			while read -r line; do
@@ -11,7 +16,9 @@ verdict() {
 			done <"$file"
 		done
 		[ ! -d "/proc/$keepalived" ] || echo 'verdict unread'
-	elif owner=- && [ $(($(date +%s) - $(stat -c %Y "$1.rank"))) -ge 15 ]; then
-		echo 'verdict stale'
+	else
+		# The judge needs a moment after a start or a new configuration.
+		owner=- since=$(stat -c %Y "$1" /run/systemd/units/invocation:keepalived.service | sort -n | tail -n 1)
+		[ $(($(date +%s) - since)) -lt 15 ] || echo 'verdict stale'
 	fi
 } 2>/dev/null

@@ -10,7 +10,7 @@ use crate::inventory::Inventory;
 use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::Content;
-use crate::services::common::names::VERDICT_FILES;
+use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::services::common::units::{self, Restart, Unit};
 use crate::template;
 
@@ -110,7 +110,7 @@ impl Unit {
             pause => self.pause(),
             address => address.unwrap_or_default(),
             own_address => self.own_address(),
-            verdict_files => VERDICT_FILES,
+            verdicts => VERDICT_DIRECTORY.trim_start_matches("/run/"),
             uses_home => self == units::BACKUP && paths.iter().any(|path| is_in_home(observed, path)),
             writable => writable.join(" "),
         };
@@ -180,6 +180,7 @@ mod tests {
             ExecStartPre=+/bin/sh -c 'own=$$(sed -n "s/^ *[a-z]*cast_src_ip //p" /etc/keepalived/keepalived.conf); for _ in $$(seq 20); do found=$$(ip -o address show to "$$own") && [ -z "$$found" ] || exit 0; sleep 1; done; echo "this host does not have the address $$own"; exit 1'
             # A killed Keepalived leaves the floating address here, while another host takes it.
             ExecStopPost=-/bin/sh -c 'ip -o address show to 10.99.16.20 | while read -r _ device _ held _; do ip address del "$$held" dev "$$device"; done; rm -f /run/keepalived.kuboard-ha.*'
+            RuntimeDirectory=keepalived.kuboard-ha
         "##]].assert_eq(&text);
     }
 }

@@ -51,7 +51,7 @@ fn logins_work_with_one_holder(lab: &Lab, layout: Layout) {
 
 /// Waits until the check of each balancer has run this often.
 fn await_rounds(lab: &Lab, rounds: usize) {
-    let time = "cut -d ' ' -f 1 /run/keepalived.kuboard-ha.memory";
+    let time = "cut -d ' ' -f 1 /run/keepalived.kuboard-ha/memory";
     let wait = format!(
         "start=$({time}); until now=$({time}); [ $((${{now:-0}} - ${{start:=$now}})) -ge {rounds} ]; do sleep 1; done"
     );
