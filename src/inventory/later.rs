@@ -12,6 +12,19 @@ pub(super) struct PrivateSettings {
     pub audit_days: Option<usize>,
     /// Whether the file has `kuboard.docker_archive`.
     pub names_docker: bool,
+    #[serde(rename = "load_balancer.failover")]
+    pub failover: Failover,
+}
+
+/// What decides which balancer holds the floating address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Failover {
+    /// The balancers also probe the address and their links.
+    #[default]
+    Probes,
+    /// Only VRRP, and a check of the local HAProxy.
+    Vrrp,
 }
 
 impl PrivateSettings {
@@ -23,6 +36,10 @@ impl PrivateSettings {
 impl Inventory {
     pub(super) fn later(&self) -> &PrivateSettings {
         &self.kuboard.later
+    }
+
+    pub(crate) fn uses_plain_vrrp(&self) -> bool {
+        self.later().failover == Failover::Vrrp
     }
 
     /// For how many days audit records are kept; `None` is forever.

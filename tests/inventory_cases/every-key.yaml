@@ -89,6 +89,7 @@ load_balancer:
   forward: { 6443: [10.99.16.31, "10.99.16.32:6444"] }
   tls: { certificate: ../../inventories/example-certificate.pem, key: { file: key.pem } }
   virtual_router_id: 51
+  failover: probes
   packages: install
 backup:
   every: 6h

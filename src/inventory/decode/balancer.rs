@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::{PACKAGES, forward, hosts, tls};
+use crate::inventory::later::Failover;
 use crate::inventory::model::{Host, LoadBalancer, Packages};
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
@@ -48,6 +49,10 @@ pub(super) fn balancer(
     };
     section.report_unknown_keys();
     balancer
+}
+
+pub(super) fn failover(section: &SectionReader<'_>) -> Failover {
+    section.choice("failover", &[("probes", Failover::Probes), ("vrrp", Failover::Vrrp)], Failover::Probes)
 }
 
 /// The last byte of the address, never 0: it is more often unique in the network than any constant.

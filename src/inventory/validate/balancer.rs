@@ -66,6 +66,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         for (key, why) in [
             ("tls", "your own balancer terminates TLS; write `kuboard: { url: https://… }`"),
             ("virtual_router_id", "it is a setting of Keepalived, which runs on `load_balancer.hosts`"),
+            ("failover", "it is a setting of Keepalived, which runs on `load_balancer.hosts`"),
             ("packages", "nothing is installed for your own balancer"),
         ] {
             let path = format!("load_balancer/{key}");

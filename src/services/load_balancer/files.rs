@@ -205,7 +205,8 @@ impl Wanted<'_> {
         let values = context! {
             cluster => inventory.cluster.as_str(),
             host => host.as_str(),
-            judge => if self.has_judge() { SCRIPT } else { "" },
+            script => if self.has_judge() || inventory.uses_haproxy() { SCRIPT } else { "" },
+            has_judge => self.has_judge(),
             files => self.verdict_files(),
             track_file => if is_older(TRACK_FILE) { "vrrp_track_file" } else { "track_file" },
             machine_script => if inventory.direct_ports().is_empty() { "" } else { MACHINE_SCRIPT },

@@ -14,7 +14,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Check, Finding, Severity};
 use crate::render::{RenderError, render};
-use crate::resource::{HostName, Sha256Digest};
+use crate::resource::{Content, HostName, Sha256Digest};
 use crate::services::common::earlier_plans;
 use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::shell::quote;
@@ -25,7 +25,9 @@ const LINKS: usize = 3;
 
 impl Wanted<'_> {
     pub(super) fn has_judge(self) -> bool {
-        self.inventory.uses_haproxy() || !self.observed.is_some_and(earlier_plans::lacks_judge)
+        let is_postponed =
+            !self.inventory.uses_haproxy() && self.observed.is_some_and(earlier_plans::lacks_judge);
+        !self.inventory.uses_plain_vrrp() && !is_postponed
     }
 
     /// The start of the paths of the files that the judge writes.
@@ -34,7 +36,23 @@ impl Wanted<'_> {
         format!("{VERDICT_DIRECTORY}{separator}")
     }
 
-    pub(super) fn judge(self, host: &HostName, device: &str) -> Result<FileWanted, RenderError> {
+    /// The script that Keepalived runs: the judge, or else a check of HAProxy.
+    pub(super) fn script(self, host: &HostName, device: &str) -> Result<Option<FileWanted>, RenderError> {
+        let content = if self.has_judge() {
+            self.judge(host, device)?
+        } else if self.inventory.uses_haproxy() {
+            render(
+                template!("keepalived/plain-check"),
+                &context! { health_port => HEALTH_PORT, overdue => OVERDUE },
+            )?
+        } else {
+            return Ok(None);
+        };
+        let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
+        Ok(Some(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) }))
+    }
+
+    fn judge(self, host: &HostName, device: &str) -> Result<Content, RenderError> {
         let Self { inventory, balancer, .. } = self;
         let own = inventory.address(host);
         let addresses = balancer.hosts.iter().map(|peer| inventory.address(peer));
@@ -74,9 +92,7 @@ impl Wanted<'_> {
             python => include_str!("survey.py"),
             judge => include_str!("judge.sh").trim_end(),
         };
-        let content = render(template!("keepalived/haproxy-answers"), &values)?;
-        let check = Check { title: "bash -n", text: "bash -n \"$new\"" };
-        Ok(FileWanted { check: Some(check), ..FileWanted::new(SCRIPT, 0o755, content) })
+        render(template!("keepalived/haproxy-answers"), &values)
     }
 }
 

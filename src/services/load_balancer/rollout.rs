@@ -235,8 +235,8 @@ fn keepalived(
 ) -> Result<(), RenderError> {
     job.directory(SCRIPT_DIRECTORY, 0o755, "root:root");
     let host = job.host_name().clone();
-    if wanted.has_judge() {
-        job.file(wanted.judge(&host, &place.device)?);
+    if let Some(script) = wanted.script(&host, &place.device)? {
+        job.file(script);
     }
     if let Some(script) = files::machine_script(wanted.inventory, wanted.balancer, &host)? {
         job.file(script);
