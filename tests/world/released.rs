@@ -11,7 +11,8 @@ pub struct Format(pub &'static str);
 pub const FORMAT_2: Format = Format("tests/released/fixtures");
 pub const FORMAT_3: Format = Format("tests/released/fixtures/format-3");
 pub const FORMAT_4: Format = Format("tests/released/fixtures/format-4");
-pub const FORMATS: [Format; 3] = [FORMAT_2, FORMAT_3, FORMAT_4];
+pub const FORMAT_5: Format = Format("tests/released/fixtures/format-5");
+pub const FORMATS: [Format; 4] = [FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5];
 
 impl Format {
     pub fn path(self, name: &str) -> String {
