@@ -9,6 +9,7 @@ use futures::{StreamExt as _, stream};
 use super::Hosts;
 use crate::event::Event;
 use crate::facts::late::{self, Late};
+use crate::facts::model::Active;
 use crate::facts::{Facts, HostFacts, HostState};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
@@ -18,6 +19,7 @@ use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::observe::{Failure, Observation};
 use crate::run::{ObserveLimits, entrance, given_up};
+use crate::services::kuboard::DOCKER_UNIT;
 use crate::status::{ClusterState, Contact, Verdict, status};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
@@ -27,6 +29,17 @@ const TRANSFER: Duration = Duration::from_secs(3);
 pub(super) struct ObservedHost {
     pub(super) session: Option<Session>,
     pub(super) state: HostState,
+}
+
+impl ObservedHost {
+    /// Whether Docker is in its first attempt to start.
+    fn awaits_docker(&self) -> bool {
+        let HostState::Reached(observed) = &self.state else { return false };
+        let unit = observed.units.get(DOCKER_UNIT).and_then(Option::as_ref);
+        unit.is_some_and(|unit| {
+            unit.active == Active::Activating && unit.sub.starts_with("start") && unit.restarts == 0
+        })
+    }
 }
 
 /// A host after its first attempt.
@@ -50,11 +63,27 @@ impl Attempted {
 }
 
 impl Hosts<'_> {
-    /// Observes these hosts. Parts that were late run again if a slow host explains that, and no missing host does.
+    /// Observes these hosts. After a boot, Docker hides its containers and its rules for a while, so commands without limits wait for it.
     pub(super) async fn observe_hosts(
         &self,
         hosts: Vec<(HostName, Option<Session>)>,
     ) -> Vec<(HostName, ObservedHost)> {
+        let started = Instant::now();
+        let mut all = self.observe_once(hosts).await;
+        while self.options.observe.is_none()
+            && started.elapsed() < limits::UNIT
+            && all.iter().any(|(_, host)| host.awaits_docker())
+        {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let reached = all.extract_if(.., |(_, host)| host.session.is_some());
+            let sessions = reached.map(|(name, host)| (name, host.session)).collect();
+            all.extend(self.observe_once(sessions).await);
+        }
+        all
+    }
+
+    /// Observes these hosts. Parts that were late run again if a slow host explains that, and no missing host does.
+    async fn observe_once(&self, hosts: Vec<(HostName, Option<Session>)>) -> Vec<(HostName, ObservedHost)> {
         let started = Instant::now();
         let first = hosts.into_iter().map(|(name, session)| async move {
             let attempted = self.begin(&name, session).await;
