@@ -577,8 +577,18 @@ echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255"#;
     ];
     for (command, options, expected) in commands {
         let folder = with_ssh(script);
+        // Without Kuboard, `status` has no address to ask.
+        let inventory = folder.path().join("inventory.yaml");
+        let only_etcd = serde_json::json!({ "kuboard": null, "questdb": null, "load_balancer": null });
+        let change = if command == "status" { only_etcd } else { serde_json::json!({}) };
+        std::fs::write(
+            &inventory,
+            world::changed_tree("inventories/manual.yaml".as_ref(), &change).to_string(),
+        )
+        .unwrap();
+
         let mut run = kuboard_ha();
-        run.arg(command).args(options).env("KUBOARD_HA_INVENTORY", "inventories/manual.yaml");
+        run.arg(command).args(options).env("KUBOARD_HA_INVENTORY", inventory);
         let output = run.env("PATH", on_path(&folder)).output().unwrap();
         let attempts = std::fs::read_to_string(folder.path().join("ssh.attempts")).unwrap_or_default();
         let to_etcd3 = attempts.lines().filter(|host| *host == "10.99.16.13").count();

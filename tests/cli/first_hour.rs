@@ -69,6 +69,12 @@ const FAILURES: [(&str, &str); 3] = [
 #[test]
 fn failed_login_is_one_finding_that_ends_with_a_command() {
     let folder = Folder::new();
+    // `status` asks Kuboard's address itself, unless SSH uses other addresses than the hosts have.
+    let hosts = Regex::new(r"(?m)^(  node-\d): [\d.]+(\.\d+)").unwrap();
+    folder.write(
+        "inventory.yaml",
+        &hosts.replace_all(readme_inventory(), "$1: { address: 192.168.10$2, ssh: { host: 127.0.0$2 } }"),
+    );
     for (log, last) in FAILURES {
         folder.write("ssh.log", log);
         for command in

@@ -199,6 +199,16 @@ fn files_for_forwarded_ports() {
 }
 
 #[test]
+fn plain_vrrp_runs_nothing_as_root() {
+    let change = serde_json::json!({ "load_balancer": { "failover": "vrrp" } });
+    let plain =
+        files(&world::changed_inventory("inventories/two-balancers.yaml".as_ref(), &change), 24, "lb-1");
+    golden("keepalived/plain.conf", &plain[CONF].masked());
+    golden("keepalived/plain-check", &plain[SCRIPT].masked());
+    assert!(!plain[CONF].masked().contains("user root"));
+}
+
+#[test]
 fn keepalived_files() {
     let wanted = inventory("10.99.16.", &["lb-1", "lb-2"]);
     golden("keepalived/lb-1.conf", &files(&wanted, 24, "lb-1")[CONF].masked());
@@ -241,12 +251,13 @@ fn haproxy_accepts_its_configuration() {
 #[test]
 #[ignore = "needs root and Keepalived"]
 fn keepalived_accepts_its_configuration() {
-    for file in ["lb-1.conf", "lb-2.conf", "alone.conf", "ipv6.conf", "direct.conf"] {
+    for file in ["lb-1.conf", "lb-2.conf", "alone.conf", "ipv6.conf", "direct.conf", "plain.conf"] {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/keepalived").join(file);
         let text = fs::read_to_string(path).unwrap();
         // `keepalived -t` requires that the interface and the script exist.
         let folder = tempfile::tempdir().unwrap();
         let conf = folder.path().join("keepalived.conf");
+        let text = text.replace("/run/keepalived.kuboard-ha", folder.path().to_str().unwrap());
         fs::write(&conf, text.replace(SCRIPT, "/bin/true").replace(MACHINE_SCRIPT, "/bin/true")).unwrap();
         let check = "ip link add eth0 type veth peer name eth1 && exec keepalived -t -f \"$0\"";
         let output = Command::new("unshare").args(["--net", "sh", "-c", check]).arg(&conf).output().unwrap();

@@ -15,3 +15,4 @@ mod old_systemd;
 mod plans_app;
 mod settings;
 mod tls;
+mod verdicts;

@@ -32,8 +32,6 @@ pub const IMAGE_AGENT_PORT: u16 = 10081;
 /// Where the image reads the key for agents. Without this file, all Kuboard installations have the same key.
 pub const KEY_IN_CONTAINER: &str = "/data/kuboard_agent_key";
 const ADMIN_FILE_IN_CONTAINER: &str = "/root/.kuboard/conf.yaml";
-/// Manifest entry: a restore has stopped the replica.
-pub(super) const PAUSED: &str = "kuboard paused";
 /// Capabilities that Docker grants by default and the image does not need. It needs the others, because its nginx changes its user.
 const DROPPED_CAPABILITIES: [&str; 6] =
     ["AUDIT_WRITE", "MKNOD", "NET_RAW", "SETFCAP", "SETPCAP", "SYS_CHROOT"];

@@ -13,6 +13,7 @@ mod platform;
 mod rules;
 mod sequences;
 mod site;
+mod urgent;
 mod ways_out;
 
 use std::panic::catch_unwind;

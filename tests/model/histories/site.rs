@@ -76,6 +76,8 @@ pub struct Site {
     pub copies: BTreeSet<String>,
     /// Hosts that keep working, although SSH does not reach them.
     pub without_ssh: Vec<HostName>,
+    /// A merge patch on every observation, for faults that the hosts do not simulate.
+    pub fault: Option<serde_json::Value>,
     pub secrets: BTreeMap<Fingerprint, String>,
     /// Replicas that have started and not reached etcd yet.
     starting: BTreeSet<HostName>,
@@ -125,6 +127,7 @@ impl Site {
             saved: BTreeMap::new(),
             backups: BTreeMap::new(),
             copies: BTreeSet::new(),
+            fault: None,
             without_ssh: Vec::new(),
             secrets: BTreeMap::new(),
             starting: BTreeSet::new(),
@@ -248,7 +251,11 @@ impl Site {
             }
             observed.backups.present = self.has_kuboard().then(|| store.present());
         }
-        facts
+
+        let Some(fault) = &self.fault else { return facts };
+        let mut value = serde_json::to_value(facts).unwrap();
+        world::merge(&mut value, fault);
+        serde_json::from_value(value).unwrap()
     }
 
     /// Nobody moves the audit log when the inventory names another directory.
@@ -293,6 +300,7 @@ impl Site {
             Action::Container { change, .. } if *change != ContainerChange::Create => {
                 self.start_replica(host);
             }
+            Action::Call(call) if call.name == "kuboard.resume" => self.start_replica(host),
             Action::Call(call) => self.call(host, call)?,
             Action::Await(call) => {
                 self.settle();

@@ -160,9 +160,9 @@ fn two_of_three_members_are_down() {
     cut(&mut facts, &["etcd2", "etcd3"]);
     alone(&mut facts, "etcd1");
     expect_test::expect![[r#"
-        kuboard is down
-          - etcd has no quorum: 0 of 3 members healthy, 2 needed
+        kuboard is degraded
           - etcd2 and etcd3 are unreachable (connect to port 22: No route to host)
+          - it is unknown whether etcd has quorum
           - etcd member etcd1 is not healthy: no answer within 2 s: no quorum
 
         etcd      no quorum: 0 of 3 members healthy, 2 needed
@@ -178,7 +178,7 @@ fn two_of_three_members_are_down() {
         backups   none that the reachable hosts know
         hosts     6 of 8 reachable, missing etcd2 etcd3; debian 12 amd64
         drift     none on the reachable hosts
-        kuboard is down. Start etcd2 etcd3, or run:
+        kuboard is degraded. Start etcd2 etcd3, or run:
           kuboard-ha up --without etcd2 --without etcd3
     "#]]
     .assert_eq(&shown(&inventory, &facts, &Planning::default(), 80));
