@@ -21,8 +21,8 @@ survey() {
         [[ $round = *i* || ($round = *l* && $try = 1) || ($round = *l* && $attempts = 1) ]] || printf 'open %s\n' "${links[@]}"
     done
     [[ $round != *a* ]] || echo "advert ${peers[0]} $router_id"
-    [[ $round != *B* ]] || echo "beacon $((210 * 256))"
-    [[ $round != *b* ]] || echo "beacon $((190 * 256))"
+    [[ $round != *B* ]] || echo "beacon $((210 * 256)) ${peer_tags[0]}"
+    [[ $round != *b* ]] || echo "beacon $((190 * 256)) ${peer_tags[0]}"
     [[ $round = *H* ]] && echo holds true || echo holds false
 }
 ask_haproxy() { :; }
@@ -33,14 +33,13 @@ logger() { :; }
 /// The rank after each part of the history, or `out`. `3*sa` means three such rounds.
 fn ranks(history: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
-    let files = folder.path().join("verdict");
+    let files = folder.path();
     let script = include_str!("../golden/keepalived/haproxy-answers");
     let script = script.replace("/run/keepalived.kuboard-ha", files.to_str().unwrap());
     let (functions, main) = script.split_once("\nask_haproxy\n").unwrap();
 
     let driver = format!(
         r#"{functions}{STUBS}
-        echo 0 >"$rank_file"; echo 0 >"$out_file"
         set -f
         for part in $ROUNDS; do
             round=${{part#*\*}}
@@ -109,13 +108,13 @@ while True:
     socket.socket(family, socket.SOCK_RAW, 112).sendto(bytes([0x31, 51]) + bytes(6), (sys.argv[1], 0))
     time.sleep(0.1)' "${own%/*}" &
 listener=$!
-ip netns exec other timeout 120 sh -c "while $program $address 22 02:00:00:00:00:02 777 1; do :; done" >/dev/null &
+ip netns exec other timeout 120 sh -c "while $program $address 22 02:00:00:00:00:02 0a0b0c0d 777 1 1; do :; done" >/dev/null &
 trap 'kill $listener $!' EXIT
-until $program "$address" 21 02:00:00:00:00:01 5 0 "$address=80" "$address=81" >/run/netns/seen &&
+until $program "$address" 21 02:00:00:00:00:01 01020304 5 0 0 "$address=80" "$address=81" >/run/netns/seen &&
     [ "$(cut -d ' ' -f 1 /run/netns/seen | sort -u | wc -l)" = 5 ]; do kill -0 $listener; done
 sort -u /run/netns/seen
 ip address add "$address/${own#*/}" dev near $flag
-$program "$address" 21 02:00:00:00:00:01 5 0 | tail -n 1
+$program "$address" 21 02:00:00:00:00:01 01020304 5 0 0 | tail -n 1
 "#;
 
 #[test]
@@ -137,8 +136,9 @@ fn both_surveys_see_the_same() {
             let (advert, rest) = seen.split_once('\n').unwrap_or_else(|| panic!("{program}: {output:?}"));
             let sender = if flag.is_empty() { "10.99.90.2" } else { &address };
             assert_eq!(advert, format!("advert {sender} 51"), "{program}");
-            let expected =
-                format!("beacon 777\nholds false\nopen {address}=80\nowner 02:00:00:00:00:02\nholds true\n");
+            let expected = format!(
+                "beacon 777 0a0b0c0d\nholds false\nopen {address}=80\nowner 02:00:00:00:00:02\nholds true\n"
+            );
             assert_eq!(rest, expected, "{program}");
         }
     }
