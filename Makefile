@@ -110,7 +110,7 @@ lint: $(tools)/installed
 	$(with_tools) cargo deny check licenses sources bans
 	cd examples/lab/standin && CGO_ENABLED=0 ../lab go vet -trimpath .
 	$(with_tools) $(lab) go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
-	$(with_tools) ruff check --no-cache $(checked_python)
+	$(with_tools) ruff check --no-cache $(checked_python) tests/lab
 	$(with_tools) ty check $(checked_python)
 	for file in $$(git ls-files 'src/*.pl'); do perl -c "$$file" || exit; done
 	@# Shell texts have these programs between apostrophes.

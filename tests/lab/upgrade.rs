@@ -7,15 +7,16 @@ use crate::backups::{self, KEY_FILE};
 use crate::checks::converged;
 use crate::course::Course;
 use crate::docker_archive::ARCH;
+use crate::failover::holder::closed_public_port;
 use crate::lab::{Image, Lab};
 use crate::load::{kill_up, up_while_users_log_in};
 use crate::neighbours::{files, follow_hints, reach};
 use crate::poll::LIMIT;
 use crate::writer::{Watch, Writer};
-use crate::{client_certificate, cold};
+use crate::{client_certificate, cold, failover};
 
-/// The commit of the newest release.
-pub const NEWEST: &str = "e818a058";
+pub const RELEASE_1_0: &str = "e818a058";
+const RELEASE_1_1: &str = "cafae383";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -41,13 +42,57 @@ fn cluster_of_format_3_keeps_working() {
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_4_keeps_working() {
-    continue_with_tls_and_a_bundle(NEWEST);
+    continue_with_tls_and_a_bundle(RELEASE_1_0);
+}
+
+/// Format 5 adds plans of revision 2.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_5_keeps_working() {
+    continue_with_tls_and_a_bundle(RELEASE_1_1);
+}
+
+/// Debian 13 has a Keepalived that creates no tracked files at a reload. So the way through both releases leaves its judge off.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn upgraded_cluster_fails_over_on_debian_13() {
+    let image = Image::Releases(&[("node-1", "trixie"), ("node-2", "trixie"), ("node-3", "trixie")]);
+    let lab = Lab::boot("upgrade", "10.99.62", image, "three", |text| failover::without_audit_log(&text));
+
+    let mut course = Course::new(&lab);
+    for releases in [&[RELEASE_1_0][..], &[RELEASE_1_1], &[RELEASE_1_0, RELEASE_1_1]] {
+        course.must(&format!("the address moves after {releases:?}"), |lab| {
+            for release in releases {
+                lab.run_binary(&build_released(release), &["up"]).exits(0);
+            }
+            if releases.len() == 2 {
+                lab.until_status("the judge is missed", |status| {
+                    status["findings"].to_string().contains("vip.unguarded")
+                });
+            }
+            up_while_users_log_in(lab).exits(0);
+            converged(lab);
+            closed_public_port(lab);
+            lab.run(&["down", "--delete-data", "kuboard"]).exits(0);
+        });
+    }
+    course.end();
 }
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn plan_and_stopped_cluster_of_format_4_are_continued() {
-    let released = build_released(NEWEST);
+    continue_plan_and_stopped_cluster(RELEASE_1_0);
+}
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn plan_and_stopped_cluster_of_format_5_are_continued() {
+    continue_plan_and_stopped_cluster(RELEASE_1_1);
+}
+
+fn continue_plan_and_stopped_cluster(commit: &str) {
+    let released = build_released(commit);
     let lab = boot();
     let file = lab.file("plan.json");
     let plan = file.to_str().unwrap();
@@ -65,6 +110,7 @@ fn plan_and_stopped_cluster_of_format_4_are_continued() {
         up_while_users_log_in(lab).exits(0);
         converged(lab);
     });
+    course.must("the address moves as in a new cluster", closed_public_port);
     course.must("up starts a cluster that the released version has stopped", |lab| {
         lab.run_binary(&released, &["down", "--yes"]).exits(0);
         lab.up();

@@ -11,7 +11,7 @@ use crate::checks::holders;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
 use crate::poll::until;
-use crate::upgrade::{NEWEST, build_released};
+use crate::upgrade::{RELEASE_1_0, build_released};
 
 /// Removes all that takes a member, a replica or a balancer out of use because it is slow or fails a login.
 const WITHOUT_FAILOVER: &str = "sed -i -e /observe/d -e '/monitor fail/d' -e 's/rise 24/rise 2/' -e 's/1500ms/5s/' /etc/haproxy/haproxy.cfg
@@ -59,7 +59,7 @@ fn cluster(kind: Kind, tls: &str) -> Lab {
     });
     lab.exec_all(lab.hosts.keys(), super::WITHOUT_KILL);
     if matches!(kind, Kind::Mixed | Kind::Released) {
-        lab.run_binary(&build_released(NEWEST), &["up"]).exits(0);
+        lab.run_binary(&build_released(RELEASE_1_0), &["up"]).exits(0);
         lab.exec(NODES[2], &format!("tar -cPf /root/released.tar {BALANCER_FILES}"));
     }
     if kind != Kind::Released {
@@ -148,7 +148,7 @@ fn reboots(lab: &Lab) -> String {
 fn rolling_update(lab: &Lab) -> String {
     let is_released = lab.try_exec(NODES[0], "grep -q track_file /etc/keepalived/keepalived.conf").is_err();
     let binary =
-        if is_released { build_released(NEWEST) } else { env!("CARGO_BIN_EXE_kuboard-ha").to_owned() };
+        if is_released { build_released(RELEASE_1_0) } else { env!("CARGO_BIN_EXE_kuboard-ha").to_owned() };
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
     failed_logins(lab, || drop(lab.run_binary(&binary, &["up", "--yes"]).exits(0))).len().to_string()
 }

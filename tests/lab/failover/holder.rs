@@ -27,6 +27,16 @@ fn firewall(layout: Layout, host: Host, direction: Direction) -> Cell {
     Cell { layout, host, direction, packets: Packets::Firewall, effect: Effect::Dropped }
 }
 
+/// Only the judges notice this fault.
+pub fn closed_public_port(lab: &Lab) {
+    let holder = holders(lab, &NODES)[0];
+    Cell { packets: Packets::PublicPort, ..firewall(Layout::Shared, Host::Holder, Direction::In) }
+        .begin(lab, holder);
+    logins_work_with_one_holder(lab, Layout::Shared);
+    Cell::end(lab, holder);
+    healthy(lab);
+}
+
 fn survive(lab: &Lab, cell: Cell) {
     let (holder, host) = cell.hosts();
     start_balancers(lab, cell.layout.balancers(), holder);
@@ -100,7 +110,15 @@ pub fn stranger(lab: &Lab) {
             ip -n stranger address add {address}/24 dev stranger && ip -n stranger link set stranger up"
         ),
     );
-    let status = lab.until_status("it is named", |status| status["reasons"].to_string().contains(HARDWARE));
+    // A silent holder notices only a machine that uses the network.
+    let speak = format!(
+        "ip -n stranger neigh flush all; ip netns exec stranger bash -c 'echo >/dev/udp/{}/9'",
+        lab.mirror()
+    );
+    let status = lab.until_status("it is named", |status| {
+        lab.exec(host, &speak);
+        status["reasons"].to_string().contains(HARDWARE)
+    });
     let up = lab.up();
 
     lab.exec(host, "ip netns delete stranger");

@@ -67,7 +67,7 @@ fn chosen() -> regex::Regex {
 }
 
 /// An inventory without QuestDB, which needs more than all other services together.
-fn without_audit_log(inventory: &str) -> String {
+pub fn without_audit_log(inventory: &str) -> String {
     let questdb = regex::Regex::new(r"(?m)^questdb:\n(  .*\n)+|^  questdb: .*\n").unwrap();
     questdb.replace_all(inventory, "").replace("\nkuboard:\n", "\nkuboard:\n  audit: disabled\n")
 }

@@ -2,6 +2,9 @@
 //! name the host and the service, and `up` must repair the fault or name its cause.
 
 mod faults;
+mod quiet;
+mod unusual;
+mod urgent;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
@@ -38,6 +41,29 @@ fn status_names_every_fault() {
     course.step("a foreign machine with the floating address is named", holder::stranger);
     course.step("a host with another address starts neither etcd nor Keepalived", holder::clone);
     course.step("the watch returns after any signal", holder::signals);
+    course.end();
+}
+
+#[test]
+#[ignore = "needs root and Docker"]
+fn guards_do_no_harm() {
+    let lab = Lab::boot("health/guards", "10.99.96", Image::Full, "three", |text| text);
+    let mut course = Course::new(&lab);
+    course.must("up builds the cluster beside 20,000 bans", unusual::bans);
+    course.step("a healthy cluster sends few broadcasts", quiet::few_broadcasts);
+    course.step("users come only from an office", unusual::office);
+    course.step("users come only through a tunnel", unusual::tunnel);
+    course.step("a foreign floating address comes and goes", unusual::foreign_address);
+    course.step("a host has just booted", unusual::boot);
+    course.step("without SSH, the verdict is unknown", unusual::without_ssh);
+    course
+        .step("status --check ends with 10 for a member behind a firewall", urgent::member_behind_a_firewall);
+    course.step("a closed port of a standby refuses no restore", urgent::closed_standby);
+    course.step("a missing audit log refuses no repair", urgent::missing_audit_log);
+    course.step("a judge that does not run is reported", quiet::missing_judge);
+    course.step("plain VRRP is turned on and off", quiet::plain_vrrp);
+    course.step("users come only through a second card", unusual::second_card);
+    course.must("balancers with IPv6 send few multicasts", quiet::with_ipv6);
     course.end();
 }
 
