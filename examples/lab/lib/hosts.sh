@@ -310,6 +310,11 @@ run_on_host() {
     docker exec -i "$(container "$host")" "$@"
 }
 
+host_kubeadm() {
+    run_on_host "$1" bash -c "$(cat "$lab_source/host/kubeadm-node")" kubeadm-node "$(address "$(subnet)" 2)" "$etcd_next_version" < /dev/null ||
+        die "Kubernetes does not start on $1. Read /root/kubeadm.log there"
+}
+
 log_in() {
     local host=${1:?no host given. List the hosts with: lab list}
     shift

@@ -11,12 +11,13 @@ questdb_jar_digest=1d59a0ac00ee1aaf77567b774dd447b9aa89625bef608132e7aca85407950
 kuboard_tag=v3.5.2.9
 # Only the tests build it. Newer releases take longer to build.
 kubernetes_version=1.17.17
+kubeadm_version=1.34.3
 # Only the tests build it.
 s3_version=1.0.14
 # That of Debian 12. Only the tests pack it.
 docker_version=20.10.24
 
-extra_artifacts='etcd-3.5 etcd-3.6 kubernetes s3 docker'
+extra_artifacts='etcd-3.5 etcd-3.6 kubernetes kubeadm s3 docker'
 extra_images='bookworm bullseye trixie'
 
 prepare() {
@@ -170,6 +171,10 @@ artifact() {
         questdb) version=$questdb_version runner=with_host_disk arguments=("$(questdb_flavour)" "$questdb_jar_digest") ;;
         standin) version=$kuboard_tag sources=("$lab_source"/standin/*.{mod,go}) ;;
         kubernetes) recipe=kube-apiserver version=$kubernetes_version sources=("$lab_source/kubernetes/main.go") ;;
+        kubeadm)
+            recipe=conda version=$kubeadm_version runner=command
+            arguments=(kubeadm 'kubernetes-server kubernetes-node kubernetes-client')
+            arguments+=('kubeadm kubelet kubectl kube-apiserver kube-controller-manager kube-proxy kube-scheduler') ;;
         s3) version=$s3_version ;;
         docker) version=$docker_version runner=with_host_disk ;;
     esac
