@@ -36,6 +36,7 @@ pub struct Capabilities {
     pub(crate) balancer: later::Balancer,
     #[serde(flatten)]
     pub(crate) network: later::Network,
+    pub(crate) kubernetes: super::probe::node::Kubernetes,
     #[serde(flatten)]
     pub(crate) files: later::Files,
     /// Files that stay as they are. `earlier_plans` decides which.

@@ -212,6 +212,14 @@ pub struct HostFacts {
 }
 
 impl HostFacts {
+    /// Whether a requested file exists that this cluster did not write.
+    pub(crate) fn has_foreign_file(&self, path: &str) -> bool {
+        matches!(
+            self.files.get(path),
+            Some(Observed::Known(Some(FileFact { state: FileState::Foreign(_), .. })))
+        )
+    }
+
     /// Whether a requested unit is active.
     pub(crate) fn runs(&self, unit: &str) -> bool {
         self.units.get(unit).and_then(Option::as_ref).is_some_and(|state| state.active == Active::Active)

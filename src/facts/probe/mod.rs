@@ -6,6 +6,7 @@ pub(crate) mod docker_settings;
 pub mod files;
 pub mod http;
 pub mod network;
+pub(crate) mod node;
 pub mod parts;
 pub(crate) mod paths;
 pub(crate) mod routes;

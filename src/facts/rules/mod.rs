@@ -138,6 +138,13 @@ impl Match {
     }
 }
 
+impl Ruleset {
+    /// Whether the chain FORWARD of iptables has the policy DROP.
+    pub fn drops_forwarded(&self) -> bool {
+        self.tables.iter().filter_map(|table| table.chains.get("FORWARD")).any(|chain| chain.drops_by_default)
+    }
+}
+
 impl Table {
     pub fn is_nftables(&self) -> bool {
         self.program == "nft"

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::model::{FileFact, FileState, HostFacts, Observed};
+use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
@@ -55,7 +55,7 @@ pub(crate) fn other_cluster(inventory: &Inventory, host: &HostName, observed: &H
         Service::on(inventory, host).into_iter().map(|service| (service, service.profile(inventory, host)));
     let titles: Vec<&str> = services
         .filter(|(service, profile)| {
-            is_foreign(observed, profile.configuration) || has_foreign_data(observed, *service)
+            observed.has_foreign_file(profile.configuration) || has_foreign_data(observed, *service)
         })
         .map(|(_, profile)| profile.title)
         .collect();
@@ -116,12 +116,4 @@ pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
             || has_firewall && !finding.blocks() && network::SYMPTOMS.contains(&finding.code.as_str())
     };
     findings.into_iter().filter(|finding| !explained(finding)).collect()
-}
-
-/// Whether a file exists there that this cluster did not write.
-fn is_foreign(observed: &HostFacts, path: &str) -> bool {
-    matches!(
-        observed.files.get(path),
-        Some(Observed::Known(Some(FileFact { state: FileState::Foreign(_), .. })))
-    )
 }

@@ -6,6 +6,7 @@ mod clock;
 mod foreign;
 mod installed;
 mod monitoring;
+mod node;
 mod notes;
 mod paths;
 mod ports;
@@ -19,8 +20,8 @@ use crate::facts::model::Facts;
 use crate::inventory::Inventory;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
-use crate::services::Service;
 use crate::services::kuboard::docker_folders;
+use crate::services::{Service, etcd};
 
 use super::network;
 use installed::Placed;
@@ -35,7 +36,10 @@ pub use system::TOOLS;
 pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for host in inventory.hosts.keys() {
-        let services = Service::on(inventory, host).into_iter();
+        // The hints about ports and units would stop the etcd of Kubernetes.
+        let collides = etcd::node::collision(inventory, facts, host).is_some();
+        let services =
+            Service::on(inventory, host).into_iter().filter(|service| !collides || *service != Service::Etcd);
         let mut services: Vec<Placed> =
             services.map(|service| Placed { service, profile: service.profile(inventory, host) }).collect();
         let Some(observed) = facts.host(host).filter(|_| !services.is_empty()) else { continue };
@@ -54,6 +58,7 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
     network::find(inventory, facts, &mut findings);
     callers::find(inventory, facts, &mut findings);
     clock::find(inventory, facts, &mut findings);
+    node::find(inventory, facts, &mut findings);
     notes::find(inventory, facts, &mut findings);
     findings.sort();
     findings

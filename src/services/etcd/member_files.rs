@@ -15,7 +15,11 @@ const FIRST_START: &str = "While this file exists, etcd may start without data.\
 pub(super) fn links(job: &mut JobBuilder<'_, '_>, artifact: &Artifact) {
     job.link(CURRENT, &directory(artifact));
     for program in PROGRAMS {
-        job.link(&format!("/usr/local/bin/{program}"), &format!("{CURRENT}/{program}"));
+        // Only the unit needs its link. The owner of the host may have the tools for another etcd.
+        let path = format!("/usr/local/bin/{program}");
+        if program == "etcd" || !job.host().is_some_and(|observed| observed.has_foreign_file(&path)) {
+            job.link(&path, &format!("{CURRENT}/{program}"));
+        }
     }
 }
 

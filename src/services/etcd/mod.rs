@@ -34,6 +34,7 @@ mod member_files;
 mod member_findings;
 mod member_view;
 mod membership;
+pub(crate) mod node;
 mod prior_cluster;
 mod profile;
 mod questions;
@@ -113,9 +114,10 @@ pub const DISK: &str = "etcd disk";
 
 /// Adds the jobs and findings of etcd.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    if !builder.inventory.etcd.is_present() {
+    if !builder.inventory.etcd.is_present() || node::report_collisions(builder) {
         return;
     }
+    node::report_reset(builder);
     builder.stage("etcd", "etcd");
     let assessment = assess(builder.inventory, builder.observed);
     if report_changes(builder, Fixed::All) || former_members::report(builder, &assessment) {

@@ -232,10 +232,17 @@ impl VotingMembers {
                         "现在不能替换 {host} 上的成员：没有它，这个 {} 成员的集群会失去 quorum。",
                         self.listed.iter().filter(|member| !member.learner).count()
                     ),
-                    tr!(
-                        "start the other members first: kuboard-ha status",
-                        "请先启动其他成员：kuboard-ha status"
-                    ),
+                    if self.listed.len() == 1 {
+                        tr!(
+                            "restore a backup:\n  kuboard-ha up --restore newest",
+                            "请恢复备份：\n  kuboard-ha up --restore newest"
+                        )
+                    } else {
+                        tr!(
+                            "start the other members first: kuboard-ha status",
+                            "请先启动其他成员：kuboard-ha status"
+                        )
+                    },
                 )
             } else {
                 (

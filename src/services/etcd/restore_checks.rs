@@ -6,13 +6,17 @@ use std::cmp::Reverse;
 use super::assessment::MemberState;
 use super::findings::FindingContext;
 use super::member_view::MemberView;
-use super::{assess, upgrade};
+use super::{assess, node, upgrade};
 use crate::facts::operations::{Journal, OperationRecord};
 use crate::plan::builder::PlanBuilder;
 use crate::resource::HostName;
 
 /// Adds the findings that forbid to replace the data of the members.
 pub(crate) fn check_restore(builder: &mut PlanBuilder<'_>, journal: &Journal) {
+    if node::report_collisions(builder) {
+        return;
+    }
+    node::report_reset(builder);
     upgrade::check_uninstalled(builder);
     let assessment = assess(builder.inventory, builder.observed);
     let context = FindingContext::new(builder, &assessment);

@@ -29,6 +29,9 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !is_pending(builder) {
         return;
     }
+    if etcd::node::report_collisions(builder) {
+        return builder.end_part(Rest::CheckedLater);
+    }
     builder.stage(STAGE, choose("Adoption", "接管"));
     for service in [Service::Etcd, Service::Questdb, Service::Kuboard] {
         builder.stage(service.stage(), service.title());

@@ -10,7 +10,7 @@ use super::table::Connection;
 use super::{Harm, Problem, Stake, TAKEN};
 use crate::event::Cause;
 use crate::facts::HostFacts;
-use crate::facts::rules::Stop;
+use crate::facts::rules::{DockerRules, Stop};
 use crate::inventory::Inventory;
 use crate::inventory::ports::{Port, ports};
 use crate::language::{choose, tr};
@@ -22,6 +22,8 @@ use crate::services::kuboard;
 struct Taken<'f> {
     addresses: BTreeSet<IpAddr>,
     rule: Option<Stop<'f>>,
+    /// Whether Docker's rule still comes first.
+    is_ours: bool,
     harm: Harm,
     closes_entrance: bool,
     stake: Stake,
@@ -70,8 +72,26 @@ pub(super) fn problems<'f>(
     let is_free = |connection: &Connection<'_>| {
         connection.to.zip(connection.port).is_none_or(|((_, host), port)| !taken.contains_key(&(host, port)))
     };
-    let problems = taken.iter().map(|((host, port), taken)| problem(inventory, host, *port, taken)).collect();
-    (problems, connections.into_iter().filter(is_free).collect())
+    let free: Vec<Connection<'f>> = connections.into_iter().filter(is_free).collect();
+    let contested: BTreeMap<_, _> =
+        free.iter().filter_map(|connection| contested(paths, connection)).collect();
+    let problems =
+        taken.iter().chain(&contested).map(|((host, port), taken)| problem(inventory, host, *port, taken));
+    (problems.collect(), free)
+}
+
+/// A port of a replica for which another rule waits behind that of Docker.
+fn contested<'f>(
+    paths: &'f Paths<'f>,
+    connection: &Connection<'f>,
+) -> Option<((&'f HostName, u16), Taken<'f>)> {
+    let mut passage = paths.before_nat(connection).filter(|nat| nat.packet.docker == DockerRules::Accept)?;
+    passage.packet.docker = DockerRules::Ignore;
+    let rule = passage.verdict()?.stops.into_iter().find(|stop| stop.is_certain)?;
+
+    let taken =
+        Taken { addresses: [connection.address].into(), rule: Some(rule), is_ours: true, ..Taken::default() };
+    Some(((passage.host, connection.port?), taken))
 }
 
 /// The rule that takes the port. kube-proxy rejects the port of a service that has no pods.
@@ -94,10 +114,17 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
     let at = taken.addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(choose(" and ", " 和 "));
     let (message, search) = match &taken.rule {
         Some(Stop { table, chain, .. }) => (
-            tr!(
-                "Port {port} on {at} is taken by a rule in the chain {chain}, as for an ingress or a Kubernetes service. No connection would reach our service.",
-                "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接到不了我们的服务。"
-            ),
+            if taken.is_ours {
+                tr!(
+                    "A rule in the chain {chain} also claims port {port} on {at}, as for an ingress. Its visitors get Kuboard, and a restart of Docker can reverse that.",
+                    "链 {chain} 中的规则也要使用 {at} 的端口 {port}（常见于 Ingress）。它的访问者现在看到的是 Kuboard，重启 Docker 后情况可能反过来。"
+                )
+            } else {
+                tr!(
+                    "Port {port} on {at} is taken by a rule in the chain {chain}, as for an ingress or a Kubernetes service. No connection would reach our service.",
+                    "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接到不了我们的服务。"
+                )
+            },
             if table.is_nftables() {
                 "nft list ruleset".to_owned()
             } else {
