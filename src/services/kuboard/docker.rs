@@ -15,9 +15,11 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
+use crate::services::common::earlier_plans;
+use crate::services::kuboard::names::FORWARDING_FILE;
 use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, SERVED};
 use crate::services::kuboard::plan::STAGE;
-use crate::shell::Procedure;
+use crate::shell::{Procedure, TITLE};
 
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
@@ -150,6 +152,7 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
 pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
     let is_down = !builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed));
     let mut job = builder.installation("kuboard.docker", STAGE, host);
+    keep_forwarding(&mut job);
     let uses_archive = job.host().is_some_and(|observed| docker_archive::is_used(job.inventory(), observed));
     if uses_archive {
         docker_archive::install(&mut job);
@@ -174,6 +177,27 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
         docker_archive::restart(&mut job, Risk::Restart);
     }
     job.done()
+}
+
+/// Adds the step that keeps a new Docker from cutting off pods, virtual machines or a VPN after a boot.
+fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
+    let Some(observed) = job.host().filter(|observed| observed.docker == Observed::Known(None)) else {
+        return;
+    };
+    let forwards =
+        observed.capabilities.docker_settings.as_ref().is_some_and(|settings| !settings.lacks_forwarding);
+    if !(forwards || observed.is_node()) || earlier_plans::is_before_1_2(observed) {
+        return;
+    }
+
+    let args = [
+        ("file", FORWARDING_FILE.to_owned()),
+        (TITLE, tr!("keep forwarding on beside Docker", "让转发在安装 Docker 后保持不变")),
+    ];
+    let procedure = Procedure::new("kuboard.forwarding", include_str!("forwarding.sh"), args);
+    let reason =
+        Reason::Needed(tr!("this host forwards packets for others", "这台主机在转发其他来源的数据包"));
+    job.call(ResourceId::new("file", FORWARDING_FILE), procedure, reason, Risk::None, limits::QUICK);
 }
 
 /// Adds the job that pulls or loads the image, before any replica is changed.

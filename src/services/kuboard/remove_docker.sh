@@ -1,5 +1,5 @@
 # Stops the Docker from the archive. Its data is deleted unless it has images or volumes of the user. Arguments: units, unit_file, client,
-# entry (of the manifest, with the data directory if that was empty at the installation).
+# forwarding_file, entry (of the manifest, with the data directory if that was empty at the installation).
 root=$(docker info --format '{{.DockerRootDir}}')
 content=$(docker image ls -q && docker volume ls -q)
 for unit in $units; do systemctl disable --quiet --now "$unit"; done
@@ -9,4 +9,7 @@ if [ -z "$content" ] && [ "$root" = "$(recorded "$entry")" ]; then
 fi
 forget "$entry"
 case $(readlink "$client") in /opt/kuboard-ha/*) rm -f "$client" ;; esac
+if grep -qs 'Written by kuboard-ha' "$forwarding_file"; then
+	rm "$forwarding_file"
+fi
 remove_file "$unit_file"
