@@ -331,6 +331,13 @@ impl<'a> JobBuilder<'_, 'a> {
         self
     }
 
+    /// Makes the last step need a confirmation, which shows this reason.
+    pub(crate) fn replaces(&mut self, reason: Reason) {
+        if let Some(step) = self.job.steps.last_mut() {
+            (step.risk, step.reason) = (Risk::Replace, reason);
+        }
+    }
+
     /// Sets the steps that undo the job if a job that comes after it fails.
     pub fn undo(&mut self, steps: Vec<Step>) -> &mut Self {
         self.job.undo = steps;

@@ -21,7 +21,7 @@ use crate::services::Service;
 use crate::services::common::units;
 
 pub use list::AccessList;
-pub(crate) use list::is_virtual;
+pub(crate) use list::{is_primary, is_virtual};
 pub use networks::{container_bridge, container_networks};
 pub use plan::{admit, restrict};
 

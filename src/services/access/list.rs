@@ -164,7 +164,7 @@ fn source_addresses(observed: &HostFacts, server: IpAddr, floating: Option<IpAdd
 
 /// Whether the kernel may choose an address by itself, as it does for the packets of containers. A floating address has no network, or
 /// follows another IPv4 address of its network.
-fn is_primary(own: &Address, all: &[&Address]) -> bool {
+pub(crate) fn is_primary(own: &Address, all: &[&Address]) -> bool {
     let first = all.iter().find(|other| other.interface == own.interface && other.holds(own.ip));
     own.network() != own.ip.into() && (own.ip.is_ipv6() || first == Some(&own))
 }

@@ -9,6 +9,7 @@ mod departed;
 mod drain;
 mod external;
 mod files;
+mod foreign;
 mod judge;
 mod packages;
 mod place;

@@ -24,7 +24,7 @@ use super::files::{self, SCRIPT_DIRECTORY, Wanted};
 use super::place::{Placement, place};
 use super::requests::{Public, hex};
 use super::{
-    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, departed, packages,
+    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, departed, foreign, packages,
     strict_audit,
 };
 
@@ -180,7 +180,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     if let Some(certificate) = wanted.certificate() {
         job.file(certificate);
     }
-    if job.file(wanted.haproxy()?)
+    if foreign::configure(job, wanted.observed, HAPROXY, wanted.haproxy()?)
         && job.host().is_some_and(|observed| !forward::strangers(wanted.inventory, observed).is_empty())
     {
         job.risk(Risk::Replace);
@@ -241,7 +241,7 @@ fn keepalived(
     if let Some(script) = files::machine_script(wanted.inventory, wanted.balancer, &host)? {
         job.file(script);
     }
-    job.file(wanted.keepalived(&host, place)?);
+    foreign::configure(job, wanted.observed, KEEPALIVED, wanted.keepalived(&host, place)?);
     job.enabled(KEEPALIVED);
     run(job, KEEPALIVED, &files::keepalived_stamp(wanted.inventory), change, None);
     Ok(())
