@@ -178,7 +178,9 @@ impl HostSource<'_> {
             (Self::Image { has_login, .. }, "answer") => engine_finding(inventory, host, why, has_login),
             (Self::Image { .. }, "failed" | "unsure") => {
                 let severity = if verdict == "failed" { Severity::Blocked } else { Severity::Warning };
-                Some(Finding::of(Some(host), severity, registry_unreachable(inventory, why)))
+                let cause = pull_cause(inventory, &[why.to_owned()])
+                    .unwrap_or_else(|| registry_unreachable(inventory, why));
+                Some(Finding::of(Some(host), severity, cause))
             }
             _ => None,
         }

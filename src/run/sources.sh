@@ -45,12 +45,13 @@ if [ -z "$image" ]; then
 		why=$(twice connect) || printf 'failed %s\n' "$why"
 	fi
 elif [ -n "$engine" ] && response=$(ask_engine 2>/dev/null) && [ -n "$response" ]; then
-	printf 'answer %s\n' "$response"
+	if why=$(without_tls "${image%%/*}" "$response") && [ -n "$why" ]; then echo "failed $why"; else printf 'answer %s\n' "$response"; fi
 elif ! why=$(twice connect); then
 	# Docker's own settings may name a proxy or a mirror.
 	verdict=failed
-	! grep -qsiE 'proxy|proxies|registry-mirror' /etc/docker/daemon.json /etc/systemd/system/docker.service.d/* \
+	! grep -qsiE 'proxy|proxies|registry-mirror|insecure-registr' /etc/docker/daemon.json /etc/systemd/system/docker.service.d/* \
 		/etc/systemd/system/docker.service /etc/default/docker /etc/sysconfig/docker || verdict=unsure
-	printf '%s %s\n' "$verdict" "$why"
+	plain=$(without_tls "${image%%/*}" "$why")
+	printf '%s %s\n' "$verdict" "${plain:-$why}"
 fi
 true

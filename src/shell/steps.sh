@@ -653,20 +653,33 @@ if [ -S /run/docker.sock ]; then
 fi
 unset DOCKER_DEFAULT_PLATFORM DOCKER_CONTENT_TRUST
 
+# without_tls REGISTRY ERROR : says so if port 443 has refused a connection, and a registry answers on port 80.
+without_tls() {
+	case $2 in *:443:*refused*) ;; *) return 0 ;; esac
+	case $(http_get "$1" 80 /v2/) in *registry/2.0*) echo "$1 answers only on port 80" ;; esac
+}
+
+# with_registry COMMAND... : runs a command of Docker that connects to $image_registry.
+with_registry() {
+	registry_said=$("$@" 2>&1) && return
+	without_tls "$image_registry" "$registry_said"
+	fail "$registry_said"
+}
+
 # image_pull IMAGE PINNED [USERNAME] : pulls PINNED and tags it as IMAGE. If a user is given, it logs in
 # before and deletes the login afterwards.
 image_pull() {
+	image_registry=docker.io
+	case $1 in */*) case ${1%%/*} in *.* | *:* | localhost) image_registry=${1%%/*} ;; esac ;; esac
 	if [ -n "${3:-}" ]; then
-		image_registry=docker.io
-		case $1 in */*) case ${1%%/*} in *.* | *:* | localhost) image_registry=${1%%/*} ;; esac ;; esac
 		DOCKER_CONFIG="$WORK/docker"
 		export DOCKER_CONFIG
 		mkdir -p "$DOCKER_CONFIG"
-		secret_raw registry-password | docker login -u "$3" --password-stdin "$image_registry" >/dev/null
+		secret_raw registry-password | with_registry docker login -u "$3" --password-stdin "$image_registry" >/dev/null
 	fi
 	note_created image "$1"
 	note_created image "$2"
-	docker pull -q "$2"
+	with_registry docker pull -q "$2"
 	note_created pulled "$2 $(docker image inspect --format '{{.Id}}' "$2")"
 	image_fits "$2"
 	[ "$1" = "$2" ] || docker tag "$2" "$1"

@@ -33,7 +33,17 @@ const DENIED: [&str; 10] = [
     "insufficient_scope",
     ": 403 forbidden",
 ];
-const UNTRUSTED: [&str; 2] = ["x509:", "server gave http response to https client"];
+/// The second text is that of `image_pull`.
+const NO_TLS: [&str; 2] = ["server gave http response to https client", "answers only on port 80"];
+/// The errors of Go's `crypto/x509`.
+const EXPIRED: [&str; 1] = ["x509: certificate has expired or is not yet valid"];
+const WRONG_NAME: [&str; 4] = [
+    "x509: certificate is valid for",
+    "x509: certificate is not valid for any names",
+    "x509: cannot validate certificate for",
+    "x509: certificate relies on legacy common name",
+];
+const UNTRUSTED: [&str; 1] = ["x509:"];
 const UNREACHABLE: [&str; 12] = [
     "/v2/\": ",
     "/v2/: ",
@@ -97,6 +107,9 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+    if let Some(cause) = tls_cause(registry, output) {
+        return Some(cause);
+    }
     if let Some(line) = line_with(output, &UNTRUSTED) {
         return Some(Cause::new(
             "docker.registry-tls",
@@ -112,6 +125,49 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         ));
     }
     line_with(output, &UNREACHABLE).map(|line| registry_unreachable(inventory, line))
+}
+
+/// The failures of TLS that no CA would cure.
+fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
+    if line_with(output, &NO_TLS).is_some() {
+        return Some(Cause::new(
+            "docker.registry-no-tls",
+            tr!(
+                "{registry} has no TLS, and Docker does not use plain HTTP by default.",
+                "{registry} 没有启用 TLS，而 Docker 默认不使用明文 HTTP。"
+            ),
+            tr!(
+                "turn on TLS in the registry. Or, if you trust the network, add this key to /etc/docker/daemon.json on the host:\n  \
+                 \"insecure-registries\": [\"{registry}\"]\nthen load it, which stops no container:\n  systemctl reload docker",
+                "请为镜像仓库启用 TLS。如果网络可信，也可以在主机的 /etc/docker/daemon.json 中加入这个键：\n  \
+                 \"insecure-registries\": [\"{registry}\"]\n然后重新加载，这不会停止任何容器：\n  systemctl reload docker"
+            ),
+        ));
+    }
+    if let Some(line) = line_with(output, &EXPIRED) {
+        return Some(Cause::new(
+            "docker.registry-expired",
+            tr!(
+                "The certificate of {registry} has expired, or is not valid yet: {}.",
+                "{registry} 的证书已过期或尚未生效：{}。",
+                plain(line)
+            ),
+            tr!(
+                "renew the certificate of the registry. If it is valid, correct the clock of the host",
+                "请更新镜像仓库的证书。如果证书有效，请校正主机的时钟"
+            ),
+        ));
+    }
+    line_with(output, &WRONG_NAME).map(|line| {
+        Cause::new(
+            "docker.registry-name",
+            tr!("The certificate of {registry} is for another name: {}.", "{registry} 的证书是为其他名称签发的：{}。", plain(line)),
+            tr!(
+                "use a name from that certificate in kuboard.image, or give the registry a certificate with this name as a SAN",
+                "请在 kuboard.image 中使用证书里的名称，或者为镜像仓库签发 SAN 中包含该名称的证书"
+            ),
+        )
+    })
 }
 
 /// The cause if the registry does not answer. It is not temporary: the pull has already failed.
