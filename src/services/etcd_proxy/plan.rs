@@ -30,6 +30,7 @@ pub(super) const STAGE: &str = "etcd-proxy";
 
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
+    let exists = builder.observed.host(host).is_some_and(has_network);
     let mut job = if builder.inventory.uses_etcd_proxy() {
         builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
         builder.job(CREATE, STAGE, host)
@@ -39,7 +40,7 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
         return None;
     };
     job.after([docker]);
-    if !job.host().is_some_and(has_network) {
+    if !exists {
         let args = [
             ("network", NETWORK.to_owned()),
             ("bridge", BRIDGE.to_owned()),
@@ -54,8 +55,11 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
     Some(job.done())
 }
 
+/// The kernel keeps the bridge when Docker forgets its state, as with a new `data-root`. Docker then has no image and no container either.
 fn has_network(observed: &HostFacts) -> bool {
-    observed.addresses.iter().any(|own| own.interface == BRIDGE && own.ip == ETCD_PROXY_ADDRESS)
+    let docker = observed.docker.known().and_then(Option::as_ref).filter(|docker| docker.version.is_some());
+    let is_empty = docker.is_some_and(|docker| docker.images.is_empty() && docker.containers.is_empty());
+    !is_empty && observed.addresses.iter().any(|own| own.interface == BRIDGE && own.ip == ETCD_PROXY_ADDRESS)
 }
 
 /// Adds the jobs that start the proxies on these hosts, or restart one after another with new settings. Replicas wait for them.
