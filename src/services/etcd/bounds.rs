@@ -54,7 +54,10 @@ pub(super) fn findings(builder: &PlanBuilder<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, value) in settings {
         let Some((limit, harm)) = violation(name, value, settings) else { continue };
-        let severity = severity(builder, name, value);
+        // An apiserver compacts its etcd by itself, and the files of snapshots are small.
+        let may_be_meant =
+            amount(value) == Some(0) && ["RETENTION", "SNAPSHOTS"].iter().any(|end| name.ends_with(end));
+        let severity = if may_be_meant { Severity::Warning } else { severity(builder, name, value) };
         let message = tr!("With {name}: {value}, {harm}.", "设置 {name}: {value} 后，{harm}。");
         let hint = tr!(
             "remove it from etcd.settings, or write {limit}",
@@ -86,7 +89,17 @@ fn violation(name: &str, value: &str, settings: &BTreeMap<String, String>) -> Op
     let name = name.trim_start_matches("ETCD_").trim_start_matches("EXPERIMENTAL_");
     let counts_revisions = settings.get("ETCD_AUTO_COMPACTION_MODE").is_some_and(|mode| mode == "revision");
     let amount = match name {
-        "AUTO_COMPACTION_RETENTION" if counts_revisions => return None,
+        // etcd then keeps all files, or never compacts.
+        "MAX_WALS" | "MAX_SNAPSHOTS" | "AUTO_COMPACTION_RETENTION" if amount(value) == Some(0) => {
+            return Some((tr!("a value above 0", "大于 0 的值"), SPACE));
+        }
+        // etcd takes the nanoseconds of a duration for the number of revisions.
+        "AUTO_COMPACTION_RETENTION" if counts_revisions => {
+            return value
+                .parse::<u64>()
+                .is_err()
+                .then(|| (tr!("a number of revisions", "revision 的数量"), SPACE));
+        }
         // A number without a unit means hours.
         "AUTO_COMPACTION_RETENTION" => amount(&format!("{value}h")).or_else(|| amount(value))?,
         _ => amount(value)?,
