@@ -28,6 +28,24 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         (false, Some(_)) => choose("an allocation failed", "内存分配失败"),
         (false, None) => return None,
     };
+    if let Some(unit) = profile
+        .units
+        .first()
+        .filter(|_| by_kernel && !contained && killed.is_some_and(|line| line.contains("cgroup")))
+    {
+        return Some(Cause::new(
+            "host.memory",
+            tr!(
+                "{} has reached the memory limit of its cgroup: {how}.",
+                "{} 达到了所在 cgroup 的内存上限：{how}。",
+                profile.title
+            ),
+            tr!(
+                "raise the limit of its unit or slice. To see it on the host:\n  systemctl show -p MemoryMax,Slice,DropInPaths {unit}",
+                "请提高它的单元或 slice 的内存上限。在主机上查看：\n  systemctl show -p MemoryMax,Slice,DropInPaths {unit}"
+            ),
+        ));
+    }
     let memory = match evidence.observed.system.memory {
         0 => String::new(),
         bytes => tr!("; the host has {} in total", "；主机共有 {} 内存", super::disk::size(bytes)),

@@ -22,6 +22,9 @@ pub struct HealthFacts {
     pub(crate) lacks_docker_rules: bool,
     /// Whether the container runs, but the kernel forwards no packets for it.
     pub(crate) lacks_forwarding: bool,
+    /// Whether the container has another directory than the one that is at `kuboard.data_dir` now.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_hidden_data: bool,
     /// The replicas to which HAProxy sends no requests, and why.
     pub(crate) unused_replicas: BTreeMap<HostName, String>,
     /// By unit or container: its processes that a signal has stopped.

@@ -10,6 +10,7 @@ mod logins;
 mod probe;
 mod public_password;
 mod replica;
+mod restarts;
 
 use std::net::SocketAddr;
 
@@ -142,6 +143,7 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
 /// Adds the findings and jobs. Call it after all services are planned.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     public_password::report(builder);
+    restarts::report(builder);
     let faults = faults(builder.inventory, builder.observed);
     // A change may end a fault, and the next observation shows whether it did.
     let is_idle = builder.busy().is_empty();

@@ -40,6 +40,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         ("container", if has(Service::Kuboard) { kuboard::CONTAINER } else { "" }.to_owned()),
         ("processes", kuboard::PROCESSES.to_owned()),
         ("key", kuboard::KEY_IN_CONTAINER.to_owned()),
+        ("data_dir", inventory.kuboard.data_dir.clone()),
         ("targets", sockets.collect()),
         ("watch_error", kuboard::WATCH_ERROR.to_owned()),
     ];
@@ -63,6 +64,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             ["frozen", name, pid] => {
                 health.frozen.entry(name.to_owned()).or_default().extend(pid.parse::<u32>());
             }
+            ["hidden-data"] => health.has_hidden_data = true,
             ["locks", pid] => facts.capabilities.host.late.extend(pid.parse().map(Late::PackageLock)),
             ["forwards", value] => health.lacks_forwarding = value == "0",
             ["untested"] => health.is_untested = true,

@@ -1,5 +1,5 @@
 # Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...),
-# watch_error (a file), and those of find_replica.
+# data_dir (of the replica), watch_error (a file), and those of find_replica.
 
 # The processes that a signal has stopped. The name of a program may contain brackets.
 stopped=$(grep -ls ') T [^)]*$' /proc/[0-9]*/stat)
@@ -23,6 +23,8 @@ done
 [ -n "$container" ] && [ -d "$STATE" ] || exit 0
 
 find_replica || exit 0
+# shellcheck disable=SC3013  # dash, bash and busybox have -ef
+[ ! -d "$process/root/data" ] || [ "$process/root/data" -ef "$data_dir" ] || echo hidden-data
 [ ! -e "$watch_error" ] || { read -r line <"$watch_error" && echo "watch-error $line"; }
 
 while IFS=: read -r _ controllers path; do

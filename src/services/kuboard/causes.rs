@@ -39,8 +39,8 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             "docker.setting",
             tr!("Docker rejects its configuration: {}.", "Docker 拒绝了它的配置：{}。", plain(line)),
             choose(
-                "correct /etc/docker/daemon.json on the host, then check it:\n  dockerd --validate --config-file /etc/docker/daemon.json",
-                "更正主机上的 /etc/docker/daemon.json，再检查：\n  dockerd --validate --config-file /etc/docker/daemon.json",
+                "correct /etc/docker/daemon.json on the host, then run `kuboard-ha up`. For the whole error:\n  journalctl -u docker -n 20 --no-pager",
+                "更正主机上的 /etc/docker/daemon.json，再执行 `kuboard-ha up`。查看完整的错误：\n  journalctl -u docker -n 20 --no-pager",
             ),
         ));
     }

@@ -65,6 +65,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
                     .retain(|published| published.container != CONTAINER || wanted.contains(&published.port));
             }
             observed.health.unreachable.clear();
+            observed.health.has_hidden_data = false;
             // Until the wait for it succeeds.
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));

@@ -323,6 +323,12 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
         };
         return Some(Reason::Differs(tr!("{what} changed", "{what}有变化")));
     }
+    if observed.health.has_hidden_data {
+        return Some(Reason::Differs(tr!(
+            "it started before its data directory was mounted",
+            "它在数据目录挂载之前就启动了"
+        )));
+    }
     if is_importing(observed) && !is_in_use(inventory, observed) {
         return Some(Reason::Differs(tr!(
             "it does not work since it got an import file",
