@@ -40,7 +40,7 @@ pub(crate) struct Ruleset {
     pub is_incomplete: bool,
     /// The file that `nftables.service` has loaded.
     pub nftables_file: Option<String>,
-    /// Its lines `flush ruleset`, `include` and `table FAMILY NAME`, without what follows.
+    /// Its lines `flush ruleset` and `table FAMILY NAME`, and each `:CHAIN` in the filter of `iptables_file`.
     pub declares: BTreeSet<String>,
     /// The file from which iptables is restored at boot.
     pub iptables_file: Option<String>,

@@ -99,13 +99,16 @@ if is_active nftables.service; then
 	for file in /etc/sysconfig/nftables.conf /etc/nftables.conf; do
 		[ -f "$file" ] || continue
 		echo "nftables-file $file"
-		sed -nE 's/^[[:space:]]*(add )?(flush ruleset|include|table [^{;]*).*/declares \2/p' "$file"
+		sed -nE 's/^[[:space:]]*(add )?(flush ruleset|table [^{;]*).*/declares \2/p' "$file"
 		break
 	done
 fi
 case $iptables in iptables) file=/etc/iptables/rules.v4 ;; *) file=/etc/iptables/rules.v6 ;; esac
 for file in "$file" "/etc/sysconfig/$iptables"; do
-	if [ -f "$file" ]; then echo "iptables-file $file"; fi
+	[ -f "$file" ] || continue
+	echo "iptables-file $file"
+	sed -n '/^\*filter/,/^COMMIT/s/^\(:[^ ]*\).*/declares \1/p' "$file"
+	break
 done
 for file in /usr/share/netfilter-persistent/plugins.d/90-docker /etc/systemd/system/*tables.service.d/docker.conf; do
 	if [ -f "$file" ]; then echo restarts-docker; fi

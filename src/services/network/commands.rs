@@ -1,24 +1,24 @@
-//! The commands that open a firewall: at once, and after a reload or a boot. kuboard-ha prints them, and never runs them.
+//! The commands that open a firewall, and the lines that keep it open after a boot. kuboard-ha edits no file of a firewall.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::opening::{Filter, Opening, Openings, Traffic, listed};
 use super::path::{FIREWALLD, docker_writes_rules, misses_firewalld};
 use crate::facts::HostFacts;
 use crate::facts::rules::{Hook, Ruleset};
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::resource::Network;
 use crate::shell::quote;
-
-const RESTART_DOCKER: &str = "systemctl --no-block try-restart docker";
 
 /// Commands for one host, and what the user must know about them.
 #[derive(Default)]
 pub(super) struct Commands {
     pub lines: Vec<String>,
-    pub remarks: Vec<&'static str>,
-    /// The commands that follow all rules.
-    last: Vec<String>,
+    /// By the place where the user must save them.
+    unsaved: BTreeMap<String, Vec<String>>,
+    reloads_firewalld: bool,
+    /// Whether a reload of the firewall deletes Docker's rules.
+    flushes_docker: bool,
 }
 
 /// `has_replica`: whether Docker's rules must survive a reload.
@@ -36,10 +36,10 @@ pub(super) fn commands(openings: &Openings, observed: &HostFacts, has_replica: b
                 Filter::FirewalldPolicy => commands.policy(opening, rules),
                 Filter::FirewalldDirect(chain) => commands.direct(opening, chain),
                 Filter::Nftables { table, chain } => {
-                    commands.nftables(opening, table, chain, rules, needs_docker);
+                    commands.nftables(opening, table, chain, rules);
                 }
                 Filter::Iptables { program, chain } => {
-                    commands.iptables(opening, program, chain, rules, needs_docker);
+                    commands.iptables(opening, program, chain, rules);
                 }
             }
         }
@@ -47,15 +47,19 @@ pub(super) fn commands(openings: &Openings, observed: &HostFacts, has_replica: b
 
     let is_unaware =
         rules.tables.iter().any(|table| table.name == FIREWALLD && misses_firewalld(observed, table));
-    let reloads_firewalld = commands.last.iter().any(|line| line.starts_with("firewall-cmd"));
-    commands.lines.append(&mut commands.last);
-    if needs_docker && (observed.health.lacks_docker_rules || is_unaware && reloads_firewalld) {
-        commands.lines.push("systemctl restart docker".to_owned());
-        commands.remarks.push(choose(
-            "the last command restarts all containers. Docker then writes the rules again that the firewall deletes",
-            "最后一条命令会重启所有容器，Docker 随后会重新写入被防火墙删除的规则",
-        ));
+    if commands.reloads_firewalld {
+        let cost =
+            choose("# a reload discards all rules that are not saved", "# 重新加载会丢弃所有未保存的规则");
+        commands.lines.extend([cost, "firewall-cmd --reload"].map(str::to_owned));
     }
+    if needs_docker && (observed.health.lacks_docker_rules || is_unaware && commands.reloads_firewalld) {
+        let cost = choose(
+            "# this restarts all containers, and restores Docker's rules",
+            "# 这会重启所有容器，并恢复 Docker 的规则",
+        );
+        commands.lines.extend([cost, "systemctl restart docker"].map(str::to_owned));
+    }
+    commands.flushes_docker &= needs_docker && !rules.restarts_docker;
     commands
 }
 
@@ -84,15 +88,33 @@ fn word(name: &str) -> String {
 }
 
 impl Commands {
+    /// What to do after the commands.
+    pub fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
+        for (place, lines) in &self.unsaved {
+            let lines = lines.join("\n  ");
+            remarks.push(tr!(
+                "to keep that after a reload or a boot, add these lines {place}:\n  {lines}",
+                "为了在重新加载或重启之后仍然有效，请把下面几行加到{place}：\n  {lines}"
+            ));
+        }
+        remarks.extend(self.flushes_docker.then(|| {
+            tr!(
+                "each reload of this firewall deletes Docker's rules. Only a restart of Docker and its containers restores them",
+                "该防火墙每次重新加载都会删除 Docker 的规则，只有重启 Docker 及其容器才能恢复"
+            )
+        }));
+        remarks
+    }
+
     fn ufw(&mut self, opening: &Opening, must_prepend: bool) {
         let Traffic::Tcp(port) = opening.traffic else {
             // ufw before 0.36.2 has no rule for VRRP alone.
             let six = if opening.is_ipv6() { "6" } else { "" };
             let chain = if opening.is_outgoing { "output" } else { "input" };
-            let rule = format!("-A ufw{six}-before-{chain} {} -j ACCEPT", iptables_matches(opening));
-            self.lines
-                .push(format!("sed -i '0,/^-A ufw{six}-before-/s||{rule}\\n&|' /etc/ufw/before{six}.rules"));
-            return add_once(&mut self.last, "ufw reload".to_owned());
+            let program = if opening.is_ipv6() { "ip6tables" } else { "iptables" };
+            let file = format!("/etc/ufw/before{six}.rules");
+            return self.insert(opening, program, &format!("ufw{six}-before-{chain}"), Some(&file));
         };
 
         let route = if opening.hook == Hook::Forward { "route " } else { "" };
@@ -135,7 +157,7 @@ impl Commands {
         self.lines.push(format!(
             "firewall-cmd --permanent --direct --add-rule {family} filter {chain} -1 {matches} -j ACCEPT"
         ));
-        add_once(&mut self.last, "firewall-cmd --reload".to_owned());
+        self.reloads_firewalld = true;
     }
 
     fn rich_rules(&mut self, opening: &Opening, place: &str) {
@@ -151,107 +173,52 @@ impl Commands {
             let to = to.map(|to| format!(" destination address={to}")).unwrap_or_default();
             self.lines.push(format!("firewall-cmd --permanent{place} --add-rich-rule='rule family={family}{from}{to} {what} accept'"));
         }
-        add_once(&mut self.last, "firewall-cmd --reload".to_owned());
+        self.reloads_firewalld = true;
     }
 
-    fn nftables(&mut self, opening: &Opening, table: &str, chain: &str, rules: &Ruleset, needs_docker: bool) {
-        let place: Vec<String> = table.split(' ').chain([chain]).map(word).collect();
-        let rule = format!("{} {}", place.join(" "), nftables_matches(opening));
-        // A rule for a table that the file lacks would keep the whole file from loading.
-        let is_declared =
-            [format!("table {table}"), "include".to_owned()].iter().any(|line| rules.declares.contains(line));
-        let Some(file) = rules.nftables_file.as_ref().filter(|_| is_declared) else {
-            self.lines.push(format!("nft insert rule {rule} accept"));
-            return self.not_saved();
-        };
+    /// The saved line goes into the chain, so it cannot name a table that is missing at boot.
+    fn nftables(&mut self, opening: &Opening, table: &str, chain: &str, rules: &Ruleset) {
+        let names: Vec<String> = table.split(' ').chain([chain]).map(word).collect();
+        let rule = format!("{} accept", nftables_matches(opening));
+        self.lines.push(format!("nft insert rule {} {rule}", names.join(" ")));
 
-        add_once(
-            &mut self.lines,
-            format!(
-                r#"nft_allow() {{ nft "insert rule $* accept" && sed -i "\$a insert rule $* accept" {file}; }}"#
-            ),
+        let file =
+            rules.nftables_file.as_deref().filter(|_| rules.declares.contains(&format!("table {table}")));
+        let source =
+            file.unwrap_or(choose("the file or program that creates this table", "创建该表的文件或程序"));
+        let place = tr!(
+            "as the first rules of the chain {chain} of the table {table}, in {source}",
+            "表 {table} 的链 {chain} 的所有规则之前，位于 {source}"
         );
-        self.lines.push(format!("nft_allow {rule}"));
-        if needs_docker && file.starts_with("/etc/sysconfig") {
-            self.restart_docker_after("nftables", rules);
-        } else if needs_docker && rules.declares.contains("flush ruleset") {
-            let own = rules.tables.iter().filter(|table| table.is_nftables() && table.name != FIREWALLD);
-            let deletions: Vec<String> =
-                own.map(|table| format!("table {0}; delete table {0}", table.name)).collect();
-            let script = format!("s|^\\s*flush ruleset|{}|", deletions.join("; "));
-            add_once(&mut self.last, format!("sed -i {} {file}", quote(&script)));
-            add_once(
-                &mut self.remarks,
-                choose(
-                    "`flush ruleset` is replaced, because it would delete Docker's rules at each reload",
-                    "`flush ruleset` 会在每次重载时删除 Docker 的规则，因此被替换",
-                ),
-            );
-        }
+        self.unsaved.entry(place).or_default().push(rule.replace('\'', ""));
+        // Red Hat's unit flushes the rules itself.
+        self.flushes_docker |= rules.declares.contains("flush ruleset")
+            || rules.nftables_file.as_ref().is_some_and(|file| file.starts_with("/etc/sysconfig"));
     }
 
-    fn iptables(
-        &mut self,
-        opening: &Opening,
-        program: &str,
-        chain: &str,
-        rules: &Ruleset,
-        needs_docker: bool,
-    ) {
-        let rule = format!("{chain} {}", iptables_matches(opening));
-        let Some(file) = rules.iptables_file.as_ref().filter(|_| !program.ends_with("-legacy")) else {
-            self.lines.push(format!("{program} -I {rule} -j ACCEPT"));
-            return self.not_saved();
-        };
-
-        let save = format!(r#"sed -i "/^\*filter/,/^COMMIT/s|^:$1 .*|&\n-I $* -j ACCEPT|" {file}"#);
-        add_once(&mut self.lines, format!(r#"allow() {{ {program} -I "$@" -j ACCEPT && {save}; }}"#));
-        self.lines.push(format!("allow {rule}"));
-        if needs_docker {
-            self.restart_docker_after(
-                if file.starts_with("/etc/sysconfig") { program } else { "netfilter-persistent" },
-                rules,
-            );
-        }
+    fn iptables(&mut self, opening: &Opening, program: &str, chain: &str, rules: &Ruleset) {
+        // A rule for a chain that the file lacks would keep the whole file from loading.
+        let is_declared = rules.declares.contains(&format!(":{chain}")) && !program.ends_with("-legacy");
+        self.insert(opening, program, chain, rules.iptables_file.as_deref().filter(|_| is_declared));
+        self.flushes_docker |= rules.iptables_file.is_some();
     }
 
-    /// These services delete Docker's rules when they load their own, and only a start of Docker writes them again.
-    fn restart_docker_after(&mut self, service: &str, rules: &Ruleset) {
-        if rules.restarts_docker {
-            return;
-        }
-        let command = if service == "netfilter-persistent" {
-            let plugin = "/usr/share/netfilter-persistent/plugins.d/90-docker";
-            format!(
-                r#"printf '#!/bin/sh\n[ "$1" != start ] || {RESTART_DOCKER}\n' >{plugin} && chmod +x {plugin}"#
-            )
-        } else {
-            let folder = format!("/etc/systemd/system/{service}.service.d");
-            let settings = format!(
-                r"[Service]\nExecStartPost=-/usr/bin/{RESTART_DOCKER}\nExecReload=-/usr/bin/{RESTART_DOCKER}\n"
-            );
-            format!(
-                "mkdir -p {folder} && printf '{settings}' >{folder}/docker.conf && systemctl daemon-reload"
-            )
-        };
-        add_once(&mut self.last, command);
-        add_once(
-            &mut self.remarks,
-            choose(
-                "each reload of this firewall deletes Docker's rules, so it then also restarts Docker and its containers",
-                "该防火墙每次重载都会删除 Docker 的规则，因此今后重载时还会重启 Docker 及其容器",
+    /// `file` is the one from which iptables restores this chain.
+    fn insert(&mut self, opening: &Opening, program: &str, chain: &str, file: Option<&str>) {
+        let rule = format!("-I {chain} {} -j ACCEPT", iptables_matches(opening));
+        let command = format!("{program} {rule}");
+        let (place, line) = match file {
+            Some(file) => (
+                tr!("before the COMMIT of *filter, in {file}", " {file} 中 *filter 部分的 COMMIT 之前"),
+                rule,
             ),
-        );
-    }
-
-    fn not_saved(&mut self) {
-        add_once(
-            &mut self.remarks,
-            choose(
-                "add the same rules to whatever loads this firewall, or the next boot removes them",
-                "请把同样的规则写入加载该防火墙的脚本或配置，否则重启后会丢失",
+            None => (
+                tr!("at the end of the script that loads this firewall", "加载该防火墙的脚本的末尾"),
+                command.clone(),
             ),
-        );
+        };
+        self.lines.push(command);
+        self.unsaved.entry(place).or_default().push(line);
     }
 }
 

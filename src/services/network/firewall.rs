@@ -155,7 +155,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
     if !commands.lines.is_empty() {
         hint.push(tr!("on {host}:\n  {}", "在 {host} 上执行：\n  {}", commands.lines.join("\n  ")));
     }
-    hint.extend(commands.remarks.into_iter().map(str::to_owned));
+    hint.extend(commands.remarks());
     if blocked.openings.0.contains_key(&None) {
         hint.push(
             choose(

@@ -65,10 +65,16 @@ fn single_host_that_forwards_nothing_is_down_once_a_request_has_failed() {
 #[test]
 fn table_that_the_file_lacks_is_not_written_to_it() {
     let table = r#"{"nftables":[{"table":{"family":"ip","name":"own"}},{"chain":{"name":"out","type":"filter","hook":"forward","policy":"drop"}}]}"#;
-    let facts = with_rules(&single(), "box", &format!("nft {table}\nnftables-file /etc/nftables.conf"));
+    let facts = with_rules(
+        &single(),
+        "box",
+        &format!("nft {table}\nnftables-file /etc/nftables.conf\ndeclares include"),
+    );
     let hint = only(&single(), &facts).cause.hint;
     assert!(
-        hint.contains("nft insert rule ip own out") && !hint.contains("/etc/") && hint.contains("next boot"),
+        hint.contains("nft insert rule ip own out")
+            && !hint.contains("/etc/")
+            && hint.contains("creates this table"),
         "{hint}"
     );
 }
@@ -76,7 +82,10 @@ fn table_that_the_file_lacks_is_not_written_to_it() {
 #[test]
 fn standby_with_a_closed_public_port_is_reported() {
     let rules = "*filter\n:INPUT ACCEPT\n-A INPUT -i eth0 -p tcp --dport 80 -j DROP\niptables-file /etc/sysconfig/iptables";
-    let problem = only(&manual(), &with_rules(&manual(), "lb-2", rules));
+    let undeclared = only(&manual(), &with_rules(&manual(), "lb-2", rules));
+    assert!(!undeclared.cause.hint.contains("/etc/"), "{}", undeclared.cause.hint);
+
+    let problem = only(&manual(), &with_rules(&manual(), "lb-2", &format!("{rules}\ndeclares :INPUT")));
     assert_eq!((problem.harm, problem.closes_entrance), (Harm::Latent, true));
     expect![[r#"
         on lb-2:
@@ -136,6 +145,13 @@ fn firewall_off_still_finds_nat() {
     let rules = "*filter\n:INPUT DROP\n*nat\n:PREROUTING ACCEPT\n-A PREROUTING -p tcp --dport 80 -j REDIRECT";
     let problem = only(&inventory, &with_rules(&inventory, "box", rules));
     assert_eq!((problem.cause.code.as_str(), problem.closes_entrance), (TAKEN, true));
+}
+
+#[test]
+fn rule_behind_that_of_docker_only_warns() {
+    let rules = "*nat\n:PREROUTING ACCEPT\n-A PREROUTING -j DOCKER\n-A PREROUTING -p tcp --dport 80 -j DNAT";
+    let problem = only(&single(), &with_rules(&single(), "box", rules));
+    assert_eq!((problem.cause.code.as_str(), problem.harm), (TAKEN, Harm::Optional));
 }
 
 #[test]

@@ -51,7 +51,7 @@ nftables_forwarded() { nftables_chain forward ''; }
 nftables_outgoing() { nftables_chain output 'ct state established,related accept'; }
 
 iptables_off() {
-	rm -f /etc/iptables/rules.v4 /usr/share/netfilter-persistent/plugins.d/90-docker
+	rm -f /etc/iptables/rules.v4
 	printf '%s\n' '*filter' ':INPUT ACCEPT' ':FORWARD ACCEPT' ':OUTPUT ACCEPT' COMMIT | iptables-restore
 }
 iptables_reload() { netfilter-persistent reload; }

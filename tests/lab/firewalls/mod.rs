@@ -110,8 +110,7 @@ fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
     std::thread::scope(|scope| {
         for (host, hint) in &hints {
             eprintln!("{hint}");
-            let commands: Vec<&str> = hint.lines().filter(|line| line.starts_with("  ")).collect();
-            scope.spawn(move || lab.exec(host, &format!("set -e\n{}", commands.join("\n"))));
+            scope.spawn(move || follow(lab, host, hint));
         }
     });
     works(lab, entrance);
@@ -120,7 +119,9 @@ fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
     }
 
     on_each(lab, round, |_| "reload");
-    lab.exec_all(lab.hosts.keys(), "while systemctl list-jobs | grep -q docker; do sleep 0.1; done");
+    for (host, _) in hints.iter().filter(|(_, hint)| hint.contains("each reload of this firewall")) {
+        lab.exec(host, "systemctl restart docker");
+    }
     works(lab, entrance);
 
     let hosts: Vec<&str> = round.iter().map(|closed| closed.host).collect();
@@ -131,6 +132,27 @@ fn close_and_open(lab: &Lab, entrance: &str, round: &[Closed]) {
     healthy(lab);
     for closed in round {
         stays_closed(lab, closed);
+    }
+}
+
+/// Runs the commands of a hint, and adds its lines where it says, as a user would with an editor.
+pub fn follow(lab: &Lab, host: &str, hint: &str) {
+    let mut heading = "";
+    for line in hint.lines() {
+        let Some(line) = line.strip_prefix("  ") else {
+            heading = line.trim_end_matches(':');
+            continue;
+        };
+        let Some((_, place)) = heading.split_once("add these lines ") else {
+            lab.exec(host, line);
+            continue;
+        };
+        let Some((place, file)) = place.split_once(", in /") else { continue };
+        let edit = match place.split(" of the chain ").nth(1).and_then(|rest| rest.split(' ').next()) {
+            Some(chain) => format!(r"/chain {chain} /,/policy/s|policy.*|&\n{line}|"),
+            None => format!(r"/^\*filter/,/^COMMIT/s|^COMMIT|{line}\n&|"),
+        };
+        lab.exec(host, &format!("sed -i '{edit}' /{file}"));
     }
 }
 
