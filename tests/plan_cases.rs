@@ -62,6 +62,13 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
         if matches!(goal, Goal::Down(_)) { Vec::new() } else { lint(inventory, facts, planning) };
     breaches.extend(in_chinese(|| untranslated(&plan(inventory, facts, goal), planning, facts)));
     breaches.extend(incomplete_question(goal, inventory, facts, planning));
+    breaches.extend(
+        planning
+            .findings
+            .iter()
+            .flat_map(|finding| &finding.hint)
+            .flat_map(|hint| world::danger::violations(hint)),
+    );
     breaches.extend(unused_arguments(inventory));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
 }

@@ -71,8 +71,8 @@ pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
             "{path} 位于 {point}，它以只读方式挂载，而 {title} 要写入那里。"
         ),
         tr!(
-            "remount it for writing:\n  mount -o remount,rw {point}\nif that fails, the disk may be broken: see dmesg",
-            "以可写方式重新挂载：\n  mount -o remount,rw {point}\n如果失败，磁盘可能已损坏，请查看 dmesg"
+            "the kernel may have done that after an error of the disk. Read its log first:\n  dmesg | tail -n 50\nonly if it shows no error, remount the disk:\n  # writing to a damaged file system destroys more data\n  mount -o remount,rw {point}",
+            "这可能是内核在磁盘出错后的保护措施。请先查看内核日志：\n  dmesg | tail -n 50\n确认没有错误之后，再重新挂载：\n  # 向已损坏的文件系统写入会毁掉更多数据\n  mount -o remount,rw {point}"
         ),
     )
 }
@@ -179,8 +179,8 @@ pub(super) fn owner(evidence: &Evidence) -> Option<Cause> {
             profile.title
         ),
         tr!(
-            "if this is data of {}, correct its owner:\n  chown -R {user}:{user} {top}",
-            "如果这是 {} 的数据，请更正属主：\n  chown -R {user}:{user} {top}",
+            "if this is data of {}, correct its owner:\n  # the present owner loses its access\n  chown -R {user}:{user} {top}",
+            "如果这是 {} 的数据，请更正属主：\n  # 现在的属主会失去访问权限\n  chown -R {user}:{user} {top}",
             profile.title
         ),
     ))

@@ -15,8 +15,8 @@ pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
             "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
         ),
         tr!(
-            "stop that process, or choose another port in the inventory; find it with: ss -ltnp 'sport = :{port}'",
-            "停止该进程，或者在清单中另选端口；查找进程：ss -ltnp 'sport = :{port}'"
+            "choose another port in the inventory, or another host. To see who uses the port: ss -ltnp 'sport = :{port}'",
+            "请在清单中另选端口或主机。查看谁在使用该端口：ss -ltnp 'sport = :{port}'"
         ),
     )
 }

@@ -54,9 +54,8 @@ impl JobBuilder<'_, '_> {
                 "{path} 是指向 {target} 的链接，而 kuboard-ha 需要它是目录。"
             );
             let hint = tr!(
-                "use {target} in the inventory, or replace the link with a mount:\n  rm {path} && mkdir {path} && mount --bind \
-                 {target} {path}",
-                "在清单中改用 {target}，或者用挂载代替链接：\n  rm {path} && mkdir {path} && mount --bind {target} {path}"
+                "use {target} in the inventory, or replace the link with a bind mount that you also add to /etc/fstab",
+                "在清单中改用 {target}；或者用绑定挂载代替链接，并把它写入 /etc/fstab"
             );
             self.find(Severity::Blocked, "file.foreign", message, hint);
             return false;
@@ -309,8 +308,8 @@ impl JobBuilder<'_, '_> {
             ),
         };
         let hint = tr!(
-            "if it is not needed, set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
-            "如果不再需要，在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
+            "if a program uses it, choose another host. Otherwise set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
+            "如果有程序在使用它，请另选主机。否则请在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
         );
         self.find(Severity::Blocked, "file.foreign", message, hint);
     }

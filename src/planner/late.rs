@@ -87,8 +87,8 @@ fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> 
             "另一个程序持有它的锁。请等待或结束该程序。在主机上查找：\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper"
         ),
         Late::Mount(path) => tr!(
-            "repair its disk or its server. If it has no data of the cluster, you can detach it on the host:\n  umount -c -f -l {}",
-            "请修复它的磁盘或服务器。如果其中没有集群的数据，可以在主机上卸载：\n  umount -c -f -l {}",
+            "repair its disk or its server, or add `--without {host}` to your command. To see what is mounted there:\n  grep -F {} /proc/mounts",
+"请修复它的磁盘或服务器，或者在命令中加上 `--without {host}`。查看那里挂载了什么：\n  grep -F {} /proc/mounts",
             quote(path)
         ),
         Late::Part(_) | Late::State => tr!(

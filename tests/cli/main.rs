@@ -8,6 +8,7 @@ mod executable;
 mod first_hour;
 #[path = "../host/hang.rs"]
 mod hang;
+mod hints;
 mod inventory;
 mod language;
 mod layers;

@@ -62,8 +62,7 @@ fn blocked(lab: &Lab) {
             assert!(message.contains(words), "{host}: {message}");
         }
         let hint = found["hint"].as_str().unwrap();
-        let commands: Vec<&str> = hint.lines().filter(|line| line.starts_with("  ")).collect();
-        lab.exec(host, &commands.join("\n"));
+        crate::firewalls::follow(lab, host, hint);
     }
     leave_test(lab, "node-1");
     lab.run(&["check"]).exits(0);

@@ -89,10 +89,11 @@ fn built(lab: &Lab) {
         eprintln!("  {host}: {command}");
         lab.exec(host, &command);
     };
-    run_hint("other", "vip.router-id-taken", "lb-1");
+    // No hint stops what somebody else runs.
+    lab.exec("other", "systemctl disable --now keepalived");
     run_hint("lb-1", "file.foreign", "lb-1");
     run_hint("kuboard-1", "kuboard.foreign-container", "kuboard-1");
-    run_hint("kuboard-2", "port.taken", "kuboard-2");
+    lab.exec("kuboard-2", "docker rm -f $(docker ps -q)");
     assert!(
         command(&check, "kuboard.foreign-folder", "kuboard-2").contains("data_dir: /var/lib/kuboard/kuboard")
     );
@@ -192,7 +193,11 @@ fn commands(check: &Value, code: &str, host: Option<&str>) -> Vec<String> {
         .iter()
         .find(|finding| finding["code"] == code && host.is_none_or(|host| finding["host"] == host));
     let hint = finding.unwrap_or_else(|| panic!("no {code} in {findings:#?}"))["hint"].as_str().unwrap();
-    let indented: Vec<String> =
-        hint.lines().filter_map(|line| line.strip_prefix("  ")).map(str::to_owned).collect();
+    let indented: Vec<String> = hint
+        .lines()
+        .filter_map(|line| line.strip_prefix("  "))
+        .filter(|line| !line.starts_with('#'))
+        .map(str::to_owned)
+        .collect();
     if indented.is_empty() { vec![hint.rsplit_once(": ").unwrap().1.to_owned()] } else { indented }
 }

@@ -7,6 +7,7 @@ pub mod backup_scripts;
 pub mod cache;
 pub mod cases;
 pub mod cpu;
+pub mod danger;
 pub mod etcd;
 pub mod events;
 pub mod hosts;

@@ -37,8 +37,8 @@ pub(super) fn find(
             state.fragment
         );
         let hint = tr!(
-            "if it is not needed, stop it and remove its package:\n  systemctl disable --now {unit}",
-            "如果不再需要，停止它并删除它的软件包：\n  systemctl disable --now {unit}"
+            "choose another host. If nothing needs that service, remove its package instead. To see what it does:\n  systemctl status {unit}",
+            "请另选主机。如果那个服务已无人使用，也可以删除它的软件包。查看它的状态：\n  systemctl status {unit}"
         );
         findings.push(Finding::on(host, Severity::Blocked, "unit.foreign", message).hint(hint));
     }

@@ -55,11 +55,7 @@ fn container(host: &HostName, observed: &HostFacts, port: &Port) -> Option<Findi
         found.image,
         port.service.title()
     );
-    let hint = tr!(
-        "choose another port in the inventory, or stop that container permanently:\n  docker update --restart no {name} && \
-         docker stop {name}",
-        "在清单中另选端口，或者永久停止该容器：\n  docker update --restart no {name} && docker stop {name}"
-    );
+    let hint = tr!("choose another port in the inventory, or another host", "请在清单中另选端口或主机");
     Some(Finding::on(host, Severity::Blocked, "port.taken", message).hint(hint))
 }
 

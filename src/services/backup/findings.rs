@@ -65,11 +65,12 @@ fn future_date(inventory: &Inventory, names: &[(&HostName, &str)]) -> Option<Fin
 
 fn delete_command(inventory: &Inventory, name: &str) -> String {
     let state = manual::state(inventory);
-    if is_off_site(name) {
+    let command = if is_off_site(name) {
         format!("rclone --config {state}/secrets/rclone-config deletefile {}", quote(name))
     } else {
         format!("rm -r {state}/backups/{name}")
-    }
+    };
+    tr!("# this cannot be undone\n  {command}", "# 此操作无法撤销\n  {command}")
 }
 
 fn foreign_copy(inventory: &Inventory, facts: &Facts) -> Option<Finding> {

@@ -52,6 +52,7 @@ fn import_again(inventory: &Inventory, facts: &Facts, name: &str) -> String {
             "to import it again, run `kuboard-ha backup`, then this on one etcd host:",
             "要重新导入，先执行 `kuboard-ha backup`，再在一台 etcd 主机上执行："
         ),
+        tr!("  # without that backup, this cannot be undone", "  # 没有这份备份，此操作将无法撤销"),
         format!("  {delete} /kind/KubernetesClusterToken/cluster/{name}/"),
         format!("  {delete} /kind/KubernetesCluster/cluster/{name}/"),
     ];

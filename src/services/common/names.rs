@@ -4,6 +4,7 @@ use crate::facts::HostFacts;
 use crate::facts::manifest::IMPORTED;
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
 use crate::inventory::{Inventory, Service};
+use crate::language::choose;
 use crate::plan::manual;
 use crate::plan::model::Job;
 use crate::resource::Network;
@@ -48,11 +49,11 @@ pub fn is_importing(observed: &HostFacts) -> bool {
 
 /// Commands that remove a replica and all secrets of the cluster from a machine; the data directory stays.
 pub fn removal_command(inventory: &Inventory) -> String {
-    format!(
-        "  docker rm -f {CONTAINER}; systemctl disable {BOOT_UNIT}\n  rm -rf {ENV_FILE} {} {}/secrets",
-        folder_key(inventory),
-        manual::state(inventory)
-    )
+    let cost =
+        choose("its users are disconnected, and this cannot be undone", "它的用户会被断开，且此操作无法撤销");
+    let stop = format!("docker rm -f {CONTAINER}; systemctl disable {BOOT_UNIT}");
+    let delete = format!("rm -rf {ENV_FILE} {} {}/secrets", folder_key(inventory), manual::state(inventory));
+    format!("  # {cost}\n  {stop}\n  {delete}")
 }
 
 impl Service {

@@ -10,14 +10,15 @@ use crate::language::{choose, tr};
 /// The cause of a failure, the most certain one first. The messages of etcd are those of 3.5 and 3.6.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let dir = &inventory.etcd.data_dir;
-    membership(dir, evidence)
+    membership(inventory, evidence)
         .or_else(|| data(dir, evidence))
         .or_else(|| alarm(inventory, evidence))
         .or_else(|| settings(evidence))
         .or_else(|| peers(inventory, evidence))
 }
 
-fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
+fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
+    let dir = &inventory.etcd.data_dir;
     let mount = tr!(
         "mount its disk:\n  {}\nthen run up again",
         "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
@@ -64,9 +65,10 @@ fn membership(dir: &str, evidence: &Evidence) -> Option<Cause> {
                 "The cluster has other members than the configuration of this member lists, so it cannot join.",
                 "集群的成员与这个成员配置中列出的不同，所以它无法加入。",
             ),
-            choose(
-                "compare etcd.hosts with the list of a healthy member:\n  etcdctl member list -w table\nthen run `kuboard-ha plan`",
-                "把 etcd.hosts 与健康成员的列表对照：\n  etcdctl member list -w table\n再执行 `kuboard-ha plan`",
+            tr!(
+                "compare etcd.hosts with the list of a healthy member:\n  etcdctl --endpoints=127.0.0.1:{} member list -w table\nthen run `kuboard-ha plan`",
+                "把 etcd.hosts 与健康成员的列表对照：\n  etcdctl --endpoints=127.0.0.1:{} member list -w table\n再执行 `kuboard-ha plan`",
+                inventory.etcd.client_port
             ),
         ));
     }

@@ -26,9 +26,8 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
         );
         let files: String = files.iter().map(|path| format!("{path} ")).collect();
         let hint = tr!(
-            "remove the setting, on {host}:\n  sed -i '/{FORCE}/d' {files}{ENV_FILE}; systemctl daemon-reload; systemctl \
-             restart etcd\nthen run up again",
-            "删除这项设置，在 {host} 上执行：\n  sed -i '/{FORCE}/d' {files}{ENV_FILE}; systemctl daemon-reload; systemctl restart etcd\n然后再次执行 `up`"
+            "remove the setting from the files that this lists on {host}:\n  grep -l {FORCE} {files}{ENV_FILE}\nthen load that, and run up again:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl daemon-reload; systemctl restart etcd",
+            "在 {host} 上，从下面的命令列出的文件中删除这项设置：\n  grep -l {FORCE} {files}{ENV_FILE}\n然后使它生效，并再次执行 `up`：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl daemon-reload; systemctl restart etcd"
         );
         return Some(Finding::on(host, Severity::Blocked, "etcd.force-new-cluster", message).hint(hint));
     }
@@ -53,9 +52,8 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
         additions.join(", ")
     );
     let hint = tr!(
-        "add the settings that you need to etcd.settings, then remove the drop-ins, on {host}:\n  rm {}; systemctl \
-         daemon-reload\nthen run up again",
-        "把需要的设置加入 etcd.settings，再在 {host} 上删除这些 drop-in：\n  rm {}; systemctl daemon-reload\n然后再次执行 `up`",
+        "move these settings from the drop-ins to etcd.settings. To find them on {host}:\n  grep -n Environment {}\nthen load that, and run up again:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl daemon-reload; systemctl restart etcd",
+        "请把这些设置从 drop-in 移到 etcd.settings 中。在 {host} 上查找：\n  grep -n Environment {}\n然后使它生效，并再次执行 `up`：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl daemon-reload; systemctl restart etcd",
         files.join(" ")
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.drop-in", message).hint(hint))

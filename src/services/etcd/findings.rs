@@ -272,8 +272,8 @@ impl<'a> FindingContext<'a> {
                 paths.join(choose(" and ", "、"))
             );
             let hint = tr!(
-                "delete it when you no longer need it:\n  rm -r {}",
-                "不再需要时删除它：\n  rm -r {}",
+                "delete it when you no longer need it:\n  # this cannot be undone\n  rm -r {}",
+                "不再需要时删除它：\n  # 此操作无法撤销\n  rm -r {}",
                 paths.join(" ")
             );
             let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message).hint(hint);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::findings::FindingContext;
+use super::member_findings::{STOP_FIRST, runs_etcd};
 use super::member_view::MemberView;
 use super::{ENV_FILE, HOME, PROGRAMS, UNIT_FILE, USER, config};
 use crate::facts::model::{FileState, HostFacts, Observed};
@@ -26,11 +27,19 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
     let data = format!("{dir}/*");
     let moved: Vec<String> =
         [&data, ENV_FILE, UNIT_FILE].map(str::to_owned).into_iter().chain(programs(view)).collect();
-    let hint = tr!(
-        "to take it over with its data:\n  kuboard-ha up --adopt\nto start with an empty etcd instead, move it aside on each member host:\n  systemctl disable --now etcd; mkdir -p \
+    let other = if view.reached.is_some_and(runs_etcd) {
+        STOP_FIRST.to_string()
+    } else {
+        tr!(
+            "to start with an empty etcd instead, move it aside on this host:\n  # this member stops, and no longer counts for the quorum\n  systemctl disable --now etcd; mkdir -p \
          /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\nthen run up again",
-        "连同数据一起接管它：\n  kuboard-ha up --adopt\n如果要从空的 etcd 开始，在每台成员主机上把它移开：\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\n然后再次执行 `up`",
-        moved.join(" ")
+            "如果要从空的 etcd 开始，在这台主机上把它移开：\n  # 这个成员会停止，不再计入 quorum\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\n然后再次执行 `up`",
+            moved.join(" ")
+        )
+    };
+    let hint = tr!(
+        "to take it over with its data:\n  kuboard-ha up --adopt\n{other}",
+        "连同数据一起接管它：\n  kuboard-ha up --adopt\n{other}"
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.by-hand", message).hint(hint))
 }

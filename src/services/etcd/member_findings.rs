@@ -6,7 +6,8 @@ use super::manual_install;
 use super::member_view::MemberView;
 use super::recovery_commands;
 use super::{CLUSTER_ID, DISK, HOME};
-use crate::language::tr;
+use crate::facts::HostFacts;
+use crate::language::{Text, tr};
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -134,16 +135,35 @@ impl FindingContext<'_> {
                  0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\nthen run up again",
                 "如果这是你的集群，只是丢失了 {folder}，请在每台丢失它的主机上恢复记录：\n  mkdir -p -m 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\n然后再次执行 `up`"
             )
+        } else if !view.is_ours() && view.reached.is_some_and(runs_etcd) {
+            tr!(
+                "an etcd runs on this host. Choose another host, or another etcd.data_dir with other ports\n{STOP_FIRST}",
+                "这台主机上有 etcd 在运行。请另选主机，或者另设 etcd.data_dir 和端口\n{STOP_FIRST}"
+            )
         } else {
             let entries: Vec<&str> = etcd.entries.iter().map(String::as_str).collect();
             tr!(
-                "if you do not need this data:\n  {}\nthen run up again. Else set another etcd.data_dir",
-                "如果不需要这些数据：\n  {}\n然后再次执行 `up`。否则请另设 etcd.data_dir",
+                "set another etcd.data_dir. Or, if you do not need this data:\n  {}\nthen run up again",
+                "请另设 etcd.data_dir。如果不需要这些数据，也可以执行：\n  {}\n然后再次执行 `up`",
                 recovery_commands::move_aside(dir, &entries)
             )
         };
         Some(Finding::on(host, Severity::Blocked, "etcd.foreign-data", message).hint(hint))
     }
+}
+
+/// In place of a command that would take the data from a running etcd of somebody else.
+pub(super) const STOP_FIRST: Text = Text(
+    "if you are sure that nothing uses that etcd, stop it. `kuboard-ha check` then says how to set it aside",
+    "如果确定那个 etcd 已无人使用，请先停止它，之后 `kuboard-ha check` 会说明如何把它移开",
+);
+
+/// Whether any etcd listens on a host, also one with TLS or in a container.
+pub(super) fn runs_etcd(observed: &HostFacts) -> bool {
+    observed
+        .listeners
+        .iter()
+        .any(|listener| listener.process.as_ref().is_some_and(|name| name.starts_with("etcd ")))
 }
 
 /// A manifest entry such as `/var/lib/etcd 1-2` in words.

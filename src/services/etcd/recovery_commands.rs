@@ -2,6 +2,7 @@
 
 use super::{BOOTSTRAP, CLUSTER_ID, DISK};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::manual;
 use crate::shell::quote;
 
@@ -12,13 +13,17 @@ pub(super) fn move_member_aside(dir: &str) -> String {
 
 /// Like [`move_member_aside`], for any entries of the data directory.
 pub(super) fn move_aside(dir: &str, entries: &[&str]) -> String {
+    let stop = choose(
+        "# this member stops, and no longer counts for the quorum\n  systemctl disable --now etcd",
+        "# 这个成员会停止，不再计入 quorum\n  systemctl disable --now etcd",
+    );
     if entries.is_empty() {
-        return "systemctl disable --now etcd".to_owned();
+        return stop.to_owned();
     }
     let paths: Vec<String> = entries.iter().map(|entry| quote_if_needed(&format!("{dir}/{entry}"))).collect();
     // The target comes first, so that a command that was pasted in part never moves one entry into another.
     format!(
-        "systemctl disable --now etcd; mv -t \"$(mktemp -d {}/aside-by-hand.XXXXXX)\" {}",
+        "{stop}; mv -t \"$(mktemp -d {}/aside-by-hand.XXXXXX)\" {}",
         quote_if_needed(dir),
         paths.join(" ")
     )

@@ -44,17 +44,17 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         TableFault::Damaged(error) => (
             tr!("is damaged ({})", "已损坏（{}）", plain(error)),
             tr!(
-                "if old folders were deleted, set questdb.retention so that it covers them. Otherwise restore it (`kuboard-ha explain questdb.audit-table`). Or set it aside on the host, then run `kuboard-ha up`:\n  \
+                "if old folders were deleted, set questdb.retention so that it covers them. Otherwise restore it (`kuboard-ha explain questdb.audit-table`). Or set it aside on the host, then run `kuboard-ha up`:\n  # nothing is recorded while QuestDB is stopped\n  \
                  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)",
-                "如果删除过旧的目录，请设置能覆盖它们的 questdb.retention。否则请恢复它（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
+                "如果删除过旧的目录，请设置能覆盖它们的 questdb.retention。否则请恢复它（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
             ),
             Remedy::Confirm(test(inventory, STEP)?),
         ),
         TableFault::NotWritable => (
             tr!("is not writable for the user {USER}", "对用户 {USER} 不可写"),
             tr!(
-                "run this on the host:\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}",
-                "在主机上执行：\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}"
+                "run this on the host:\n  # the present owner loses its access\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}",
+                "在主机上执行：\n  # 现在的属主会失去访问权限\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}"
             ),
             Remedy::Confirm(test(inventory, STEP)?),
         ),

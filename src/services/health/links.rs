@@ -57,9 +57,9 @@ pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
                 "硬件地址为 {hardware} 的机器也在应答浮动 IP {address}，部分连接会发往那里。"
             ),
             tr!(
-                "remove the address from that machine, or choose a free load_balancer.address. This may show its own address:\n  ip \
+                "choose a free load_balancer.address, unless that machine has the address by mistake. This may show its own address:\n  ip \
                  neigh show | grep {hardware}",
-                "请从那台机器上删除该地址，或另选一个空闲的 load_balancer.address。下面的命令可能显示它自己的地址：\n  ip neigh show \
+                "除非那台机器是误用了该地址，否则请另选一个空闲的 load_balancer.address。下面的命令可能显示它自己的地址：\n  ip neigh show \
                  | grep {hardware}"
             ),
         ),

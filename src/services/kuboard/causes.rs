@@ -91,8 +91,8 @@ pub(crate) fn missing_rules() -> Cause {
             "Docker 的防火墙规则不见了。重新加载防火墙会删除它们。",
         ),
         choose(
-            "restart Docker, which creates them again:\n  systemctl restart docker",
-            "重启 Docker，它会重新创建规则：\n  systemctl restart docker",
+            "restart Docker, which creates them again:\n  # this interrupts all containers of the host\n  systemctl restart docker",
+            "重启 Docker，它会重新创建规则：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
         ),
     )
 }
@@ -119,8 +119,8 @@ fn container(evidence: &Evidence) -> Option<Cause> {
                     "主机的 seccomp 太旧：它阻止了镜像创建线程所需的系统调用。",
                 ),
                 choose(
-                    "upgrade libseccomp2 to 2.4.4 or later and Docker to 20.10.10 or later, then:\n  systemctl restart docker",
-                    "把 libseccomp2 升级到 2.4.4 或更高版本，把 Docker 升级到 20.10.10 或更高版本，然后执行：\n  systemctl restart docker",
+                    "upgrade libseccomp2 to 2.4.4 or later and Docker to 20.10.10 or later, then:\n  # this interrupts all containers of the host\n  systemctl restart docker",
+                    "把 libseccomp2 升级到 2.4.4 或更高版本，把 Docker 升级到 20.10.10 或更高版本，然后执行：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
                 ),
             ),
         });
@@ -134,9 +134,9 @@ fn container(evidence: &Evidence) -> Option<Cause> {
             plain(line)
         ),
         tr!(
-            "if it is no longer needed, run this on the host, then `kuboard-ha up`:\n  docker stop {CONTAINER} && docker \
+            "if it is no longer needed, run this on the host, then `kuboard-ha up`:\n  # users of this container are disconnected\n  docker stop {CONTAINER} && docker \
              rename {CONTAINER} {CONTAINER}-old",
-            "如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old"
+            "如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old"
         ),
     ))
 }
@@ -153,8 +153,8 @@ fn proxy(evidence: &Evidence) -> Option<Cause> {
         tr!("The replica asks a proxy for etcd: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
         tr!(
             "if kuboard.env has a proxy, add the addresses of etcd to NO_PROXY there. Otherwise remove the container on the host, \
-             then run `kuboard-ha up`:\n  docker rm -f {CONTAINER}",
-            "如果 kuboard.env 中有代理，把 etcd 的地址加入其中的 NO_PROXY。否则在主机上删除容器，再执行 `kuboard-ha up`：\n  docker rm -f {CONTAINER}"
+             then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
+            "如果 kuboard.env 中有代理，把 etcd 的地址加入其中的 NO_PROXY。否则在主机上删除容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),
     ))
 }
@@ -195,7 +195,7 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
         Cause::new(
             "kuboard.crash-loop",
             tr!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory.", "Kuboard 的服务进程每次启动都崩溃{why}。容器仍在运行，每次尝试都会泄漏内存。"),
-            tr!("read its log, and stop it until you have fixed the cause:\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
+            tr!("read its log, and stop it until you have fixed the cause:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
         )
     })
 }
@@ -222,8 +222,8 @@ pub(super) fn not_serving() -> Cause {
             "副本没有为用户提供服务，主机上也没有发现已知的原因。",
         ),
         tr!(
-            "read its log, remove the container, then run `kuboard-ha up`:\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}",
-            "查看它的日志，删除容器，再执行 `kuboard-ha up`：\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
+            "read its log, remove the container, then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}",
+            "查看它的日志，删除容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
         ),
     )
 }

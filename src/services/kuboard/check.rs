@@ -36,8 +36,8 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
     );
     let hint = tr!(
         "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {host}\nif it is no longer needed, run this on the \
-         host, then `kuboard-ha up`:\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
-        "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
+         host, then `kuboard-ha up`:\n  # users of this container are disconnected\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
+        "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
     );
     builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-container", message).hint(hint));
 }

@@ -55,8 +55,8 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
             Some(
                 Finding::on(host, Severity::Unknown, "docker.unseen", message)
                     .hint(choose(
-                        "restart it on the host. That also restarts its containers:\n  systemctl restart containerd docker",
-                        "请在主机上重启它，其中的容器也会重启：\n  systemctl restart containerd docker",
+                        "it may only be busy, so try again first. If it stays silent, restart it on the host:\n  # this interrupts all containers of the host\n  systemctl restart docker",
+"它可能只是繁忙，请先重试。如果仍然没有应答，请在主机上重启它：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
                     )),
             )
         }
@@ -105,8 +105,8 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
             );
             let hint = tr!(
                 "if nothing else needs it, remove the package with that command, such as podman-docker. `kuboard-ha up` then \
-                 installs Docker:\n  {}",
-                "如果没有其他用途，请删除提供该命令的软件包（例如 podman-docker）。之后 `kuboard-ha up` 会安装 Docker：\n  {}",
+                 installs Docker:\n  # its containers stop, and their volumes may be deleted\n  {}",
+                "如果没有其他用途，请删除提供该命令的软件包（例如 podman-docker）。之后 `kuboard-ha up` 会安装 Docker：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
                 observed.system.remove_command("docker")
             );
             Some(Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint))
@@ -118,8 +118,8 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
 fn outdated(host: &HostName, system: &System, version: &str) -> Option<Finding> {
     let hint = tr!(
         "upgrade Docker on the host (docs.docker.com/engine/install). If no other container needs it, you can remove it \
-         instead, and `kuboard-ha up` installs a newer one:\n  {}",
-        "升级主机上的 Docker（docs.docker.com/engine/install）。如果没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  {}",
+         instead, and `kuboard-ha up` installs a newer one:\n  # its containers stop, and their volumes may be deleted\n  {}",
+        "升级主机上的 Docker（docs.docker.com/engine/install）。如果没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
         system.remove_command("docker")
     );
     is_too_old(version).then(|| Finding::of(Some(host), Severity::Blocked, too_old(version)).hint(hint))

@@ -139,7 +139,7 @@ impl DockerSetup<'_> {
             "Docker 以 bridge: none 运行（{}），所以副本没有网络。",
             self.source("bridge")
         );
-        Cause::new(NETWORK, message, self.reset("bridge", "\"none\"", "\"\""))
+        Cause::new(NETWORK, message, self.reset("bridge", "\"\""))
     }
 
     fn no_ipv6(&self) -> Cause {
@@ -167,7 +167,13 @@ impl DockerSetup<'_> {
             "Docker 以 {key}: false 运行（{}）。只有你自己的规则为副本做地址伪装时，它才能连接其他主机。",
             self.source(key)
         );
-        Some(Cause::new(NETWORK, message, self.reset(key, "false", "true")))
+        let hint = tr!(
+            "add such a rule, or choose another host. If Docker writes the rules instead, its published ports bypass ufw, and it may \
+             drop the packets of pods. To accept that, {}",
+            "请添加这样的规则，或另选主机。如果改由 Docker 写规则，它发布的端口会绕过 ufw，还可能丢弃 Pod 的数据包。如果可以接受，请{}",
+            self.reset(key, "true")
+        );
+        Some(Cause::new(NETWORK, message, hint))
     }
 
     fn no_forwarding(&self) -> Option<Cause> {
@@ -175,7 +181,7 @@ impl DockerSetup<'_> {
             let message = tr!("Docker runs with ip-forward: false ({}) and net.ipv4.ip_forward is 0, so the replica cannot reach other hosts.", "Docker 以 ip-forward: false 运行（{}），且 net.ipv4.ip_forward 的值为 0，所以副本无法连接其他主机。",
                 self.source("ip-forward")
             );
-            Cause::new(NETWORK, message, self.reset("ip-forward", "false", "true"))
+            Cause::new(NETWORK, message, self.reset("ip-forward", "true"))
         })
     }
 
@@ -188,7 +194,7 @@ impl DockerSetup<'_> {
     }
 
     /// The commands that give a setting its default value.
-    fn reset(&self, key: &str, old: &str, new: &str) -> String {
+    fn reset(&self, key: &str, new: &str) -> String {
         if self.settings.flags.contains(key) {
             return tr!(
                 "remove the flag --{key} on the host. Find it in the unit or its EnvironmentFile:\n  systemctl cat docker\nthen \
@@ -197,10 +203,9 @@ impl DockerSetup<'_> {
             );
         }
         tr!(
-            "change it on the host, which restarts Docker and its containers:\n  sed -i 's/\"{key}\" *: *{old}/\"{key}\": {new}/' {} && \
-             systemctl try-restart docker",
-            "在主机上修改它（会重启 Docker 及其容器）：\n  sed -i 's/\"{key}\" *: *{old}/\"{key}\": {new}/' {} && systemctl try-restart docker",
-            quote(self.file())
+            "change this key in {} on the host:\n  \"{key}\": {new}\nthen restart Docker and its containers:\n  systemctl try-restart docker",
+            "在主机的 {} 中修改这个键：\n  \"{key}\": {new}\n再重启 Docker 及其容器：\n  systemctl try-restart docker",
+            self.file()
         )
     }
 }

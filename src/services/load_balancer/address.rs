@@ -88,9 +88,8 @@ fn on_other_hosts(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Fin
             let message = tr!("This host is not a balancer, but it has the floating address {address} on {}. Two machines would answer for it.", "这台主机不是负载均衡，但它的 {} 上有浮动 IP {address}。会有两台机器响应这个地址。",
                 held.interface
             );
-            let hint = tr!("choose another load_balancer.address, or remove the address from the host and its network configuration:\n  ip \
-                 addr del {address}/{} dev {}", "另选 load_balancer.address，或者从主机及其网络配置中删除该地址：\n  ip addr del {address}/{} dev {}",
-                held.prefix, held.interface
+            let hint = tr!("choose another load_balancer.address. This one may belong to kube-vip or to another Keepalived",
+"请另选 load_balancer.address。这个地址可能属于 kube-vip 或另一个 Keepalived"
             );
             Some(Finding::on(host, Severity::Blocked, "vip.elsewhere", message).hint(hint))
         })
@@ -107,8 +106,8 @@ fn configured_manually(facts: &Facts, balancer: &LoadBalancer) -> Vec<Finding> {
             let message = tr!("This host has the floating address {address}, but kuboard-ha has not set up Keepalived here. An address that \
                  is configured manually cannot move.", "这台主机有浮动 IP {address}，但 kuboard-ha 没有在这里部署 Keepalived。手工配置的地址无法漂移。"
             );
-            let hint = tr!("remove the address from the interface and the host's network configuration. To see the interface:\n  ip -o addr \
-                 show to {address}", "从网卡和主机的网络配置中删除该地址。查看网卡：\n  ip -o addr show to {address}"
+            let hint = tr!("choose another load_balancer.address. This one may belong to kube-vip or to another Keepalived",
+"请另选 load_balancer.address。这个地址可能属于 kube-vip 或另一个 Keepalived"
             );
             Finding::on(&host, Severity::Blocked, "vip.by-hand", message).hint(hint)
         })

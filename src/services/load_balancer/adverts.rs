@@ -57,19 +57,19 @@ fn conflict(
             "{from} 上的 Keepalived 已在这个网络中为 {addresses} 使用虚拟路由 ID {own}。ID 相同时，两个浮动 IP 中会有一个不可用。"
         );
         let hint = tr!(
-            "set load_balancer.virtual_router_id: {free} in the inventory. If the other Keepalived is not needed, stop it on \
-             {from}:\n  systemctl disable --now keepalived",
-            "在清单中设置 load_balancer.virtual_router_id: {free}。如果不需要另一个 Keepalived，在 {from} 上停止它：\n  systemctl disable --now keepalived"
+            "set load_balancer.virtual_router_id: {free} in the inventory",
+            "在清单中设置 load_balancer.virtual_router_id: {free}"
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.router-id-taken", message).hint(hint));
     }
     advert.addresses.contains(&balancer.address).then(|| {
-        let message = tr!("The Keepalived at {from} already uses the floating address {} (virtual router id {}).", "{from} 上的 Keepalived 已在使用浮动 IP {}（虚拟路由 ID {}）。",
-            balancer.address, advert.router_id
+        let message = tr!(
+            "The Keepalived at {from} already uses the floating address {} (virtual router id {}).",
+            "{from} 上的 Keepalived 已在使用浮动 IP {}（虚拟路由 ID {}）。",
+            balancer.address,
+            advert.router_id
         );
-        let hint = tr!("choose another load_balancer.address. If the other Keepalived is not needed, stop it on {from}:\n  systemctl \
-             disable --now keepalived", "另选 load_balancer.address。如果不需要另一个 Keepalived，在 {from} 上停止它：\n  systemctl disable --now keepalived"
-        );
+        let hint = tr!("choose another load_balancer.address", "请另选 load_balancer.address");
         Finding::on(host, Severity::Blocked, "vip.taken", message).hint(hint)
     })
 }

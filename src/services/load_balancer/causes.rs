@@ -35,8 +35,8 @@ pub(crate) fn no_answer(address: IpAddr) -> Cause {
         ),
         choose(
             "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another \
-         balancer has no such firewall, pass the address on:\n  systemctl stop keepalived",
-            "用 `kuboard-ha status` 找到持有者，并检查那里的防火墙：\n  iptables -S INPUT; nft list ruleset\n如果另一台负载均衡没有这样的防火墙，可以把地址交给它：\n  systemctl stop keepalived",
+         balancer has no such firewall, pass the address on:\n  # open connections to this address break\n  systemctl stop keepalived",
+            "用 `kuboard-ha status` 找到持有者，并检查那里的防火墙：\n  iptables -S INPUT; nft list ruleset\n如果另一台负载均衡没有这样的防火墙，可以把地址交给它：\n  # 到这个地址的现有连接会断开\n  systemctl stop keepalived",
         ),
     )
 }
@@ -52,8 +52,8 @@ pub(crate) fn no_adverts(holder: &str) -> Cause {
         ),
         tr!(
             "allow IP protocol 112 between the two: `kuboard-ha explain vip.no-adverts`. If {holder} loses them, pass the address on, \
-             there:\n  systemctl stop keepalived",
-            "请在两者之间放行 IP 协议 112：`kuboard-ha explain vip.no-adverts`。如果是 {holder} 在丢包，请在那里交出地址：\n  systemctl stop \
+             there:\n  # open connections to this address break\n  systemctl stop keepalived",
+            "请在两者之间放行 IP 协议 112：`kuboard-ha explain vip.no-adverts`。如果是 {holder} 在丢包，请在那里交出地址：\n  # 到这个地址的现有连接会断开\n  systemctl stop \
              keepalived"
         ),
     )
@@ -69,8 +69,8 @@ pub(crate) fn packet_loss() -> Cause {
             "这台负载均衡到其他主机的连接时常失败。只有在其他负载均衡都不比它好时，它才持有浮动 IP。",
         ),
         choose(
-            "check its cable, its port of the switch, and its counters of errors:\n  ip -s link\nif it has etcd's leader and logins fail, end that:\n  systemctl restart etcd",
-            "请检查它的网线、交换机端口和错误计数：\n  ip -s link\n如果 etcd 的 leader 在这台主机上且登录失败，请让它交出 leader：\n  systemctl restart etcd",
+            "check its cable, its port of the switch, and its counters of errors:\n  ip -s link\nif it has etcd's leader and logins fail, end that:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
+            "请检查它的网线、交换机端口和错误计数：\n  ip -s link\n如果 etcd 的 leader 在这台主机上且登录失败，请让它交出 leader：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
         ),
     )
 }
@@ -93,9 +93,9 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
             ),
             tr!(
                 "with SELinux, update selinux-policy. Or else raise the limit of inotify, on the host:\n  sysctl -w \
-                 fs.inotify.max_user_instances=1024\n  systemctl restart keepalived",
+                 fs.inotify.max_user_instances=1024\n  # open connections to this address break\n  systemctl restart keepalived",
                 "如果启用了 SELinux，请更新 selinux-policy。否则请在该主机上提高 inotify 的上限：\n  sysctl -w \
-                 fs.inotify.max_user_instances=1024\n  systemctl restart keepalived"
+                 fs.inotify.max_user_instances=1024\n  # 到这个地址的现有连接会断开\n  systemctl restart keepalived"
             ),
         ),
         _ => (

@@ -91,14 +91,14 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
     );
     let mut hint = tr!(
         "correct the MTU of the switch or VPN, or lower that of {card} in the network configuration of {host}. To try 1400 now:\n  \
-         ping -c 3 -M do -s 1372 {peer}\n  ip link set {card} mtu 1400",
+         ping -c 3 -M do -s 1372 {peer}\n  # pods and tunnels on this card need a lower MTU too\n  ip link set {card} mtu 1400",
         "请修正交换机或 VPN 的 MTU，或在 {host} 上调低 {card} 的 MTU 并写入网络配置。下面的命令测试并设为 1400：\n  \
-         ping -c 3 -M do -s 1372 {peer}\n  ip link set {card} mtu 1400"
+         ping -c 3 -M do -s 1372 {peer}\n  # 这块网卡上的 Pod 和隧道也需要调低 MTU\n  ip link set {card} mtu 1400"
     );
     if !is_new && inventory.etcd.hosts.contains(host) {
         hint += choose(
-            "\nopen connections keep the old packet size. Then restart the member there:\n  systemctl restart etcd",
-            "\n已建立的连接仍使用原来的包大小，因此随后请重启该主机上的成员：\n  systemctl restart etcd",
+            "\nopen connections keep the old packet size. Then restart the member there:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
+            "\n已建立的连接仍使用原来的包大小，因此随后请重启该主机上的成员：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
         );
     }
     Problem {

@@ -22,9 +22,9 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
                 "端口 {QUESTDB_PORT} 上的服务拒绝保存的密码：它是用另一个密码启动的。"
             ),
             tr!(
-                "find the drop-in that overrides the settings, remove it, then restart QuestDB:\n  systemctl cat {UNIT}\n  systemctl \
+                "find the drop-in that overrides the settings, remove it, then restart QuestDB:\n  systemctl cat {UNIT}\n  # nothing is recorded while QuestDB is stopped\n  systemctl \
                  daemon-reload && systemctl restart questdb",
-                "找到并删除覆盖了设置的 drop-in，再重启 QuestDB：\n  systemctl cat {UNIT}\n  systemctl daemon-reload && systemctl restart questdb"
+                "找到并删除覆盖了设置的 drop-in，再重启 QuestDB：\n  systemctl cat {UNIT}\n  # QuestDB 停止期间不会记录审计日志\n  systemctl daemon-reload && systemctl restart questdb"
             ),
         ));
     }

@@ -6,6 +6,7 @@ use crate::facts::manifest::Setting;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::QuestdbFacts;
 use crate::inventory::model::Questdb;
+use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
@@ -110,9 +111,19 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         at.owner(),
         at.questdb.version
     );
+    // Only QuestDB writes the file with the format, and one that runs has its port.
+    let is_unused =
+        !format.is_empty() && at.observed.listeners.iter().all(|listener| listener.port != QUESTDB_PORT);
+    if !is_unused {
+        let hint = tr!(
+            "set another questdb.data_dir, because another program may use this one",
+            "请另设 questdb.data_dir，因为其他程序可能正在使用这个目录"
+        );
+        return Some((Severity::Blocked, "questdb.foreign-data", message, hint));
+    }
     let hint = tr!(
-        "to start with an empty audit log, run this on the host, then `kuboard-ha up`:\n  {}",
-        "要从空的审计日志开始，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
+        "set another questdb.data_dir. Or, to set that QuestDB aside and start with an empty audit log, run this on the host, then `kuboard-ha up`:\n  {}",
+        "请另设 questdb.data_dir。如果要移开那个 QuestDB 并从空的审计日志开始，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
         at.set_aside()
     );
     Some((Severity::Blocked, "questdb.foreign-data", message, hint))
@@ -128,8 +139,8 @@ fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         "{dir}/db 属于 {owner} 而不是 {OWNER}，所以 QuestDB 无法写入。"
     );
     let hint = tr!(
-        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  chown -R {OWNER} {dir}/db",
-        "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  chown -R {OWNER} {dir}/db"
+        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  # the present owner loses its access\n  chown -R {OWNER} {dir}/db",
+        "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 现在的属主会失去访问权限\n  chown -R {OWNER} {dir}/db"
     );
     Some((Severity::Blocked, "questdb.foreign-data", message, hint))
 }
@@ -174,9 +185,9 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         "QuestDB {wanted} 首次启动时可能转换 {served} 版的审计日志。之后 {served} 版将无法读取它。"
     );
     let hint = tr!(
-        "to be able to go back, copy it first on the host:\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && \
+        "to be able to go back, copy it first on the host:\n  # nothing is recorded while QuestDB is stopped\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && \
          systemctl start questdb",
-        "为了能够回滚，请先在主机上复制一份：\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && systemctl start questdb"
+        "为了能够回滚，请先在主机上复制一份：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && systemctl start questdb"
     );
     Some((Severity::Warning, "questdb.upgrade", message, hint))
 }
@@ -189,8 +200,8 @@ fn moved(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         "审计日志在 {old} 中，而 questdb.data_dir 是 {dir}，其中没有数据库。"
     );
     let hint = tr!(
-        "{}\nor move the data on the host, then run `kuboard-ha up`:\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
-        "{}\n或者在主机上移动数据，再执行 `kuboard-ha up`：\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
+        "{}\nor move the data on the host, then run `kuboard-ha up`:\n  # nothing is recorded while QuestDB is stopped\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
+        "{}\n或者在主机上移动数据，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb; mkdir -p {dir} && mv -T {old}/db {dir}/db",
         WayOut::set("questdb.data_dir", old)
     );
     Some((Severity::Blocked, "questdb.data-moved", message, hint))

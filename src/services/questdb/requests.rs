@@ -59,8 +59,8 @@ pub fn ready(inventory: &Inventory) -> Option<Procedure> {
             "QuestDB 没有响应，主机上也没有发现已知的原因。",
         ),
         choose(
-            "read its log, restart it, then run `kuboard-ha up`:\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
-            "查看它的日志，重启它，再执行 `kuboard-ha up`：\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+            "read its log, restart it, then run `kuboard-ha up`:\n  # nothing is recorded while QuestDB is stopped\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
+            "查看它的日志，重启它，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  journalctl -u questdb -n 50 --no-pager; systemctl restart questdb",
         ),
     );
     Some(cause.explains(probe))

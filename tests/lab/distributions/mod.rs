@@ -87,7 +87,7 @@ fn hint<'c>(check: &'c Value, host: &str, code: &str, words: &str) -> &'c str {
 }
 
 fn commands(hint: &str) -> Vec<&str> {
-    hint.lines().filter(|line| line.starts_with("  ")).collect()
+    hint.lines().filter(|line| line.starts_with("  ") && !line.starts_with("  #")).collect()
 }
 
 fn blocked(lab: &Lab) {

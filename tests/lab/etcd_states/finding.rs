@@ -20,6 +20,7 @@ impl Finding {
     #[track_caller]
     pub fn commands(&self, after: &str, before: &str) -> &str {
         let (_, rest) = self.hint.split_once(after).unwrap_or_else(|| panic!("no `{after}`: {self:?}"));
+        let rest = if rest.starts_with('#') { rest.split_once('\n').unwrap().1 } else { rest };
         rest.split_once(before).map_or(rest, |(commands, _)| commands)
     }
 }
@@ -31,8 +32,13 @@ pub fn explained(code: &str, comment: &str) -> String {
     let (_, section) = page.split_once(&format!("## {code}\n")).unwrap();
     let section = section.split("\n## ").next().unwrap();
     let (_, rest) = section.split_once(comment).unwrap_or_else(|| panic!("no `{comment}`: {section}"));
-    let lines = rest.lines().skip(1).map(str::trim_start).skip_while(|line| line.is_empty());
-    lines.take_while(|line| !line.is_empty() && !line.starts_with('#')).collect::<Vec<_>>().join("\n")
+    let lines =
+        rest.lines().skip(1).map(str::trim_start).skip_while(|line| line.is_empty() || line.starts_with('#'));
+    lines
+        .take_while(|line| !line.is_empty() && !line.starts_with('#'))
+        .collect::<Vec<_>>()
+        .join("\n")
+        .replace("DATA_DIR", super::DATA)
 }
 
 /// `up` must be blocked and must not change these hosts. Returns the blocking findings.

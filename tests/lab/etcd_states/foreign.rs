@@ -37,9 +37,10 @@ pub fn manual_cluster(lab: &Lab) {
 
 /// Runs the commands that `up` prints for users who do not need this etcd cluster.
 pub fn remove_manual_cluster(lab: &Lab) {
+    lab.exec_all(&members(), "systemctl stop etcd");
     let findings = expect_blocked(lab, &MEMBERS, &["--yes"]);
     for finding in findings {
-        lab.exec(&finding.host, finding.commands("on each member host:\n  ", "\n"));
+        lab.exec(&finding.host, finding.commands("on this host:\n  ", "\n"));
     }
     lab.up();
     super::in_sync(lab);

@@ -47,7 +47,7 @@ pub fn follow_hints(lab: &Lab, code: &str, exit: i32) -> usize {
     for found in &findings {
         let commands: Vec<&str> =
             found["hint"].as_str().unwrap().lines().filter(|line| line.starts_with("  ")).collect();
-        lab.exec(found["host"].as_str().unwrap(), &commands.join(" && "));
+        lab.exec(found["host"].as_str().unwrap(), &format!("set -e\n{}", commands.join("\n")));
     }
     findings.len()
 }

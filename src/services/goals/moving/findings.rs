@@ -183,9 +183,9 @@ fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {
     let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
     tr!(
         "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
-         {image}, and log in once. Then run the same command again\n  docker pull {image}\n  docker stop {name} && docker rename \
+         {image}, and log in once. Then run the same command again\n  docker pull {image}\n  # users of this container are disconnected\n  docker stop {name} && docker rename \
          {name} {name}-old",
-        "请先升级：在主机上执行下面的命令，用你的 `docker run` 命令和镜像 {image} 启动新版本，登录一次，再次执行同一条命令\n  docker pull {image}\n  docker stop {name} && docker rename {name} {name}-old"
+        "请先升级：在主机上执行下面的命令，用你的 `docker run` 命令和镜像 {image} 启动新版本，登录一次，再次执行同一条命令\n  docker pull {image}\n  # 这个容器的用户会被断开\n  docker stop {name} && docker rename {name} {name}-old"
     )
 }
 
