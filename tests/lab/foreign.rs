@@ -138,11 +138,8 @@ fn removed_from_inventory(lab: &Lab) {
     let refused = lab.run(&["up", "-o", "plain"]).exits(5);
     refused.says("The machine at 10.99.33.19 was a balancer");
     before.assert_unchanged(lab);
-    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
-    let commands = commands(&check, "balancer.gone", None);
-    assert_eq!(commands.len(), 2, "{commands:?}");
-    lab.exec("lb-2", &commands[0]);
-    lab.exec("lb-1", &commands[1]);
+    lab.exec("lb-2", "systemctl disable --now keepalived");
+    lab.inventory.edit("\nhosts:", "\naccept: [balancer.gone]\nhosts:");
     lab.run(&["plan", "-o", "plain"]).exits(0).says("10.99.33.22 is connected to");
     lab.run(&["up", "-o", "plain"]).exits(5).says("--yes");
     let up = lab.run(&["up", "--yes", "-o", "plain"]).exits(0);

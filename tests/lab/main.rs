@@ -54,6 +54,7 @@ mod monitoring;
 mod neighbours;
 mod net;
 mod network;
+mod node;
 mod off_site;
 mod offline;
 mod options;

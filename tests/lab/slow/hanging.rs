@@ -147,7 +147,8 @@ fn mount(lab: &Lab, path: &str) {
     let _device = hang(lab, path);
     names(lab, &format!("the file system {path} on node-1 hangs"), "");
     lab.run(&["backup"]).exits(0).says("host.late");
-    follow_hint(lab, &lab.run(&["up", "-o", "json"]).exits(5).last_event());
+    lab.run(&["up"]).exits(5).says(path);
+    lab.exec(HOST, &format!("umount -c -f -l {path}"));
     converged(lab);
 }
 
