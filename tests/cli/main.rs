@@ -10,6 +10,7 @@ mod first_hour;
 mod hang;
 mod hints;
 mod inventory;
+mod json;
 mod language;
 mod layers;
 mod mistakes;

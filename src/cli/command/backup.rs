@@ -114,6 +114,6 @@ fn print_inventory(path: &Path, identity: Option<&Path>, console: &Console) -> R
             "输出一份新的清单：\n  kuboard-ha init",
         )));
     };
-    console.result(&inventory)?;
+    console.text(&inventory)?;
     Ok(Exit::Ok)
 }

@@ -33,6 +33,6 @@ pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, Cli
     let mut program = program().mut_subcommands(|command| command.mut_args(offer));
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut program, "kuboard-ha", &mut script);
-    console.result(&String::from_utf8_lossy(&script))?;
+    console.text(&String::from_utf8_lossy(&script))?;
     Ok(Exit::Ok)
 }

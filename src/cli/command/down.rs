@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::cli::Global;
 use crate::cli::command::platform::SshPlatform;
-use crate::cli::command::up::{report, with_outcome_event};
+use crate::cli::command::up::report;
 use crate::cli::command::{SavedFacts, base_exit, observe, plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -54,11 +54,6 @@ pub struct DownArgs {
 
 pub(super) async fn run(args: &DownArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
     let start = Instant::now();
-    let result = down(args, global, console, start).await;
-    if args.dry_run { result } else { with_outcome_event(result, console, start) }
-}
-
-async fn down(args: &DownArgs, global: &Global, console: &Console, start: Instant) -> Result<Exit, CliError> {
     let site = Site::load(&args.inventory, console)?;
     let options = DownOptions {
         uninstall: args.uninstall,

@@ -16,7 +16,6 @@ use crate::cli::output::document::PlanDocument;
 use crate::cli::output::exec_ending::ExecEnding;
 use crate::cli::output::exec_view::{announcement, outputs, plan_view};
 use crate::cli::output::json::JsonLine;
-use crate::cli::output::outcome_event::OutcomeEvent;
 use crate::cli::output::text::clean_line;
 use crate::cli::selection::select;
 use crate::cli::site::{InventoryArg, Site};
@@ -74,20 +73,6 @@ pub struct ExecArgs {
     command: Vec<String>,
 }
 
-pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
-    let start = Instant::now();
-    let result = exec(args, global, console, start).await;
-    if let Err(error) = &result
-        && console.is_json()
-        && !args.dry_run
-    {
-        // Programs expect an outcome as the last event, also after an error.
-        let event = OutcomeEvent::of_error(error, start.elapsed().as_secs_f64());
-        let _ = console.document(&JsonLine::new(event, SystemTime::now()));
-    }
-    result
-}
-
 /// Whether this machine has the address. Nothing is sent: the kernel only chooses a source address.
 fn is_own(address: IpAddr) -> bool {
     let any: IpAddr =
@@ -99,7 +84,8 @@ fn is_own(address: IpAddr) -> bool {
     source.is_ok_and(|source| source.ip() == address)
 }
 
-async fn exec(args: &ExecArgs, global: &Global, console: &Console, start: Instant) -> Result<Exit, CliError> {
+pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
+    let start = Instant::now();
     require_program(&args.command)?;
     let site = Site::load(&args.inventory, console)?;
     let hosts = select(&site.inventory, &args.on)?.into_keys().collect();

@@ -30,7 +30,7 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
         for (code, explanation) in all {
             let _ = writeln!(list, "{code:30} {}", explanation.summary);
         }
-        console.result(&list)?;
+        console.text(&list)?;
         return Ok(Exit::Ok);
     };
     let Some(explanation) = all.get(code) else {
@@ -47,7 +47,7 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
     // The Chinese pages have one line for each paragraph.
     let text = without_links(explanation.text);
     let text = if is_chinese() { canvas.wrapped(&text) } else { text + "\n" };
-    console.result(&format!("{code}\n\n{text}"))?;
+    console.text(&format!("{code}\n\n{text}"))?;
     Ok(Exit::Ok)
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn run(args: &InitArgs, global: &Global, console: &Console) -> 
     match &args.sources[..] {
         [file] if file.contains('/') || Path::new(file).exists() => from_file(Path::new(file), console)?,
         [_, ..] => return init_host::run(&args.sources, &args.login, global, console).await,
-        [] => console.result(&with_comments(&starter()))?,
+        [] => console.text(&with_comments(&starter()))?,
     }
     Ok(Exit::Ok)
 }
@@ -67,7 +67,7 @@ fn from_file(path: &Path, console: &Console) -> Result<(), CliError> {
         console.say(&tr!("warning: {name} contains a password in the clear. The inventory does not: it names variables instead\n", "警告：{name} 中有明文密码。生成的清单不含密码，改用环境变量\n"
         ));
     }
-    console.result(&with_comments(&imported.text))
+    console.text(&with_comments(&imported.text))
 }
 
 /// Ansible's `group_vars/NAME.yml`, `group_vars/NAME/*.yml`, and the same in `host_vars`.

@@ -110,7 +110,7 @@ pub(super) async fn run(
         ));
         starter_for(&machines.iter().map(|machine| machine.address).collect::<Vec<_>>(), &settings)
     };
-    console.result(&with_comments(&valid(text)))?;
+    console.text(&with_comments(&valid(text)))?;
     Ok(Exit::Ok)
 }
 

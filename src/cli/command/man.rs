@@ -23,7 +23,7 @@ pub(super) fn run(console: &Console) -> Result<Exit, CliError> {
     let page = page(program().subcommand_value_name("command")).map_err(|error| {
         CliError::new(Exit::Unexpected, "cannot generate the manual page").because(&error)
     })?;
-    console.result(&page)?;
+    console.text(&page)?;
     Ok(Exit::Ok)
 }
 

@@ -27,6 +27,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Instant, SystemTime};
 
 use clap::{Args, Subcommand};
 
@@ -36,6 +37,8 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::files;
 use crate::cli::output::console::Console;
+use crate::cli::output::json::JsonLine;
+use crate::cli::output::outcome_event::OutcomeEvent;
 use crate::cli::signals;
 use crate::cli::site::Site;
 use crate::event::EventSink;
@@ -84,6 +87,20 @@ pub enum Command {
 impl Command {
     /// Runs the command.
     pub async fn run(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
+        let start = Instant::now();
+        let result = self.dispatch(global, console).await;
+
+        // Programs get an outcome in place of a missing result.
+        if console.is_json() && !console.has_result() && !matches!(result, Ok(Exit::Ok)) {
+            let error =
+                result.clone().map_or_else(|error| error, |exit| CliError::new(exit, "there is no result"));
+            let event = OutcomeEvent::of_error(&error, start.elapsed().as_secs_f64());
+            let _ = console.document(&JsonLine::new(event, SystemTime::now()));
+        }
+        result
+    }
+
+    async fn dispatch(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
         if console.is_prometheus() && !matches!(self, Self::Status(args) if args.has_metrics()) {
             let message = choose(
                 "`-o prometheus` works only with `status`, without --watch and --history",

@@ -65,7 +65,7 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
     }
     let planned = observe(site, &args.saved, Vec::new(), None, global, console).await?;
     match script_host {
-        Some(host) => console.result(&engine::script(&planned.site, &planned.planning, &host))?,
+        Some(host) => console.text(&engine::script(&planned.site, &planned.planning, &host))?,
         None => print(&planned, args.diff, console)?,
     }
     if let Some(directory) = &args.monitoring {

@@ -110,27 +110,6 @@ enum RotationScope {
     AgentKey,
 }
 
-pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
-    let start = Instant::now();
-    let result = up(args, global, console, start).await;
-    if args.dry_run { result } else { with_outcome_event(result, console, start) }
-}
-
-/// Programs expect an outcome as the last event, also after an error.
-pub(super) fn with_outcome_event(
-    result: Result<Exit, CliError>,
-    console: &Console,
-    start: Instant,
-) -> Result<Exit, CliError> {
-    if let Err(error) = &result
-        && console.is_json()
-    {
-        let event = OutcomeEvent::of_error(error, start.elapsed().as_secs_f64());
-        let _ = console.document(&JsonLine::new(event, SystemTime::now()));
-    }
-    result
-}
-
 impl UpArgs {
     fn restore_options(&self) -> Option<RestoreOptions<'_>> {
         let source = self.restore.as_deref()?;
@@ -152,7 +131,8 @@ impl UpArgs {
     }
 }
 
-async fn up(args: &UpArgs, global: &Global, console: &Console, start: Instant) -> Result<Exit, CliError> {
+pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
+    let start = Instant::now();
     let site = Site { goal: args.goal(), ..Site::load(&args.inventory, console)? };
     if args.adopt {
         restore::require_managed_etcd(&site.inventory)?;

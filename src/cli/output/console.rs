@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -66,6 +67,7 @@ pub struct Console {
     stderr: Canvas,
     live: bool,
     interactive: bool,
+    has_result: Arc<AtomicBool>,
 }
 
 impl Console {
@@ -92,6 +94,7 @@ impl Console {
             stderr: canvas(err, console::Term::stderr()),
             live: err && !is_dumb && options.mode == OutputMode::Auto && !options.quiet,
             interactive: err && std::io::stdin().is_terminal(),
+            has_result: Arc::default(),
         }
     }
 
@@ -153,8 +156,27 @@ impl Console {
         &self.stderr
     }
 
+    /// Whether a result was written. Progress is none.
+    pub(crate) fn has_result(&self) -> bool {
+        self.has_result.load(Ordering::Relaxed)
+    }
+
+    /// For a command that writes to stdout itself.
+    pub(crate) fn note_result(&self) {
+        self.has_result.store(true, Ordering::Relaxed);
+    }
+
+    /// Writes a result that has no structure, such as a script. Programs get it as a string in a document.
+    pub(crate) fn text(&self, text: &str) -> Result<(), CliError> {
+        if self.is_json() {
+            return self.document(&serde_json::json!({ "schema": "kuboard-ha.text/1", "text": text }));
+        }
+        self.result(text)
+    }
+
     /// Writes a result. A closed pipe (`| head`) is no error, but a full disk is.
     pub fn result(&self, text: &str) -> Result<(), CliError> {
+        self.note_result();
         let mut stdout = std::io::stdout().lock();
         match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
             Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(unwritable(&error)),

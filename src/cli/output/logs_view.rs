@@ -110,6 +110,7 @@ impl LogPrinter {
             let schema = "kuboard-ha.log/1";
             let document =
                 LogDocument { schema, time, host, service: source.name, unit: source.unit, message: text };
+            self.console.note_result();
             serde_json::to_writer(&mut *out, &document)?;
             return writeln!(out);
         }

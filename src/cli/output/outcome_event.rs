@@ -1,5 +1,6 @@
 //! The end of `up` for programs: its exit code and its last event.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use serde::Serialize;
@@ -11,11 +12,13 @@ use crate::cli::site::Site;
 use crate::event::Cause;
 use crate::language::tr;
 use crate::plan::goal::Goal;
+use crate::plan::manual;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::run::apply::FailedStep;
 use crate::run::{Outcome, ReplanReason, RunResult, losses};
-use crate::services::kuboard::Rollback;
+use crate::secret::SecretId;
+use crate::services::kuboard::{Rollback, login_type};
 
 /// The last event of `up`.
 #[derive(Serialize)]
@@ -27,10 +30,39 @@ pub struct OutcomeEvent<'a> {
     elapsed: f64,
     cluster: Option<&'a str>,
     url: Option<&'a str>,
+    first_password: Option<FirstPassword<'a>>,
     error: Option<String>,
     hints: Vec<String>,
     failures: Vec<FailureDocument<'a>>,
     findings: &'a [Finding],
+}
+
+/// Where the first password of the administrator is.
+#[derive(Serialize)]
+#[serde(tag = "source", rename_all = "lowercase")]
+pub(super) enum FirstPassword<'a> {
+    Inventory,
+    Host { host: &'a HostName, path: String },
+}
+
+impl<'a> FirstPassword<'a> {
+    /// `None` if the password comes from a login provider, or from data that existed before.
+    pub(super) fn of(site: &'a Site, without: &BTreeSet<HostName>) -> Option<Self> {
+        let Site { inventory, goal, .. } = site;
+        let has_earlier_data = *goal == Goal::Adopt || goal.restore().is_some();
+        if has_earlier_data || !goal.applies_inventory() || login_type(inventory) != "default" {
+            return None;
+        }
+        if inventory.kuboard.admin_password.is_some() {
+            return Some(Self::Inventory);
+        }
+
+        let host = inventory.kuboard.hosts.iter().find(|host| !without.contains(host))?;
+        Some(Self::Host {
+            host,
+            path: format!("{}/secrets/{}", manual::state(inventory), SecretId::ADMIN_PASSWORD),
+        })
+    }
 }
 
 /// A failed step.
@@ -72,6 +104,7 @@ impl<'a> OutcomeEvent<'a> {
             url: Some(&site.inventory.kuboard)
                 .filter(|kuboard| kuboard.is_present())
                 .map(|kuboard| kuboard.url.as_str()),
+            first_password: FirstPassword::of(site, &outcome.facts.without).filter(|_| outcome.is_success()),
             error: error(outcome),
             hints: hints(site, outcome),
             failures: outcome.failed.iter().map(FailureDocument::new).collect(),
@@ -108,6 +141,7 @@ impl<'a> OutcomeEvent<'a> {
             elapsed,
             cluster: None,
             url: None,
+            first_password: None,
             error: Some(text),
             hints: error.hints.iter().map(|hint| with_options(hint)).collect(),
             failures: Vec::new(),

@@ -9,7 +9,7 @@ use crate::cli::output::down_view::{consequence, down_view};
 use crate::cli::output::findings_view::{findings_view, hint_label};
 use crate::cli::output::login_view::{has_login, observed_only};
 use crate::cli::output::next_installer::next_installer;
-use crate::cli::output::outcome_event::{NOT_CONFIRMED, hints};
+use crate::cli::output::outcome_event::{FirstPassword, NOT_CONFIRMED, hints};
 use crate::cli::output::text::{
     Canvas, Tone, clean, clean_line, columns, hosts_match, names, new_evidence, wrap,
 };
@@ -18,13 +18,11 @@ use crate::codes::ONLY_REPAIR;
 use crate::facts::Facts;
 use crate::inventory::model::EnvValue;
 use crate::plan::goal::Goal;
-use crate::plan::manual;
 use crate::plan::model::Finding;
 use crate::plan::title::step_title;
 use crate::resource::HostName;
 use crate::run::apply::{FailedStep, FailureKind};
 use crate::run::{Outcome, RunResult, losses};
-use crate::secret::SecretId;
 use crate::services::backup::{lacks_undo, undo};
 use crate::services::kuboard::login_type;
 
@@ -346,23 +344,19 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
             "用户 {user}，使用恢复的数据中的密码"
         );
     }
-    if inventory.kuboard.admin_password.is_some() {
-        return tr!(
-            "as {user}, with the first password from your inventory",
-            "用户 {user}，使用清单中的初始密码"
-        );
-    }
-    let Some(host) = inventory.kuboard.hosts.iter().find(|host| !without.contains(host)) else {
-        return tr!(
+    match FirstPassword::of(site, without) {
+        Some(FirstPassword::Inventory) => {
+            tr!("as {user}, with the first password from your inventory", "用户 {user}，使用清单中的初始密码")
+        }
+        Some(FirstPassword::Host { host, path }) => tr!(
+            "as {user}. To read the first password, run as root on {host}:\n  cat {path}",
+            "用户 {user}。要查看初始密码，在 {host} 上以 root 身份执行：\n  cat {path}"
+        ),
+        None => tr!(
             "as {user}; the first password is on the hosts that were left out",
             "用户 {user}；初始密码在被跳过的主机上"
-        );
-    };
-    let path = format!("{}/secrets/{}", manual::state(inventory), SecretId::ADMIN_PASSWORD);
-    tr!(
-        "as {user}. To read the first password, run as root on {host}:\n  cat {path}",
-        "用户 {user}。要查看初始密码，在 {host} 上以 root 身份执行：\n  cat {path}"
-    )
+        ),
+    }
 }
 
 #[cfg(test)]
