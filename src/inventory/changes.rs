@@ -68,7 +68,7 @@ fn leaves(text: &str) -> Option<BTreeMap<String, String>> {
 fn collect(path: &str, node: &Node, leaves: &mut BTreeMap<String, String>) {
     match &node.shape {
         Shape::Map(entries) if !is_source(node) => {
-            for entry in entries {
+            for entry in entries.iter().filter(|entry| !entry.is_unset) {
                 let dot = if path.is_empty() { "" } else { "." };
                 collect(&format!("{path}{dot}{}", entry.key), &entry.value, leaves);
             }

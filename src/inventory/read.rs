@@ -47,7 +47,9 @@ impl<'a> SectionReader<'a> {
                         continue;
                     }
                     let scalar = matches!(entry.value.shape, Shape::Scalar(_));
-                    reading.report.mark(&here, if scalar { entry.value.place } else { entry.key_place });
+                    if !entry.is_unset {
+                        reading.report.mark(&here, if scalar { entry.value.place } else { entry.key_place });
+                    }
                     reading.report.mark(&key_of(&here), entry.key_place);
                     entries.push(entry);
                 }
@@ -79,13 +81,13 @@ impl<'a> SectionReader<'a> {
         join(&self.path, key)
     }
 
-    /// The value of a key; `None` if it is absent.
+    /// The value of a key; `None` if it is absent or `null`.
     pub fn node(&self, key: &'static str) -> Option<&'a Node> {
         let mut requested = self.requested.borrow_mut();
         if !requested.contains(&key) {
             requested.push(key);
         }
-        self.entries.iter().find(|entry| entry.key == key).map(|entry| &entry.value)
+        self.entries.iter().find(|entry| entry.key == key && !entry.is_unset).map(|entry| &entry.value)
     }
 
     /// A single value, parsed; `None` if it is absent or invalid.
@@ -214,7 +216,9 @@ impl<'a> SectionReader<'a> {
 
     /// All entries with their paths, for mappings with keys that the user chooses.
     pub fn all(&self) -> impl Iterator<Item = (&'a MapEntry, String)> {
-        self.entries.iter().map(|entry| (*entry, self.at(&entry.key)))
+        // A host has no default. Without its address, it must not pass for a removed one.
+        let set = self.entries.iter().filter(|entry| !entry.is_unset || self.path == "hosts");
+        set.map(|entry| (*entry, self.at(&entry.key)))
     }
 
     /// Reports the keys that no one requested.

@@ -38,6 +38,8 @@ pub(crate) struct MapEntry {
     pub key: String,
     pub key_place: Position,
     pub value: Node,
+    /// Whether the value is a written `null`, as generators print an unset variable. A key that was left empty is not.
+    pub is_unset: bool,
 }
 
 impl Node {
@@ -251,7 +253,11 @@ fn resolve(raw: Spanned<Raw>, body: &str, shift: usize) -> Result<Node, Problem>
                         );
                         return Err(key.place.problem(error, false));
                     };
-                    Ok(MapEntry { key: text, key_place: key.place, value: resolve(value, body, shift)? })
+                    let value = resolve(value, body, shift)?;
+                    let source = body.get(value.place.start - shift..value.place.end - shift);
+                    let is_unset =
+                        matches!((&value.shape, source), (Shape::Null, Some("null" | "Null" | "NULL" | "~")));
+                    Ok(MapEntry { key: text, key_place: key.place, value, is_unset })
                 })
                 .collect::<Result<_, _>>()?,
         ),

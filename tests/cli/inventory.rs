@@ -295,6 +295,31 @@ fn described(schema: &Value) -> BTreeMap<String, Vec<&Value>> {
 }
 
 #[test]
+fn null_means_the_same_as_no_key() {
+    let folder = root().join("tests/inventory_cases");
+    let whole = document(&std::fs::read_to_string(folder.join("every-key.yaml")).unwrap()).unwrap();
+    let result = |tree: &Value| {
+        let loaded = load_at(&folder, &tree.to_string()).ok()?;
+        Some((format!("{:?}", loaded.inventory), loaded.advice.len()))
+    };
+
+    let (mut places, mut valid) = (vec![String::new()], 0);
+    while let Some(place) = places.pop() {
+        for key in whole.pointer(&place).and_then(Value::as_object).into_iter().flat_map(|map| map.keys()) {
+            let (mut with_null, mut without) = (whole.clone(), whole.clone());
+            with_null.pointer_mut(&place).unwrap()[key] = Value::Null;
+            without.pointer_mut(&place).unwrap().as_object_mut().unwrap().remove(key);
+
+            let expected = result(&without).filter(|_| place != "/hosts");
+            assert_eq!(result(&with_null), expected, "{place}/{key}");
+            valid += usize::from(expected.is_some());
+            places.push(format!("{place}/{key}"));
+        }
+    }
+    assert!(valid > 50, "{valid}");
+}
+
+#[test]
 fn schema_agrees_with_the_loader() {
     let validator = jsonschema::validator_for(&serde_json::from_str(SCHEMA).unwrap()).unwrap();
     let mut beyond: BTreeMap<&str, &str> = BEYOND_SCHEMA.into_iter().collect();

@@ -55,12 +55,18 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
     if kind != "default" && !env.contains_key("KUBOARD_ROOT_USER") {
         missing.insert(0, "KUBOARD_ROOT_USER");
     }
-    missing.extend(
-        PAIRS
-            .iter()
-            .filter(|(has, needs)| env.contains_key(*has) && !env.contains_key(*needs))
-            .map(|(_, needs)| *needs),
-    );
+    for (has, needs) in
+        PAIRS.iter().filter(|(has, needs)| env.contains_key(*has) && !env.contains_key(*needs))
+    {
+        report.problem(
+            format!("kuboard/env/{has}"),
+            tr!("`{has}` and `{needs}` belong together", "`{has}` 和 `{needs}` 必须同时设置"),
+            tr!(
+                "add `{needs}` to `kuboard.env`, or remove `{has}`",
+                "请在 `kuboard.env` 中加上 `{needs}`，或删除 `{has}`"
+            ),
+        );
+    }
     if !missing.is_empty() {
         report.problem(
             path,
