@@ -97,12 +97,7 @@ impl Site {
         let name = arg.inventory.display().to_string();
         let shown = if name == "-" { "<stdin>" } else { &name };
         let text = read(&arg.inventory).map_err(|error| unreadable(shown, &error))?;
-        let folder = match arg.inventory.parent() {
-            Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
-            Some(parent) => parent,
-            None => Path::new("."),
-        };
-        let loaded = engine::load(&text, folder).map_err(|problems| {
+        let loaded = engine::load(&text, folder_of(&arg.inventory)).map_err(|problems| {
             if is_installers_file(&text) {
                 return of_installer(shown, &arg.inventory);
             }
@@ -195,6 +190,12 @@ impl Site {
 /// Whether a command without the argument reads this inventory.
 pub(super) fn is_default_inventory(name: &str) -> bool {
     name == std::env::var(VARIABLE).ok().filter(|path| !path.is_empty()).as_deref().unwrap_or(DEFAULT)
+}
+
+/// Where relative paths start. Standard input and `<(COMMAND)` have no folder of their own.
+fn folder_of(inventory: &Path) -> &Path {
+    let is_real = |folder: &&Path| !["", "/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(folder);
+    inventory.parent().filter(is_real).unwrap_or(Path::new("."))
 }
 
 fn read(path: &Path) -> std::io::Result<String> {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tempfile::TempDir;
 use tokio::sync::{Mutex, OnceCell};
 
 use super::outcome::RunErrorKind;
@@ -19,6 +20,8 @@ use crate::run::apply::ArtifactSource;
 /// Archives with a verified digest and checked content, so that no host unpacks a hostile archive.
 pub struct Archives {
     pub(super) cache: Cache,
+    /// If the user's cache is read-only: that cache, and the folder that takes new archives until this is dropped.
+    read_only: Option<(Cache, TempDir)>,
     /// Each archive is fetched and checked once, even if several hosts need it.
     known: Mutex<BTreeMap<Sha256Digest, Arc<Known>>>,
     open: OpenFiles,
@@ -40,11 +43,26 @@ impl Archives {
     /// The archives in this user's cache.
     pub fn here() -> Result<Self, RunErrorKind> {
         let folder = cache_folder().ok_or(RunErrorKind::NoCacheFolder)?;
-        Ok(Self::of(Cache::new(folder)))
+        let existing = folder.ancestors().find(|path| path.exists());
+        if existing.is_none_or(|path| tempfile::tempfile_in(path).is_ok()) {
+            return Ok(Self::of(Cache::new(folder)));
+        }
+
+        let temporary = tempfile::tempdir().map_err(|_| RunErrorKind::NoCacheFolder)?;
+        let archives = Self::of(Cache::new(temporary.path()));
+        Ok(Self { read_only: Some((Cache::new(folder), temporary)), ..archives })
+    }
+
+    /// The cache that has this archive, or will get it.
+    pub(super) fn cache_for(&self, artifact: &Artifact) -> &Cache {
+        match &self.read_only {
+            Some((cache, _)) if cache.path(&artifact.sha256).is_file() => cache,
+            _ => &self.cache,
+        }
     }
 
     fn of(cache: Cache) -> Self {
-        Self { cache, known: Mutex::default(), open: OpenFiles::new(), bundle: None }
+        Self { cache, read_only: None, known: Mutex::default(), open: OpenFiles::new(), bundle: None }
     }
 
     /// Adds the sources that have no address: open files, and the bundle of the inventory.
@@ -55,7 +73,7 @@ impl Archives {
     async fn fetched(&self, artifact: &Artifact, sink: &dyn EventSink) -> Result<PathBuf, artifact::Error> {
         let path = match self.bundle.as_ref().filter(|bundle| bundle.digests.contains(&artifact.sha256)) {
             Some(bundle) => artifact::bundle::extract(&bundle.path, &artifact.sha256, &self.cache).await?,
-            None => artifact::fetch(artifact, &self.cache, sink).await?,
+            None => artifact::fetch(artifact, self.cache_for(artifact), sink).await?,
         };
         if artifact.product == BACKUP {
             return Ok(path); // checked when it was opened

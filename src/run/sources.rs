@@ -95,8 +95,10 @@ async fn from_this_machine(artifacts: BTreeSet<&Artifact>) -> Vec<Finding> {
             .into_iter()
             .collect();
     };
-    let results =
-        join_all(artifacts.into_iter().map(|artifact| artifact::probe(artifact, &archives.cache))).await;
+    let results = join_all(
+        artifacts.into_iter().map(|artifact| artifact::probe(artifact, archives.cache_for(artifact))),
+    )
+    .await;
     let finding = |error: artifact::Error| {
         let message = tr!("On this machine: {}.", "在本机：{}。", crate::event::causes(&error).join(": "));
         Finding::cluster(Severity::Blocked, "source.unavailable", message).hint(error.hint())

@@ -2,7 +2,7 @@
 
 use super::super::HostErrorKind;
 use super::failure::Log;
-use super::master::Login;
+use super::master::{Login, key_option};
 use super::refusal::Refusal;
 use crate::language::{choose, tr};
 use crate::shell::quote;
@@ -70,6 +70,10 @@ impl LoginHints<'_> {
                  +ssh-rsa\nthen try:{}", "主机的 sshd 只提供本机 SSH 客户端不接受的算法。请在 `ssh.config_file` 指定的文件中为它放行，例如：\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms +ssh-rsa\n然后测试：{}",
                 command("-v")
             ),
+            HostErrorKind::Local if log.has("No user exists for uid") => tr!(
+                "the fault is on this machine: ssh needs an entry for your uid in /etc/passwd. Add one, or run the job as a user who has one",
+                "问题出在本机：ssh 要求 /etc/passwd 中有当前 uid 的记录。请添加一条，或改用已有的用户运行任务"
+            ),
             HostErrorKind::Local if log.0.contains("Bad owner or permissions") => {
                 choose("only you may have write access to the files of SSH:\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config", "SSH 的文件只能由你本人写入：\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config")
                     .to_owned()
@@ -83,9 +87,10 @@ impl LoginHints<'_> {
 
     pub(super) fn refused(&self, refusal: Refusal<'_>, log: Log<'_>) -> String {
         let user = word(self.0.user.or(log.user()).unwrap_or("USER"));
-        let own_key = self.0.identity_file.map(|file| file.to_string_lossy());
+        let own_key = self.0.identity_file.map(|file| file.to_string_lossy().replace("%%", "%"));
         let key = |name: Option<&str>| {
-            name.filter(|name| name.starts_with('/')).map_or_else(|| "~/.ssh/KEY".to_owned(), word)
+            name.filter(|name| name.contains('/') && !name.starts_with(['~', '%']))
+                .map_or_else(|| "~/.ssh/KEY".to_owned(), word)
         };
         let copy = self.copy_command(log);
         match refusal {
@@ -106,17 +111,28 @@ impl LoginHints<'_> {
             Refusal::UnusableKey(error) if error.contains("bad permissions") => tr!(
                 "SSH does not use a key file that other users can read:\n  chmod 600 {}",
                 "SSH 不会使用其他用户可读的密钥文件：\n  chmod 600 {}",
-                key(own_key.as_deref().or(error.split('"').nth(1)))
+                key(own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1)))
             ),
             Refusal::UnusableKey(error) if error.contains("signing failed") => tr!(
                 "load the key into the SSH agent again:\n  ssh-add {}",
                 "请重新把密钥加入 SSH agent：\n  ssh-add {}",
                 key(error.split('"').nth(1))
             ),
-            Refusal::UnusableKey(_) => tr!(
+            Refusal::UnusableKey(error)
+                if let Some(file) = error.split('"').nth(1).filter(|file| has_wrong_line_ends(file)) =>
+            {
+                tr!(
+                    "the key file on this machine has Windows line ends, or no line end after its last line. To correct it:\n  \
+                 key=$(tr -d '\\r' <{0}) && echo \"$key\" >{0}",
+                    "本机上的密钥文件使用了 Windows 换行符，或最后一行缺少换行符。修正方法：\n  \
+                 key=$(tr -d '\\r' <{0}) && echo \"$key\" >{0}",
+                    word(file)
+                )
+            }
+            Refusal::UnusableKey(error) => tr!(
                 "`ssh.identity_file` must be a private key in the format of OpenSSH. To test it:\n  ssh-keygen -y -f {}",
                 "`ssh.identity_file` 必须是 OpenSSH 格式的私钥。测试该密钥：\n  ssh-keygen -y -f {}",
-                key(own_key.as_deref())
+                key(own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1)))
             ),
             Refusal::Passphrase(name) => tr!(
                 "load the key into an SSH agent:\n  eval \"$(ssh-agent)\"; ssh-add {}",
@@ -185,7 +201,7 @@ impl LoginHints<'_> {
             words.extend(["-F".to_owned(), word(&file.to_string_lossy())]);
         }
         if let Some(file) = login.identity_file {
-            words.extend(["-i".to_owned(), word(&file.to_string_lossy())]);
+            words.extend(key_option(file).map(|part| word(&part.to_string_lossy())));
         }
         if let Some(port) = login.port.filter(|port| *port != 22) {
             words.extend(["-p".to_owned(), port.to_string()]);
@@ -198,6 +214,13 @@ impl LoginHints<'_> {
         words.push("true".to_owned());
         words.join(" ")
     }
+}
+
+/// Whether a private key was saved with line ends that OpenSSH rejects, as CI systems do with variables.
+fn has_wrong_line_ends(file: &str) -> bool {
+    let is_small = std::fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() < 1 << 16);
+    let is_wrong = |key: String| key.starts_with("-----BEGIN ") && (key.contains('\r') || key.ends_with('-'));
+    is_small && std::fs::read_to_string(file).is_ok_and(is_wrong)
 }
 
 /// One word of a shell command, quoted only if necessary.

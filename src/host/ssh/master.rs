@@ -124,7 +124,8 @@ impl Login<'_> {
             arguments.extend(["-F".into(), file.into()]);
         }
         if let Some(file) = self.identity_file {
-            arguments.extend(["-o".into(), "IdentitiesOnly=yes".into(), "-i".into(), file.into()]);
+            arguments.extend(["-o".into(), "IdentitiesOnly=yes".into()]);
+            arguments.extend(key_option(file));
         }
         if let Some(user) = self.user {
             arguments.extend(["-l".into(), user.into()]);
@@ -298,6 +299,17 @@ impl Login<'_> {
         let message =
             tr!("ssh to {user}{}{port}: {}", "ssh 连接 {user}{}{port}: {}", self.host, failure.what);
         HostError { hint: failure.hint, ..HostError::new(failure.kind, message) }
+    }
+}
+
+/// The option that gives ssh a key. With `-i`, it would look for the file before it expands `%`.
+pub(super) fn key_option(file: &Path) -> [OsString; 2] {
+    match file.to_str().filter(|path| path.contains('%')) {
+        Some(path) => {
+            let escaped = path.replace('\\', r"\\").replace('"', "\\\"");
+            ["-o".into(), format!("IdentityFile=\"{escaped}\"").into()]
+        }
+        None => ["-i".into(), file.into()],
     }
 }
 

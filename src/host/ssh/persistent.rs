@@ -174,7 +174,7 @@ fn key_files(configuration: &str) -> Vec<Vec<u8>> {
     let read = |file: &str| {
         let path = match file.strip_prefix("~/").or_else(|| file.strip_prefix("%d/")) {
             Some(rest) => home.join(rest),
-            None => file.into(),
+            None => file.replace("%%", "%").into(),
         };
         let found = std::fs::metadata(&path).ok()?;
         if found.is_file() && found.len() <= MAX_KEY_FILE { std::fs::read(path).ok() } else { None }

@@ -171,12 +171,23 @@ fn persist(text: &str) -> Result<Duration, ValueError> {
 /// The path of a key, as `ssh` reads it: ssh expands `~` and `%d`, but does not know the inventory's folder.
 /// A `%` in the name of that folder is escaped.
 fn key_path(reading: Reading<'_>, text: &str) -> Result<PathBuf, ValueError> {
-    let text = scalar::path(text)?;
-    if text.starts_with(['~', '%']) {
+    let text = &scalar::path(text)?.split("%%").map(escape_stray_percents).collect::<Vec<_>>().join("%%");
+    if text.starts_with(['~', '%']) && !text.starts_with("%%") {
         return Ok(Path::new(text).to_owned());
     }
     let folder = reading.context.folder.to_string_lossy().replace('%', "%%");
     Ok(Path::new(&folder).join(text))
+}
+
+/// Doubles each `%` that is no token of ssh. CI systems encode the names of branches in their folders: `feature%2Fx`.
+fn escape_stray_percents(text: &str) -> String {
+    let mut parts = text.split('%');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |path, part| {
+        let is_encoded = part.get(..2).is_some_and(|digits| u8::from_str_radix(digits, 16).is_ok());
+        let is_token = !is_encoded && part.starts_with(|letter| "CdhijkLlnpru".contains(letter));
+        path + if is_token { "%" } else { "%%" } + part
+    })
 }
 
 /// Refuses the word that `init` writes for a value that it does not know.
