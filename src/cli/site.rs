@@ -272,7 +272,9 @@ fn refused(name: &str, problem: &Problem) -> Finding {
 /// Advice with its position in the hint: a message is only new if the text itself changes.
 fn finding(name: &str, advice: Advice) -> Finding {
     let Advice { line, code, message, hint } = advice;
-    Finding::cluster(Severity::Warning, code, message)
+    // `check` listens for other routers with this id, so most users have nothing to do.
+    let severity = if code == "load_balancer.router-id-derived" { Severity::Note } else { Severity::Warning };
+    Finding::cluster(severity, code, message)
         .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or(choose("see this line", "见这一行"))))
 }
 

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE, QUESTDB_DELETES};
 use crate::facts::Facts;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
 };
-use crate::resource::{ResourceId, Sha256Digest};
+use crate::resource::{HostName, ResourceId, Sha256Digest};
 
 /// The stage of the job that records the findings.
 const STAGE: &str = "findings";
@@ -17,8 +17,9 @@ const STAGE: &str = "findings";
 /// The codes of warnings and notes that an earlier `up` has shown with the same text.
 pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
     let is_recorded = |code: &str, digest: &String| {
-        let mut hosts = facts.hosts.keys().filter_map(|name| facts.host(name));
-        hosts.any(|host| host.manifest.get(&entry(code)) == Some(digest))
+        let translated = outline(findings, code, choose("en", "zh"));
+        let records = facts.hosts.keys().filter_map(|name| facts.host(name)?.manifest.get(&entry(code)));
+        records.flat_map(|record| record.split(',')).any(|shown| shown == digest || shown == translated)
     };
     let known = digests(findings).into_iter().filter(|(code, digest)| is_recorded(code, digest));
     known.map(|(code, _)| code.to_owned()).collect()
@@ -34,7 +35,9 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
     let entries: BTreeMap<String, String> = digests(&planning.findings)
         .into_iter()
         .filter(|(code, _)| !known.contains(*code) && !accepted.contains(*code))
-        .map(|(code, digest)| (entry(code), digest))
+        .map(|(code, digest)| {
+            (entry(code), format!("{digest},{}", outline(&planning.findings, code, choose("zh", "en"))))
+        })
         .collect();
     if entries.is_empty() {
         return;
@@ -107,6 +110,16 @@ fn digests(findings: &[Finding]) -> BTreeMap<&str, String> {
     texts.into_iter().map(|(code, texts)| (code, digest(texts).short().to_owned())).collect()
 }
 
+/// What a run in the other language can recognise of these findings: their hosts, and the numbers in their messages.
+fn outline(findings: &[Finding], code: &str, reader: &str) -> String {
+    let mut parts = BTreeSet::from([reader]);
+    for finding in findings.iter().filter(|finding| finding.code == code) {
+        parts.extend(finding.host.iter().map(HostName::as_str));
+        parts.extend(finding.message.split(|letter: char| !letter.is_ascii_digit()));
+    }
+    Sha256Digest::of(Vec::from_iter(parts).join(" ").as_bytes()).short().to_owned()
+}
+
 /// Removes `inventory.yaml:24: ` from a hint: other changes of the file move the line.
 fn without_position(hint: &str) -> &str {
     let is_position = |place: &str| {
@@ -154,6 +167,23 @@ mod tests {
         let mut again = fresh();
         record_findings(&mut again, &facts, &BTreeSet::new());
         assert_eq!(again.plan.jobs.len(), fresh().plan.jobs.len(), "the findings are already recorded");
+    }
+
+    #[test]
+    fn findings_are_also_known_in_the_other_language() {
+        let quota = |size| {
+            vec![Finding::cluster(
+                Severity::Warning,
+                "etcd.quota",
+                tr!("{size} GiB is much", "{size} GiB 过大"),
+            )]
+        };
+        let (facts, mut planning) = (well(&manual()), Planning { findings: quota(9), ..fresh() });
+        record_findings(&mut planning, &facts, &BTreeSet::new());
+        let facts = applied(&planning, facts);
+
+        crate::language::set_chinese(true);
+        assert_eq!([9, 10].map(|size| known_codes(&quota(size), &facts).len()), [1, 0]);
     }
 
     #[test]

@@ -34,6 +34,12 @@ impl Pipeline {
         Self { folder, world }
     }
 
+    /// The same inventory, for hosts that have nothing yet.
+    fn on_new_hosts() -> Self {
+        let pipeline = Self::new();
+        Self { world: World::bare(&pipeline.world.inventory), ..pipeline }
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
@@ -198,4 +204,12 @@ fn script_shows_no_token_of_a_download() {
 
     assert!(printed.contains("?***'\nunpack ") && printed.contains("?***'\nimage_load "), "{printed}");
     assert!(!printed.contains("poison"), "{printed}");
+}
+
+#[test]
+fn first_diff_has_the_settings_and_only_on_request_the_scripts() {
+    let pipeline = Pipeline::on_new_hosts();
+    let short = pipeline.run(&["plan", "--diff"], 0);
+    assert!(short.contains(SETTING) && !short.contains("#!/"), "{short}");
+    assert!(pipeline.run(&["plan", "--diff", "-v"], 0).contains("#!/"));
 }

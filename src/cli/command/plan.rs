@@ -11,6 +11,7 @@ use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
+use crate::cli::output::diff_view::fold_new_scripts;
 use crate::cli::output::document::PlanDocument;
 use crate::cli::output::plan_view::PlanView;
 use crate::cli::site::{InventoryArg, Site};
@@ -86,6 +87,9 @@ pub(super) fn print(planned: &PlannedSite, diff: bool, console: &Console) -> Res
         return console.document_with_findings(&PlanDocument::new(cluster, planning), &site.inventory);
     }
     let notices = &console.notices(&site.inventory, facts, planning);
-    let planning = &console.shown(planning);
+    let planning = &mut console.shown(planning);
+    if diff && !console.is_verbose() {
+        fold_new_scripts(&mut planning.plan);
+    }
     console.result(&PlanView { cluster, planning, notices, facts, diff }.render(console.canvas()))
 }

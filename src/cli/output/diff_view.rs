@@ -7,8 +7,8 @@ use similar::{ChangeTag, TextDiff};
 use crate::cli::output::text::{Canvas, Tone, clean, names};
 use crate::facts::Facts;
 use crate::facts::model::{FileFact, FileState, Observed};
-use crate::language::choose;
-use crate::plan::model::{Action, Job, Plan, Step};
+use crate::language::{choose, tr};
+use crate::plan::model::{Action, Job, Plan, Reason, Step};
 use crate::resource::{Content, HostName};
 use crate::secret::mask_variables;
 
@@ -29,6 +29,22 @@ pub fn diff_view(facts: &Facts, plan: &Plan, jobs: &[&Job], canvas: &Canvas) -> 
         let _ = write!(text, "      {title}\n{}", diff.body);
         text
     })
+}
+
+/// Shortens each script that a host does not have yet to one line, in a plan that is only shown.
+pub(crate) fn fold_new_scripts(plan: &mut Plan) {
+    for step in
+        plan.jobs.iter_mut().flat_map(|job| &mut job.steps).filter(|step| step.reason == Reason::Missing)
+    {
+        if let Action::WriteFile { content, .. } = &mut step.action
+            && content.masked().starts_with("#!")
+        {
+            *content = Content::text(tr!(
+                "(a script of kuboard-ha; -v shows it)\n",
+                "（kuboard-ha 的脚本，加 -v 可以查看）\n"
+            ));
+        }
+    }
 }
 
 #[derive(PartialEq, Eq)]
