@@ -24,6 +24,44 @@ pub struct InventoryChange {
     pub after: Option<String>,
 }
 
+impl InventoryChange {
+    /// Whether it changes more than where the machine of the user has its files and variables.
+    pub(crate) fn concerns_cluster(&self) -> bool {
+        let meaning = |value: &Option<String>| for_cluster(&self.key, value.as_deref()?);
+        // Equal values are masked secrets that differ.
+        self.before == self.after || meaning(&self.before) != meaning(&self.after)
+    }
+}
+
+/// What a value means for the hosts. The order of a list and a place on this machine show in the changes of a plan, if they matter.
+fn for_cluster(key: &str, value: &str) -> Option<String> {
+    let mut names = key.rsplit('.');
+    let (name, section) = (names.next()?, names.next().unwrap_or_default());
+    let is_local = match (section, name) {
+        ("ssh", "identity_file" | "config_file" | "persist" | "password" | "sudo_password") => return None,
+        ("tls", "certificate" | "ca") => true,
+        (_, "url") => !value.starts_with("http://") && !value.starts_with("https://"),
+        _ => value.starts_with("{ file: ") || value.starts_with("{ env: "),
+    };
+    let items: BTreeSet<&str> = value.trim_matches(['[', ']']).split(", ").filter(|_| !is_local).collect();
+    Some(Vec::from_iter(items).join(", "))
+}
+
+/// What differs for the hosts between earlier [`values`] and an inventory.
+pub(crate) fn changes_since(before: &BTreeMap<String, String>, text: &str) -> Vec<InventoryChange> {
+    differences(before, &values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
+}
+
+fn differences(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<InventoryChange> {
+    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let change = |key: &String| InventoryChange {
+        key: key.clone(),
+        before: before.get(key).cloned(),
+        after: after.get(key).cloned(),
+    };
+    keys.into_iter().map(change).filter(|change| change.before != change.after).collect()
+}
+
 impl fmt::Display for InventoryChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = &self.key;
@@ -40,15 +78,11 @@ impl fmt::Display for InventoryChange {
 /// What differs between two inventories; nothing if one of them is empty or invalid.
 pub fn changes(before: &str, after: &str) -> Vec<InventoryChange> {
     let (Some(before), Some(after)) = (leaves(before), leaves(after)) else { return Vec::new() };
-    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let changed = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
-    let shown = |key: &String, value: Option<&String>| value.map(|value| shown(key, value));
-    let change = |key: &String| InventoryChange {
-        key: key.clone(),
-        before: shown(key, before.get(key)),
-        after: shown(key, after.get(key)),
+    let masked = |InventoryChange { key, before, after }| {
+        let [before, after] = [before, after].map(|value| value.map(|value| shown(&key, &value)));
+        InventoryChange { key, before, after }
     };
-    changed.take(MOST).map(change).collect()
+    differences(&before, &after).into_iter().take(MOST).map(masked).collect()
 }
 
 /// The values of an inventory by key, in the same form as in [`InventoryChange`].

@@ -35,6 +35,7 @@ mod validate;
 mod web_url;
 
 pub use backup::{BackupSettings, OffSiteFolder};
+pub(crate) use changes::changes_since;
 pub use changes::{InventoryChange, changes, values};
 pub use context::Context;
 pub use etcd_tls::EtcdTls;

@@ -22,8 +22,12 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
     }
     let runs = runs(facts);
     let wanted = values(text);
-    let keys: BTreeSet<&String> =
-        runs.iter().flat_map(|run| &run.changes).map(|change| &change.key).collect();
+    let keys: BTreeSet<&String> = runs
+        .iter()
+        .flat_map(|run| &run.changes)
+        .filter(|change| change.concerns_cluster())
+        .map(|change| &change.key)
+        .collect();
     let mut undone: BTreeMap<&str, (&RunRecord, Vec<&InventoryChange>)> = BTreeMap::new();
     for key in keys {
         let changes = runs.iter().flat_map(|run| run.changes.iter().map(move |change| (*run, change)));

@@ -71,7 +71,7 @@ fn saved_plan_lists_the_changes_but_not_the_texts_of_files() {
     let restarts =
         changes.iter().filter(|change| change["title"].as_str().unwrap().starts_with("restart etcd"));
     assert_eq!(restarts.count(), 3, "{text}");
-    assert!(!text.contains(SETTING), "{text}");
+    assert!(!text.contains("ETCD_LISTEN_PEER_URLS"), "{text}");
     pipeline.run(&APPLY, 0);
 }
 
@@ -108,7 +108,11 @@ fn other_inventory_is_refused_but_other_line_ends_are_not() {
     pipeline.run(&APPLY, 0);
     fs::write(pipeline.path("inventory.yaml"), text.replace("50000", "60000")).unwrap();
     let refusal = pipeline.run(&APPLY, 5);
-    assert!(refusal.contains("another inventory") && refusal.contains("60000"), "{refusal}");
+    assert!(
+        refusal.contains("another inventory")
+            && refusal.contains(&format!("etcd.settings.{SETTING}: 50000 -> 60000")),
+        "{refusal}"
+    );
 }
 
 #[test]
@@ -184,6 +188,8 @@ fn no_form_of_a_plan_shows_a_token_of_the_inventory() {
         let printed = pipeline.run(form, 0);
         assert!(printed.contains("X_TOKEN") && !printed.contains("poison"), "{printed}");
     }
+    pipeline.run(&SAVE, 0);
+    assert!(!fs::read_to_string(pipeline.path("plan.json")).unwrap().contains("poison"));
 }
 
 #[test]
@@ -212,4 +218,39 @@ fn first_diff_has_the_settings_and_only_on_request_the_scripts() {
     let short = pipeline.run(&["plan", "--diff"], 0);
     assert!(short.contains(SETTING) && !short.contains("#!/"), "{short}");
     assert!(pipeline.run(&["plan", "--diff", "-v"], 0).contains("#!/"));
+}
+
+#[test]
+fn comments_order_and_paths_of_the_runner_do_not_count() {
+    let pipeline = Pipeline::new();
+    let path = pipeline.path("inventory.yaml");
+    pipeline.run(&SAVE, 0);
+
+    let runner = json!({ "ssh": { "identity_file": "/builds/7/key", "config_file": "/builds/7/config" } });
+    let mut sorted = world::changed_tree(&path, &runner);
+    sorted["ssh"]["proxy_jump"] = Value::Null;
+    fs::write(path, format!("# generated\n{sorted:#}")).unwrap();
+    pipeline.run(&APPLY, 0);
+}
+
+#[test]
+fn plan_that_replaces_a_member_is_printed_with_yes() {
+    let mut pipeline = Pipeline::new();
+    apply_event(&mut pipeline.world, "wipe node-3");
+    assert!(pipeline.run(&SAVE, 0).contains(" --plan plan.json --yes\n"));
+}
+
+#[test]
+fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
+    let pipeline = Pipeline::on_new_hosts();
+    pipeline.run(&SAVE, 0);
+    let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
+    saved["revision"] = 2.into();
+    let mut changes = saved["changes"].as_array_mut().unwrap().iter_mut();
+    changes.find(|change| change["title"] == "write /etc/haproxy/haproxy.cfg").unwrap()["digest"] =
+        "0".repeat(64).into();
+    fs::write(pipeline.path("plan.json"), saved.to_string()).unwrap();
+
+    let printed = pipeline.run(&[&APPLY[..], &["-o", "json"]].concat(), 0);
+    assert!(printed.contains("than the plan has shown: /etc/haproxy/haproxy.cfg"), "{printed}");
 }

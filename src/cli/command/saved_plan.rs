@@ -10,6 +10,7 @@ use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::site::{Site, word};
 use crate::language::choose;
+use crate::plan::model::Risk;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
 use crate::services::common::earlier_plans;
@@ -75,9 +76,10 @@ pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) 
             "\n这份计划只是第一部分。执行之后，再为其余部分保存一份计划。"
         ));
     }
+    let yes = if planning.plan.risk() == Risk::Replace { " --yes" } else { "" };
     console.say(&tr!(
-        "\nTo apply this plan:\n  {} --plan {}\n",
-        "\n执行这份计划：\n  {} --plan {}\n",
+        "\nTo apply this plan:\n  {} --plan {}{yes}\n",
+        "\n执行这份计划：\n  {} --plan {}{yes}\n",
         site.command("up"),
         word(&path.to_string_lossy())
     ));

@@ -3,12 +3,13 @@
 mod start;
 mod tag;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::codes::QUESTDB_DELETES;
 use crate::facts::Facts;
+use crate::inventory::{changes_since, values};
 use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
@@ -34,8 +35,10 @@ const LISTED: usize = 20;
 pub(crate) struct SavedPlan {
     schema: String,
     cluster: String,
-    /// The digest of the inventory's text.
+    /// The digest of the inventory's text. It decides only without `values`.
     inventory: Sha256Digest,
+    /// The values of the inventory, with secrets masked. Formats 3 to 5 have none.
+    values: Option<BTreeMap<String, String>>,
     /// The [`earlier_plans::REVISION`] of the version that saved it.
     #[serde(default)]
     revision: usize,
@@ -97,6 +100,7 @@ impl SavedPlan {
             schema: SCHEMA.to_owned(),
             cluster: target.inventory.cluster.clone(),
             inventory: inventory_digest(target.text),
+            values: Some(values(target.text)),
             revision: earlier_plans::REVISION,
             changes: in_english(|| {
                 changes(&planning).map(|(job, step)| SavedChange::new(job, step)).collect()
@@ -132,13 +136,20 @@ impl SavedPlan {
         }
         let mut planning = target.plan_next(&as_reviewed);
 
-        if let Some(warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
+        let english = in_english(|| target.plan_next(&as_reviewed));
+        let (new_changes, unread) = self.new_changes(&english, &planning);
+        if let Some(mut warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
+            if !unread.is_empty() {
+                warning.message += &tr!(
+                    " These files get another content than the plan has shown: {}.",
+                    "这些文件写入的内容与计划中显示的不同：{}。",
+                    Vec::from_iter(unread).join(", ")
+                );
+            }
             planning.findings.push(warning);
             planning.findings.sort();
         }
 
-        let english = in_english(|| target.plan_next(&as_reviewed));
-        let new_changes = self.new_changes(&english, &planning);
         self.check(target, facts, &mut planning, new_changes, has_begun);
         planning
     }
@@ -153,12 +164,11 @@ impl SavedPlan {
             .any(|change| change.host == host.as_str() && change.title.strip_prefix("write ") == Some(path))
     }
 
-    /// Whether a step writes the present form of a file that this plan has in an earlier one.
-    fn has_earlier_form(&self, job: &Job, step: &Step) -> bool {
-        let Action::WriteFile { path, .. } = &step.action else { return false };
-        step.risk == Risk::None
-            && earlier_plans::revised_since(self.revision).any(|revised| revised == path)
-            && self.writes(&job.host, path)
+    /// The file that a step writes, if this plan has it in an earlier form.
+    fn revised_file(&self, job: &Job, step: &Step) -> Option<&'static str> {
+        let Action::WriteFile { path, .. } = &step.action else { return None };
+        let revised = earlier_plans::revised_since(self.revision).find(|revised| revised == path);
+        revised.filter(|_| step.risk == Risk::None && self.writes(&job.host, path))
     }
 
     /// Blocks a plan that would do something else. One that does less passes, so that a killed run can be repeated.
@@ -170,31 +180,33 @@ impl SavedPlan {
         new_changes: Vec<String>,
         has_begun: bool,
     ) {
-        let mut lines = Vec::new();
+        let edits = self.values.iter().flat_map(|values| changes_since(values, target.text));
+        let mut lines: Vec<String> = edits.map(|edit| edit.to_string()).collect();
+        let has_other_inventory =
+            !lines.is_empty() || (self.values.is_none() && self.inventory != inventory_digest(target.text));
         if let Some(start) = self.start.as_ref().filter(|_| changes(planning).next().is_some()) {
-            lines = start.differences(target, facts, planning, has_begun);
+            lines.extend(start.differences(target, facts, planning, has_begun));
         }
         lines.extend(self.moved_tag(&target.inventory.kuboard.image).filter(|_| pulls_tag(planning)));
         lines.extend(self.more_records(planning));
         let has_other_start = !lines.is_empty();
         lines.extend(new_changes);
 
-        let message =
-            if self.inventory != inventory_digest(target.text) || self.cluster != target.inventory.cluster {
-                choose("The plan was saved for another inventory.", "这份计划是为另一份清单保存的。")
-            } else if lines.is_empty() || planning.is_blocked() {
-                return;
-            } else if has_other_start {
-                choose(
-                    "The plan was saved for another state of the hosts or the image.",
-                    "保存这份计划时，主机或镜像的状态与现在不同。",
-                )
-            } else {
-                choose(
-                    "`up` would make changes that the saved plan does not have.",
-                    "`up` 要做的一些变更不在保存的计划中。",
-                )
-            };
+        let message = if has_other_inventory || self.cluster != target.inventory.cluster {
+            choose("The plan was saved for another inventory.", "这份计划是为另一份清单保存的。")
+        } else if lines.is_empty() || planning.is_blocked() {
+            return;
+        } else if has_other_start {
+            choose(
+                "The plan was saved for another state of the hosts or the image.",
+                "保存这份计划时，主机或镜像的状态与现在不同。",
+            )
+        } else {
+            choose(
+                "`up` would make changes that the saved plan does not have.",
+                "`up` 要做的一些变更不在保存的计划中。",
+            )
+        };
         if let Some(more) = lines.len().checked_sub(LISTED).filter(|more| *more > 0) {
             lines.truncate(LISTED);
             lines.push(tr!("and {more} more", "另有 {more} 项"));
@@ -206,22 +218,28 @@ impl SavedPlan {
         planning.findings.insert(0, finding.hint(format!("{heading}{list}{NEXT}")));
     }
 
-    /// A saved plan has the English titles. The lines describe the same steps in the language of `shown`.
-    fn new_changes(&self, english: &Planning, shown: &Planning) -> Vec<String> {
+    /// A saved plan has the English titles. The lines describe the same steps in the language of `shown`. Also returns the files that
+    /// pass although their content is new.
+    fn new_changes(&self, english: &Planning, shown: &Planning) -> (Vec<String>, BTreeSet<&'static str>) {
         let saved: BTreeSet<&SavedChange> = self.changes.iter().collect();
         let form = if self.start.is_some() { SavedChange::new } else { SavedChange::in_format_3 };
 
-        let mut lines = Vec::new();
+        let (mut lines, mut unread) = (Vec::new(), BTreeSet::new());
         for ((job, step), (_, shown)) in changes(english).zip(changes(shown)) {
             let change = in_english(|| form(job, step));
-            if !saved.contains(&change) && !self.has_earlier_form(job, step) {
+            if saved.contains(&change) {
+                continue;
+            }
+            if let Some(path) = self.revised_file(job, step) {
+                unread.insert(path);
+            } else {
                 let detail = change
                     .image
                     .map_or_else(|| shown.reason.to_string(), |digest| format!("sha256 {digest}"));
                 lines.push(format!("{}: {} ({detail})", change.host, form(job, shown).title));
             }
         }
-        lines
+        (lines, unread)
     }
 
     fn more_records(&self, planning: &Planning) -> Option<String> {

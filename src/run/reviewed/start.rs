@@ -101,7 +101,7 @@ impl Start {
         let mut latest: BTreeMap<&str, (&RunRecord, &InventoryChange)> = BTreeMap::new();
         let mut earlier = BTreeMap::new();
         for record in self.later_runs(facts) {
-            for change in &record.changes {
+            for change in record.changes.iter().filter(|change| change.concerns_cluster()) {
                 latest.entry(&change.key).or_insert((record, change));
                 earlier.insert(change.key.as_str(), &change.before);
             }
