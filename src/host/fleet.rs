@@ -162,6 +162,17 @@ impl Fleet {
         self.members.get(name).is_some_and(|(host, _)| host.has_accepted())
     }
 
+    /// Whether the last error of a host is one that a machine has while it boots or is set up.
+    pub(crate) fn may_pass(&self, name: &HostName, error: &HostError) -> bool {
+        match error.kind {
+            HostErrorKind::Login => {
+                self.members.get(name).is_some_and(|(host, _)| !host.has_wrong_credentials())
+            }
+            HostErrorKind::Sudo => !super::shell_errors::is_wrong_password(error),
+            kind => !kind.may_be_up(),
+        }
+    }
+
     /// Opens a session on a host that is known to run.
     pub(crate) async fn open_patiently(
         &self,

@@ -59,6 +59,11 @@ pub trait Transport: Send + Sync {
         false
     }
 
+    /// Whether the last login failed because of the password or the keys of this machine, so that waiting cannot help.
+    fn has_wrong_credentials(&self) -> bool {
+        false
+    }
+
     /// Makes new connections tolerate an sshd that starves, and so misses keepalives.
     fn expect_slowness(&self) {}
 

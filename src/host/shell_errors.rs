@@ -72,6 +72,10 @@ pub(super) fn wrong_password() -> HostError {
         .hint(sudo_password())
 }
 
+pub(super) fn is_wrong_password(error: &HostError) -> bool {
+    error.hint == wrong_password().hint
+}
+
 /// sudo asked for a password, and there is none.
 pub(super) fn no_password() -> HostError {
     HostError::new(

@@ -1,6 +1,7 @@
 //! Connects to the hosts of a cluster, observes them and applies plans.
 
 mod observation;
+pub(super) mod readiness;
 #[cfg(test)]
 mod tests;
 
@@ -54,6 +55,8 @@ pub struct Hosts<'a> {
     given_up: GivenUp,
     /// Whether hosts that were given up are tried again in the background, and take part when they answer.
     reconnects: bool,
+    /// Whether the user gave `--wait`.
+    has_waited: bool,
     /// The record of this run, from its first change on.
     record: Option<OpenRecord>,
     /// Whether the last run applied another inventory.
@@ -115,6 +118,7 @@ impl<'a> Hosts<'a> {
             given_up: GivenUp::default(),
             // `status --watch` and `exec --rolling` observe for a long time. In other operations, a late host would add to a confirmed plan.
             reconnects: matches!(target.goal, Goal::Converge | Goal::Exec(_)),
+            has_waited: false,
             record: None,
             is_new_inventory: false,
             is_first_run: false,

@@ -48,6 +48,7 @@ pub(crate) use disk_speed::DiskSpeed;
 pub(crate) use given_up::GivenUp;
 pub use history::OpenRecord;
 pub use host_options::{HostOptions, ObserveLimits};
+pub(crate) use hosts::readiness::Patience;
 pub use hosts::{Hosts, random_name, started_by};
 pub use outcome::{Outcome, ReplanReason, RunError, RunErrorKind, RunResult, losses};
 

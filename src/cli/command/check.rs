@@ -4,6 +4,7 @@ use clap::Args;
 
 use crate::cli::Global;
 use crate::cli::command::bundle::BundleArg;
+use crate::cli::command::wait::WaitArg;
 use crate::cli::command::{Inspection, SavedFacts, base_exit, inspect};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -40,6 +41,8 @@ pub struct CheckArgs {
     #[arg(long, conflicts_with_all = ["facts", "save_facts"])]
     offline: bool,
     #[command(flatten)]
+    wait: WaitArg,
+    #[command(flatten)]
     bundle: BundleArg,
     #[command(flatten)]
     saved: SavedFacts,
@@ -61,7 +64,8 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
     if args.offline {
         return offline(site, console);
     }
-    let planned = inspect(site, &args.saved, Vec::new(), Inspection::Sources, global, console).await?;
+    let planned =
+        inspect(site, &args.saved, Vec::new(), Inspection::Sources(args.wait), global, console).await?;
     let (inventory, planning) = (&planned.site.inventory, &planned.planning);
     let document = CheckDocument::new(&inventory.cluster, &planning.findings);
     if console.is_json() {

@@ -146,7 +146,7 @@ fn start(text: &str) -> Result<Duration, &'static str> {
 }
 
 /// Parses `90s`, `1h30m`, `2d`.
-fn age(text: &str) -> Option<Duration> {
+pub(super) fn age(text: &str) -> Option<Duration> {
     let parts = text.split_inclusive(|character: char| !character.is_ascii_digit());
     let mut total = None;
     for part in parts {

@@ -20,6 +20,7 @@ pub(super) mod starter;
 mod status;
 mod terminal;
 mod up;
+mod wait;
 
 use std::fs::{File, OpenOptions};
 use std::hash::{BuildHasher as _, RandomState};
@@ -32,6 +33,7 @@ use std::time::{Instant, SystemTime};
 use clap::{Args, Subcommand};
 
 use crate::cli::Global;
+use crate::cli::command::wait::WaitArg;
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -158,9 +160,9 @@ enum Inspection {
     /// Also whether Kuboard answers this machine, if it seems to be down.
     Status,
     /// The state, and the connections and packages that `up` needs.
-    Network,
+    Network(WaitArg),
     /// Also whether the sources of archives and of the image answer.
-    Sources,
+    Sources(WaitArg),
 }
 
 /// Observes the hosts, except those in `without`, and plans. `limits` shortens the time for hosts that do not answer.
@@ -172,8 +174,9 @@ async fn observe(
     global: &Global,
     console: &Console,
 ) -> Result<PlannedSite, CliError> {
-    let inspection =
-        limits.map_or(Inspection::Network, |(connect, observe)| Inspection::Quick(connect, observe));
+    let inspection = limits.map_or(Inspection::Network(WaitArg::default()), |(connect, observe)| {
+        Inspection::Quick(connect, observe)
+    });
     inspect(site, saved, without, inspection, global, console).await
 }
 
@@ -201,7 +204,7 @@ async fn inspect(
     let limits = match inspection {
         Inspection::Quick(connect, observe) => Some((connect, observe)),
         Inspection::Status => Some(status::LIMITS),
-        Inspection::Network | Inspection::Sources => None,
+        Inspection::Network(_) | Inspection::Sources(_) => None,
     };
     let options = HostOptions {
         without,
@@ -215,10 +218,15 @@ async fn inspect(
         hosts.disk_speed = DiskSpeed::new(FsyncSource::Metrics);
     }
     let observation = async {
+        if let Inspection::Network(wait) | Inspection::Sources(wait) = inspection
+            && let Some(patience) = &mut wait.patience(console, &feed)
+        {
+            hosts.await_ready(patience).await;
+        }
         let facts = hosts.observe().await;
         let findings = match inspection {
-            Inspection::Sources => sources::test(&mut hosts, &site.inventory, &facts).await,
-            Inspection::Quick(..) | Inspection::Status | Inspection::Network => Vec::new(),
+            Inspection::Sources(_) => sources::test(&mut hosts, &site.inventory, &facts).await,
+            Inspection::Quick(..) | Inspection::Status | Inspection::Network(_) => Vec::new(),
         };
         (facts, findings)
     };

@@ -6,7 +6,10 @@ use clap::Args;
 
 use crate::cli::Global;
 use crate::cli::command::bundle::BundleArg;
-use crate::cli::command::{PlannedSite, SavedFacts, base_exit, observe, prometheus_files, saved_plan};
+use crate::cli::command::wait::WaitArg;
+use crate::cli::command::{
+    Inspection, PlannedSite, SavedFacts, base_exit, inspect, prometheus_files, saved_plan,
+};
 use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
@@ -52,6 +55,8 @@ pub struct PlanArgs {
     #[arg(long, value_name = "DIR", conflicts_with = "script")]
     monitoring: Option<PathBuf>,
     #[command(flatten)]
+    wait: WaitArg,
+    #[command(flatten)]
     bundle: BundleArg,
     #[command(flatten)]
     saved: SavedFacts,
@@ -64,7 +69,8 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
     if let Some(directory) = &args.monitoring {
         prometheus_files::prepare(directory, &site.inventory.cluster)?;
     }
-    let planned = observe(site, &args.saved, Vec::new(), None, global, console).await?;
+    let planned =
+        inspect(site, &args.saved, Vec::new(), Inspection::Network(args.wait), global, console).await?;
     match script_host {
         Some(host) => console.text(&engine::script(&planned.site, &planned.planning, &host))?,
         None => print(&planned, args.diff, console)?,

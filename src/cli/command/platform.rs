@@ -5,6 +5,7 @@ use std::fs::File;
 use std::sync::Arc;
 
 use crate::cli::command::terminal::{Screen, Terminal};
+use crate::cli::command::wait::WaitArg;
 use crate::cli::command::{SavedFacts, load_facts, options, save_facts};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
@@ -22,7 +23,9 @@ use crate::plan::model::{Finding, Planning};
 use crate::resource::HostName;
 use crate::run::operations::{ErrorCause, OperationError, Phase, Platform};
 use crate::run::reviewed::SavedPlan;
-use crate::run::{Cluster as _, DiskSpeed, GivenUp, HostOptions, Hosts, Outcome, RunError};
+use crate::run::{
+    Cluster as _, DiskSpeed, GivenUp, HostOptions, Hosts, Outcome, Patience, RunError, RunResult,
+};
 use crate::services::etcd::FsyncSource;
 
 pub(super) struct SshPlatform<'a> {
@@ -37,6 +40,7 @@ pub(super) struct SshPlatform<'a> {
     /// Hosts without a complete record of the run, and why.
     unrecorded: BTreeMap<HostName, String>,
     given_up: GivenUp,
+    patience: Option<Patience>,
     pub options: HostOptions,
     /// Whether the user has confirmed everything in advance.
     pub yes: bool,
@@ -68,10 +72,15 @@ impl<'a> SshPlatform<'a> {
             printed: Vec::new(),
             unrecorded: BTreeMap::new(),
             given_up: GivenUp::default(),
+            patience: None,
             options,
             yes: false,
             reviewed: None,
         })
+    }
+
+    pub fn wait_for(&mut self, wait: WaitArg) {
+        self.patience = wait.patience(self.console, &self.feed);
     }
 
     /// Ends the display of progress, and passes on the result of the operation.
@@ -113,6 +122,9 @@ impl Platform for SshPlatform<'_> {
         let events = self.console.observation_feed();
         let options = HostOptions { events: events.clone(), ..self.options(phase) };
         let mut hosts = Hosts::new(site.target(), options).after(&self.given_up);
+        if let Some(patience) = &mut self.patience {
+            hosts.await_ready(patience).await;
+        }
         let facts = tokio::select! {
             facts = hosts.observe() => Ok(self.facts.insert(facts).clone()),
             () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
@@ -141,7 +153,17 @@ impl Platform for SshPlatform<'_> {
         let mut operator = Terminal::new(&site, screen);
         operator.printed = std::mem::take(&mut self.printed);
         operator.shows_plans = phase.goal != Goal::BackUp;
-        let outcome = phase.converge(&mut hosts, &mut operator, cancel).await;
+
+        if let Some(patience) = &mut self.patience {
+            hosts.await_ready(patience).await;
+        }
+        let mut outcome = phase.converge(&mut hosts, &mut operator, cancel).await;
+        while let Some(patience) = &mut self.patience
+            && hosts.await_retry(&outcome, patience).await
+        {
+            outcome = continued(&outcome, phase.converge(&mut hosts, &mut operator, cancel).await);
+        }
+
         self.printed = operator.printed;
         if let Ok(outcome) = &outcome {
             self.given_up.add_silent_hosts(&outcome.facts);
@@ -173,4 +195,18 @@ impl Platform for SshPlatform<'_> {
             () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
         }
     }
+}
+
+/// The ending of an attempt, with the changes of the attempts before it.
+fn continued(
+    earlier: &Result<Outcome, RunError>,
+    last: Result<Outcome, RunError>,
+) -> Result<Outcome, RunError> {
+    let before = earlier.as_ref().map_or_else(|error| error.changed, |outcome| outcome.changed);
+    let mut outcome = last.map_err(|error| RunError { changed: before + error.changed, ..error })?;
+    outcome.changed += before;
+    if outcome.result == RunResult::Unchanged && before > 0 {
+        outcome.result = RunResult::Converged;
+    }
+    Ok(outcome)
 }

@@ -11,7 +11,8 @@ use clap::Args;
 use crate::cli::Global;
 use crate::cli::command::bundle::BundleArg;
 use crate::cli::command::platform::SshPlatform;
-use crate::cli::command::{PlannedSite, SavedFacts, base_exit, observe, plan, saved_plan};
+use crate::cli::command::wait::WaitArg;
+use crate::cli::command::{Inspection, PlannedSite, SavedFacts, base_exit, inspect, plan, saved_plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
@@ -96,6 +97,8 @@ pub struct UpArgs {
     #[expect(clippy::option_option, reason = "clap distinguishes a flag without a value")]
     timings: Option<Option<PathBuf>>,
     #[command(flatten)]
+    wait: WaitArg,
+    #[command(flatten)]
     bundle: BundleArg,
     #[command(flatten)]
     saved: SavedFacts,
@@ -156,6 +159,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     let timings = Arc::new(Timings::new(Arc::clone(&platform.options.events)));
     platform.options =
         HostOptions { without, test_network: true, events: timings.clone(), ..platform.options };
+    platform.wait_for(args.wait);
     platform.yes = args.yes;
     platform.reviewed = reviewed;
     let ending = match args.restore_options() {
@@ -188,10 +192,11 @@ async fn dry_run(
     console: &Console,
 ) -> Result<PlannedSite, CliError> {
     let Some(options) = args.restore_options() else {
-        return observe(site, &args.saved, without, None, global, console).await;
+        return inspect(site, &args.saved, without, Inspection::Network(args.wait), global, console).await;
     };
     let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::observation_feed)?;
     platform.options = HostOptions { without, test_network: true, ..platform.options };
+    platform.wait_for(args.wait);
     let planned = restore::dry_run(&mut platform, &site.inventory, &options).await;
     let (facts, planning) = platform.end(planned)?;
     Ok(PlannedSite { site, facts, planning, contact: Contact::None })

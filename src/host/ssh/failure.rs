@@ -16,11 +16,12 @@ pub(super) struct LoginFailure {
     pub(super) kind: HostErrorKind,
     pub(super) what: String,
     pub(super) hint: Option<String>,
+    pub(super) has_wrong_credentials: bool,
 }
 
 impl LoginFailure {
     pub(super) fn new(kind: HostErrorKind, what: impl Into<String>) -> Self {
-        Self { kind, what: what.into(), hint: None }
+        Self { kind, what: what.into(), hint: None, has_wrong_credentials: false }
     }
 
     pub(super) fn local(what: String) -> Self {
@@ -67,6 +68,11 @@ impl<'a> Log<'a> {
 
     pub(super) fn has(self, words: &str) -> bool {
         self.0.contains(words)
+    }
+
+    /// Whether PAM has shown the text that systemd writes into /run/nologin.
+    pub(super) fn is_booting(self) -> bool {
+        self.has("System is booting up") || self.has("System is going down")
     }
 
     /// Whether the server still accepted this method at the end: `Permission denied (publickey,password).`
@@ -184,6 +190,12 @@ const MEANINGS: &[(&str, HostErrorKind)] = &[
 /// Classifies a failed login by its log. `bastion` is the log of the connection to the bastion.
 pub(super) fn classify(log: &str, bastion: Option<&str>, hints: &LoginHints<'_>) -> LoginFailure {
     let log = Log(log);
+    if log.is_booting() {
+        return LoginFailure::new(
+            ConnectionClosed,
+            choose("the host is booting or shutting down", "主机正在启动或关机"),
+        );
+    }
     let forwarding_error =
         bastion.zip(proxy_target(log)).and_then(|(bastion, target)| Log(bastion).forwarding_error(&target));
     let mut failure = match forwarding_error {
@@ -198,6 +210,10 @@ pub(super) fn classify(log: &str, bastion: Option<&str>, hints: &LoginHints<'_>)
             kind: Login,
             what: refusal.explain(log),
             hint: Some(hints.refused(refusal, log)),
+            has_wrong_credentials: matches!(
+                refusal,
+                Refusal::Password | Refusal::UnusableKey(_) | Refusal::Passphrase(_) | Refusal::NoKey
+            ),
         };
     }
     failure.hint = hints.hint(failure.kind, log);

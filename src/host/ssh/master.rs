@@ -58,6 +58,7 @@ pub(super) struct EarlierLogins {
     pub(super) is_slow: AtomicBool,
     /// The last one that failed got a connection, but no word from sshd.
     pub(super) was_accepted: AtomicBool,
+    pub(super) had_wrong_credentials: AtomicBool,
 }
 
 impl Login<'_> {
@@ -289,11 +290,12 @@ impl Login<'_> {
         let hints = LoginHints(self);
         let failure = if let Some(cause) = &failed.cause {
             let hint = cause.hint.clone().or_else(|| hints.hint(cause.kind, Log(&failed.log)));
-            LoginFailure { kind: cause.kind, what: cause.what.clone(), hint }
+            LoginFailure { hint, ..LoginFailure::new(cause.kind, &cause.what) }
         } else {
             let bastion = self.bastion.and_then(|file| std::fs::read_to_string(file).ok());
             failure::classify(&failed.log, bastion.as_deref(), &hints)
         };
+        self.earlier.had_wrong_credentials.store(failure.has_wrong_credentials, Ordering::Relaxed);
         let user = self.user.map_or_else(String::new, |user| format!("{user}@"));
         let port = self.port.map_or_else(String::new, |port| tr!(" port {port}", " 端口 {port}"));
         let message =

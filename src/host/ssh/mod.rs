@@ -128,6 +128,10 @@ impl Transport for SshTransport {
         self.earlier.was_accepted.load(Ordering::Relaxed)
     }
 
+    fn has_wrong_credentials(&self) -> bool {
+        self.earlier.had_wrong_credentials.load(Ordering::Relaxed)
+    }
+
     fn expect_slowness(&self) {
         self.earlier.is_slow.store(true, Ordering::Relaxed);
     }
@@ -169,7 +173,7 @@ impl Transport for SshTransport {
                     continue;
                 }
                 if is_new && has_stalled {
-                    let LoginFailure { kind, what, hint } = LoginFailure::stalled();
+                    let LoginFailure { kind, what, hint, .. } = LoginFailure::stalled();
                     return Err(HostError { hint, ..HostError::new(kind, what) });
                 }
                 // An old connection ended after its last use. Sessions that used it report that themselves. A new one ends unused if

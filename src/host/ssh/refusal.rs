@@ -32,10 +32,7 @@ impl<'a> Refusal<'a> {
             || log.has("authentication method: keyboard-interactive");
         let after_key = log.0.rsplit_once("Server accepts key: ").and_then(|(_, rest)| rest.lines().nth(1));
         if kind == HostErrorKind::ConnectionClosed {
-            // systemd writes these into /run/nologin.
-            let is_temporary = log.has("System is booting up") || log.has("System is going down");
-            let is_refused =
-                (sent_password || after_key.is_some()) && !is_temporary && log.has("Connection closed by");
+            let is_refused = (sent_password || after_key.is_some()) && log.has("Connection closed by");
             return is_refused
                 .then(|| if log.has("account has expired") { Self::ExpiredAccount } else { Self::Pam });
         }

@@ -13,7 +13,7 @@ use crate::facts::model::Active;
 use crate::facts::{Facts, HostFacts, HostState};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::limits::{self, Pace};
 use crate::plan::model::Planning;
 use crate::resource::HostName;
@@ -263,7 +263,7 @@ impl Hosts<'_> {
     }
 
     /// Reports a host that could not be observed.
-    fn failed(&self, name: &HostName, failure: Failure) -> ObservedHost {
+    pub(super) fn failed(&self, name: &HostName, failure: Failure) -> ObservedHost {
         match failure {
             Failure::Late => {
                 let mut facts = Box::<HostFacts>::default();
@@ -282,6 +282,14 @@ impl Hosts<'_> {
         // A host that ran no command has not told the name.
         if let Some(user) = self.target.inventory.hosts.get(name).and_then(|host| host.ssh.user.as_ref()) {
             error.hint = error.hint.map(|hint| hint.replace("USER", user));
+        }
+        // The commands that test the network are those with this option.
+        if self.options.test_network && !self.has_waited && self.fleet.may_pass(name, &error) {
+            let wait = choose(
+                "if the machine is new or still boots, add `--wait 10m`",
+                "如果机器刚创建或仍在启动，请加上 `--wait 10m`",
+            );
+            error.hint = Some(error.hint.map_or_else(|| wait.to_owned(), |hint| format!("{wait}\n{hint}")));
         }
         ObservedHost { session: None, state: given_up::unreachable(error) }
     }

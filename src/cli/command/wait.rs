@@ -1,0 +1,52 @@
+//! The option `--wait` of `check`, `plan` and `up`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::cli::command::logs::age;
+use crate::cli::output::console::Console;
+use crate::cli::output::feed::Feed;
+use crate::cli::output::text::clean_line;
+use crate::run::Patience;
+
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub(super) struct WaitArg {
+    /// Wait this long for hosts that boot, reboot or are locked: 600, 90s, 10m
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    wait: Option<Duration>,
+}
+
+impl WaitArg {
+    /// Reports on stderr, also beside JSON, so that the log of a pipeline is not silent.
+    pub(super) fn patience(self, console: &Console, feed: &Arc<Feed>) -> Option<Patience> {
+        let (console, feed) = (console.clone(), Arc::clone(feed));
+        Some(Patience::new(self.wait.filter(|limit| !limit.is_zero())?, move |line| {
+            if !console.is_quiet() {
+                feed.clear();
+                console.say(&console.stderr_canvas().wrapped(&clean_line(line)));
+            }
+        }))
+    }
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    seconds
+        .or_else(|| age(text))
+        .ok_or("it is no duration.\nWrite a number of seconds, or a duration such as 90s, 10m or 1h30m.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bare_number_is_seconds() {
+        assert_eq!(["600", "90s", "1h30m"].map(|text| duration(text).unwrap().as_secs()), [600, 90, 5400]);
+        for text in ["", "-1", "1.5m", "10min", "inventory.yaml"] {
+            assert!(duration(text).is_err(), "{text}");
+        }
+    }
+}
