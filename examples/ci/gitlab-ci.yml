@@ -2,21 +2,37 @@
 stages: [check, up, watch]
 
 default:
-  tags: [kuboard-ha]                    # a runner that can reach the hosts, with kuboard-ha, ssh and jq
+  tags: [kuboard-ha]                    # a runner that can reach the hosts, with curl, ssh and jq
   before_script:
+    - &install |
+      if [ -n "${KUBOARD_HA_URL:-}" ]; then
+        bin=$PWD/.kuboard-ha
+        mkdir -p "$bin"
+        curl -fsSL --retry 3 -o "$bin/archive" "$KUBOARD_HA_URL"
+        echo "$KUBOARD_HA_SHA256  $bin/archive" | sha256sum -c
+        tar -xzf "$bin/archive" -C "$bin" --strip-components=1
+        export PATH="$bin:$PATH"
+      fi
     # The agent ends with the shell of the job. after_script runs in another shell, which does not know the agent.
     - eval "$(ssh-agent -s)"
     - trap 'ssh-agent -k' EXIT
-    # After 2 hours the agent forgets the key, even if the job was killed and the agent was not.
-    - printf '%s\n' "$SSH_PRIVATE_KEY" | tr -d '\r' | ssh-add -t 2h -
-    - mkdir -p ~/.ssh && printf '%s\n' "$SSH_KNOWN_HOSTS" > ~/.ssh/known_hosts
+    - |
+      # A variable has the text itself, or the path of a file.
+      value() { if [ -f "$1" ]; then cat "$1"; echo; else printf '%s\n' "$1"; fi | tr -d '\r'; }
+      # After 2 hours the agent forgets the key, even if the job was killed and the agent was not.
+      value "$SSH_PRIVATE_KEY" | ssh-add -t 2h -
+      # ssh takes the home from /etc/passwd, whatever HOME is.
+      home=$(getent passwd "$(id -u)" | cut -d : -f 6) || true
+      mkdir -p "${home:?this uid has no entry in /etc/passwd}/.ssh"
+      value "$SSH_KNOWN_HOSTS" > "$home/.ssh/known_hosts"
 
 variables:
   KUBOARD_HA_INVENTORY: inventory.yaml
+  REPLACE: "false"                      # start the job `up` with true if the plan ends with --yes
 
 proposal:
   stage: check
-  before_script: []                     # the change is not reviewed yet: no key, no connection
+  before_script: [*install]             # the change is not reviewed yet: no key, no connection
   after_script: []
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
@@ -28,7 +44,7 @@ check:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
   script:
-    - kuboard-ha check
+    - kuboard-ha check --wait 10m
     - kuboard-ha plan --diff --out plan.json
   artifacts:
     paths: [plan.json]                  # later stages get it; it contains no secrets
@@ -40,7 +56,8 @@ up:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
       when: manual                      # start this after you have read the plan
   script:
-    - kuboard-ha up --plan plan.json
+    - if [ "$REPLACE" = true ]; then set -- --yes; else set --; fi
+    - kuboard-ha up --plan plan.json --wait 10m "$@" < /dev/null
     - kuboard-ha status --check
 
 nightly:

@@ -676,7 +676,10 @@ fn ssh_agent_of_the_gitlab_sample_ends_with_the_job() {
     let lines: Vec<&str> = before.iter().map(|line| line.as_str().unwrap()).collect();
     for shell in ["sh", "bash"] {
         // GitLab's runner passes the commands to `eval` in a subshell.
-        let job = format!("set -e\n{}\nssh-add -l\necho pid=$SSH_AGENT_PID\nfalse", lines.join("\n"));
+        let job = format!(
+            "set -e\ngetent() {{ echo \":::::$HOME:\"; }}\n{}\nssh-add -l\necho pid=$SSH_AGENT_PID\nfalse",
+            lines.join("\n")
+        );
         let output = Command::new(shell)
             .args(["-c", ": | eval \"$JOB\""])
             .env("JOB", job)
@@ -758,10 +761,15 @@ fn ci_samples_give_no_secrets_to_unreviewed_changes() {
         |name: &str| -> Value { serde_saphyr::from_str(&text(&format!("examples/ci/{name}"))).unwrap() };
     let github = sample("github-actions.yml");
     assert!(!github["jobs"]["proposal"].to_string().contains("secrets."));
-    assert_eq!(github["jobs"]["proposal"]["steps"][1]["run"], "kuboard-ha check --offline");
+    assert_eq!(github["jobs"]["proposal"]["steps"][2]["run"], "kuboard-ha check --offline");
+    assert_eq!(github["jobs"]["proposal"]["steps"][1], github["jobs"]["kuboard"]["steps"][1]);
     assert_eq!(github["jobs"]["kuboard"]["if"], "github.event_name != 'pull_request'");
     let gitlab = sample("gitlab-ci.yml");
-    assert_eq!(gitlab["proposal"]["before_script"], serde_json::json!([]));
+    assert_eq!(
+        gitlab["proposal"]["before_script"],
+        serde_json::json!([gitlab["default"]["before_script"][0]])
+    );
+    assert!(!gitlab["proposal"].to_string().contains("SSH_"));
     assert_eq!(gitlab["proposal"]["script"], serde_json::json!(["kuboard-ha check --offline"]));
     let jobs = gitlab.as_object().unwrap().iter().filter(|(name, _)| *name != "proposal");
     assert!(jobs.into_iter().all(|(_, job)| !job["rules"].to_string().contains("merge_request")));

@@ -12,12 +12,13 @@ kuboard_tag=v3.5.2.9
 # Only the tests build it. Newer releases take longer to build.
 kubernetes_version=1.17.17
 kubeadm_version=1.34.3
+tofu_version=1.11.5
 # Only the tests build it.
 s3_version=1.0.14
 # That of Debian 12. Only the tests pack it.
 docker_version=20.10.24
 
-extra_artifacts='etcd-3.5 etcd-3.6 kubernetes kubeadm s3 docker'
+extra_artifacts='etcd-3.5 etcd-3.6 kubernetes kubeadm tofu s3 docker'
 extra_images='bookworm bullseye trixie'
 
 prepare() {
@@ -175,6 +176,7 @@ artifact() {
             recipe=conda version=$kubeadm_version runner=command
             arguments=(kubeadm 'kubernetes-server kubernetes-node kubernetes-client')
             arguments+=('kubeadm kubelet kubectl kube-apiserver kube-controller-manager kube-proxy kube-scheduler') ;;
+        tofu) recipe=conda version=$tofu_version runner=command arguments=(tofu opentofu tofu) ;;
         s3) version=$s3_version ;;
         docker) version=$docker_version runner=with_host_disk ;;
     esac
