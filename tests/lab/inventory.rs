@@ -21,6 +21,11 @@ impl InventoryFile {
         std::fs::read_to_string(&self.path).unwrap()
     }
 
+    /// Merges values into the inventory. `null` removes a key.
+    pub fn change(&self, change: &serde_json::Value) {
+        self.write(&format!("{:#}", world::changed_tree(self.path(), change)));
+    }
+
     pub fn write(&self, text: &str) {
         std::fs::write(&self.path, text).unwrap();
     }

@@ -140,13 +140,13 @@ impl Lab {
         self.boot_all();
     }
 
-    fn remove_hosts(&self) {
+    pub fn remove_hosts(&self) {
         let mut arguments = vec!["rm"];
         arguments.extend(self.hosts.keys().map(String::as_str));
         self.expect_lab(&arguments);
     }
 
-    fn boot_all(&self) {
+    pub fn boot_all(&self) {
         let subnet = format!("{}.0/24", self.network);
         let (image, releases) = match self.image {
             Image::Full => ("full", &[][..]),

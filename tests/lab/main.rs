@@ -61,6 +61,7 @@ mod options;
 mod options_and_logs;
 mod parts;
 mod pgwire;
+mod pipeline;
 mod poison;
 mod poll;
 mod predicted;

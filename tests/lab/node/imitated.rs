@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{MASTER, change_inventory, explained, findings, has_warning};
+use super::{MASTER, explained, findings, has_warning};
 use crate::checks::{built, converged};
 use crate::lab::Lab;
 use crate::poll::until;
@@ -80,7 +80,7 @@ pub fn move_data(lab: &Lab) {
         lab.hosts.keys(),
         &explained("kubernetes.reset").join(" && ").replace("DATA_DIR", "/var/lib/etcd"),
     );
-    change_inventory(lab, &json!({ "etcd": { "data_dir": "/var/lib/kuboard-etcd" } }));
+    lab.inventory.change(&json!({ "etcd": { "data_dir": "/var/lib/kuboard-etcd" } }));
     built(lab);
     assert_eq!(MANAGED.users(lab), users);
     assert!(!has_warning(lab, "kubernetes.reset"));

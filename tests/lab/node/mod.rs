@@ -106,10 +106,6 @@ fn has_warning(lab: &Lab, code: &str) -> bool {
     findings(lab, "warning").iter().any(|finding| finding["code"] == code)
 }
 
-fn change_inventory(lab: &Lab, change: &Value) {
-    lab.inventory.write(&format!("{:#}", world::changed_tree(lab.inventory.path(), change)));
-}
-
 fn follow_hint(lab: &Lab) {
     eprintln!("{}", lab.run(&["check"]).exits(5).stdout);
     lab.run(&["up", "--yes"]).exits(5).says("nothing was changed");
@@ -119,19 +115,19 @@ fn follow_hint(lab: &Lab) {
 
     let lines = only["hint"].as_str().unwrap().split_once('\n').unwrap().1;
     let settings: Value = serde_saphyr::from_str(lines).unwrap();
-    change_inventory(lab, &settings);
+    lab.inventory.change(&settings);
     lab.run(&["check"]).exits(0);
 
     // The sample differs only in its addresses and its sources.
     let sample = Path::new("inventories/kubernetes-nodes.yaml");
     assert_eq!(world::changed_tree(sample, &settings), world::changed_tree(sample, &json!({})));
     let local = json!({ "hosts": null, "etcd": { "version": null }, "load_balancer": { "address": null } });
-    change_inventory(lab, &world::changed_tree(sample, &local));
+    lab.inventory.change(&world::changed_tree(sample, &local));
 }
 
 fn build(lab: &Lab) {
     std::fs::write(lab.file("admin.conf"), lab.exec(MASTER, "cat /etc/kubernetes/admin.conf")).unwrap();
-    change_inventory(lab, &json!({ "clusters": { "own": { "kubeconfig": { "file": "admin.conf" } } } }));
+    lab.inventory.change(&json!({ "clusters": { "own": { "kubeconfig": { "file": "admin.conf" } } } }));
     lab.start(&["up"]).within(Duration::from_mins(20)).finish().exits(0);
 
     converged(lab);

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{MASTER, change_inventory, findings};
+use super::{MASTER, findings};
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -15,7 +15,7 @@ pub fn causes(lab: &Lab) {
     {
         let (registry, code) = (format!("{address}{port}"), format!("docker.registry-{code}"));
         let image = format!("{registry}/kuboard:v3.5.2.9");
-        change_inventory(lab, &json!({ "kuboard": { "image": image, "image_archive": null } }));
+        lab.inventory.change(&json!({ "kuboard": { "image": image, "image_archive": null } }));
         let blockers = findings(lab, "blocked");
         assert!(!blockers.is_empty() && blockers.iter().all(|found| found["code"] == *code), "{blockers:#?}");
         let outcome = lab.run(&["up", "-o", "json"]).last_event();
