@@ -95,7 +95,7 @@ fn taken_port_names_the_process() {
         assert!(cause.message.contains(&format!("Port {port} on ")), "{}", cause.message);
         let used = format!("is already used by {by}, but etcd needs it.");
         assert!(cause.message.contains(&used), "{}", cause.message);
-        assert_eq!(cause.hint.split("find it with: ").nth(1), Some(&*format!("ss -ltnp 'sport = :{port}'")));
+        assert_eq!(cause.hint.split("uses the port: ").nth(1), Some(&*format!("ss -ltnp 'sport = :{port}'")));
         assert!(cause.permanent);
     }
 }
@@ -168,7 +168,7 @@ fn full_disk_missing_inodes_and_read_only_mount_are_distinguished() {
     let ro = r#"{"level":"fatal","msg":"discovery failed","error":"cannot access data directory: mkdir /var/lib/etcd/e: read-only file system"}"#;
     let found = cause(&at(ro, 9 << 30, 5000, "ro"));
     assert_eq!(
-        (found.code.as_str(), found.hint.contains("\n  mount -o remount,rw /var/lib/etcd\n")),
+        (found.code.as_str(), found.hint.contains("\n  mount -o remount,rw /var/lib/etcd")),
         ("disk.read-only", true)
     );
 }
@@ -257,6 +257,8 @@ fn only_out_of_memory_kills_of_the_service_count() {
     evidence.kernel = vec![line("python3")];
     assert_eq!(code(&evidence), None, "another process was killed");
     evidence.kernel.push(line("etcd"));
+    assert!(cause(&evidence).message.contains("the memory limit of its cgroup"));
+    evidence.kernel = vec![line("etcd").replace("Memory cgroup out", "Out")];
     let found = cause(&evidence);
     assert_eq!(found.code, "host.memory");
     assert!(

@@ -20,7 +20,9 @@ fn findings_and_causes_state_the_cost_of_their_commands() {
     let token = Regex::new(r##"'\\?"'|//.*|r#"(?s:.*?)"#|"(?:[^"\\]|\\(?s:.))*""##).unwrap();
 
     let (mut hints, mut found) = (0, Vec::new());
-    for path in files(Path::new("src"), "rs").iter().filter(|path| !path.to_str().unwrap().contains("test")) {
+    let is_for_tests =
+        |path: &PathBuf| path.to_str().unwrap().contains("test") || path.ends_with("plan/samples.rs");
+    for path in files(Path::new("src"), "rs").iter().filter(|path| !is_for_tests(path)) {
         let source = fs::read_to_string(path).unwrap();
         let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
         for literal in token.find_iter(code).filter(|token| token.as_str().contains(r"\n  ")) {

@@ -107,7 +107,7 @@ fn advice_of_all_cases_is_chinese() {
 #[test]
 fn samples_load_and_their_releases_are_known() {
     let files = yaml_files(&root().join("inventories"));
-    assert_eq!(files.len(), 12, "there is one sample for each topology");
+    assert_eq!(files.len(), 13, "there is one sample for each topology");
     for file in files {
         let inventory = sample(file.file_name().unwrap().to_str().unwrap()).inventory;
         if !inventory.etcd.is_present() {

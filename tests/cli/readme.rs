@@ -608,10 +608,15 @@ fn documented_configuration_for_an_external_balancer_is_the_printed_one() {
 
 #[test]
 fn both_languages_have_the_same_structure() {
+    // Comments are translated.
+    let comment = regex::Regex::new("(?m)^ *# .*").unwrap();
     for (english_path, chinese_path) in paths(0).iter().zip(paths(1)) {
         let (english, chinese) = (page(english_path), page(&chinese_path));
         assert_eq!(english.headings, chinese.headings, "{chinese_path}");
-        assert_eq!(english.blocks, chinese.blocks, "{chinese_path}");
+        let [original, translated] = [&english, &chinese].map(|page| {
+            page.blocks.iter().map(|(kind, text)| (kind, comment.replace_all(text, "#"))).collect::<Vec<_>>()
+        });
+        assert_eq!(original, translated, "{chinese_path}");
         assert_eq!(english.tables.len(), chinese.tables.len(), "{chinese_path}");
         for (english, chinese) in english.tables.iter().zip(&chinese.tables) {
             assert_eq!(english.len(), chinese.len(), "{chinese_path}: {:?}", english[0]);

@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn special_characters_in_names_are_quoted() {
         assert_eq!(
-            move_aside("/d", &["a b", "$(x)"]),
+            move_aside("/d", &["a b", "$(x)"]).lines().last().unwrap().trim(),
             "systemctl disable --now etcd; mv -t \"$(mktemp -d /d/aside-by-hand.XXXXXX)\" '/d/a b' '/d/$(x)'"
         );
     }
@@ -72,13 +72,14 @@ mod tests {
     fn explanations_print_the_same_commands() {
         let page = include_str!("../../../docs/codes/etcd.md");
         let inventory = members(3);
-        let dir = &inventory.etcd.data_dir;
+        let dir = "DATA_DIR";
         for command in [
             move_member_aside(dir),
             mount_disk(dir),
             remove_records(&inventory),
             remove_disk_record(&inventory),
         ] {
+            let command = command.lines().last().unwrap().trim();
             assert!(page.contains(&format!("\n    {command}\n")), "{command}");
         }
     }

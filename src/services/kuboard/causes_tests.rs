@@ -81,7 +81,7 @@ fn failed_pulls_have_causes() {
         ),
         (
             "Error response from daemon: Get \"https://registry.lan/v2/\": http: server gave HTTP response to HTTPS client",
-            "docker.registry-tls",
+            "docker.registry-no-tls",
         ),
         (
             "Error response from daemon: Get \"https://registry.lan/v2/\": x509: certificate signed by unknown authority",

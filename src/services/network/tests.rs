@@ -50,12 +50,14 @@ fn single_host_that_forwards_nothing_is_down_once_a_request_has_failed() {
     facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(Answer::Failed);
     expect![[r#"
         on box:
-          nft_allow() { nft "insert rule $* accept" && sed -i "\$a insert rule $* accept" /etc/nftables.conf; }
-          nft_allow inet filter forward ip daddr 172.17.0.0/16 tcp dport 80
-          nft_allow inet filter forward ip daddr 172.17.0.0/16 tcp dport 10081
-          nft_allow inet filter forward ip saddr 172.17.0.0/16 ct state established,related
-          sed -i 's|^\s*flush ruleset|table inet filter; delete table inet filter|' /etc/nftables.conf
-        `flush ruleset` is replaced, because it would delete Docker's rules at each reload
+          nft insert rule inet filter forward ip daddr 172.17.0.0/16 tcp dport 80 accept
+          nft insert rule inet filter forward ip daddr 172.17.0.0/16 tcp dport 10081 accept
+          nft insert rule inet filter forward ip saddr 172.17.0.0/16 ct state established,related accept
+        to keep that after a reload or a boot, add these lines as the first rules of the chain forward of the table inet filter, in /etc/nftables.conf:
+          ip daddr 172.17.0.0/16 tcp dport 80 accept
+          ip daddr 172.17.0.0/16 tcp dport 10081 accept
+          ip saddr 172.17.0.0/16 ct state established,related accept
+        each reload of this firewall deletes Docker's rules. Only a restart of Docker and its containers restores them
         to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&only(&inventory, &facts).cause.hint);
     let planning = crate::planner::plan(&inventory, &facts, &Goal::Converge);
     assert!(planning.findings.iter().any(|finding| finding.code == BLOCKED && finding.blocks()));
@@ -89,8 +91,9 @@ fn standby_with_a_closed_public_port_is_reported() {
     assert_eq!((problem.harm, problem.closes_entrance), (Harm::Latent, true));
     expect![[r#"
         on lb-2:
-          allow() { iptables -I "$@" -j ACCEPT && sed -i "/^\*filter/,/^COMMIT/s|^:$1 .*|&\n-I $* -j ACCEPT|" /etc/sysconfig/iptables; }
-          allow INPUT -d 10.99.16.20 -p tcp --dport 80
+          iptables -I INPUT -d 10.99.16.20 -p tcp --dport 80 -j ACCEPT
+        to keep that after a reload or a boot, add these lines before the COMMIT of *filter, in /etc/sysconfig/iptables:
+          -I INPUT -d 10.99.16.20 -p tcp --dport 80 -j ACCEPT
         to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&problem.cause.hint);
 }
 
