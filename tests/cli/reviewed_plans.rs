@@ -7,10 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use kuboard_ha::facts::model::Observed;
+use kuboard_ha::plan::goal::Goal;
+use kuboard_ha::plan::model::{Planning, Risk};
+use kuboard_ha::planner::plan;
 use kuboard_ha::resource::HostName;
 use serde_json::{Value, json};
 use world::events::apply_event;
 use world::hosts::World;
+use world::sampling::{in_parallel, seed_for, subset};
 
 const SAMPLE: &str = "inventories/three-machines.yaml";
 const SETTING: &str = "ETCD_SNAPSHOT_COUNT";
@@ -47,13 +51,74 @@ impl Pipeline {
     /// Returns all that the program printed.
     #[track_caller]
     fn run(&self, arguments: &[&str], exit: i32) -> String {
+        let (code, printed) = self.output(arguments);
+        assert_eq!(code, Some(exit), "{printed}");
+        printed
+    }
+
+    fn output(&self, arguments: &[&str]) -> (Option<i32>, String) {
         fs::write(self.path("facts.json"), serde_json::to_vec(&self.world.observe()).unwrap()).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
         command.args(arguments).args(["--facts", "facts.json", "inventory.yaml"]);
         let output = command.current_dir(self.folder.path()).stdin(Stdio::null()).output().unwrap();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(exit), "{printed}");
-        printed
+        (output.status.code(), printed)
+    }
+
+    fn record_killed_run(&mut self) {
+        let record = json!({ "run": "1", "started": "2026-01-01T00:00:00Z", "started_by": "ci", "version": "1", "command": "up", "changes": [] });
+        self.world
+            .host_mut(&HostName::new("node-1"))
+            .history
+            .runs
+            .push(serde_json::from_value(record).unwrap());
+    }
+
+    fn planning(&self) -> Planning {
+        plan(&self.world.inventory, &self.world.observe(), &Goal::Converge)
+    }
+
+    /// Ends the saved plan after this many steps, with its jobs in a random order. Then repeats the command until nothing is left.
+    fn retry_after(&self, planning: &Planning, steps: usize, reboots: bool) -> Result<(), String> {
+        let mut retry = Self { folder: tempfile::tempdir().unwrap(), world: self.world.clone() };
+        for name in ["inventory.yaml", "plan.json"] {
+            fs::copy(self.path(name), retry.path(name)).unwrap();
+        }
+        retry.record_killed_run();
+        let mut turns = 0..;
+        retry.world.run_interleaved(planning, steps, &mut |jobs| {
+            usize::try_from(seed_for((steps, turns.next()))).unwrap() % jobs
+        });
+        if reboots {
+            let host = HostName::new(format!("node-{}", steps % 3 + 1));
+            retry.world.power_cut(&host);
+            retry.world.boot(&host);
+            retry.world.pass_time();
+        }
+
+        for _ in 0..3 {
+            let rest = retry.planning();
+            if rest.plan.is_empty() && !rest.is_blocked() {
+                return Ok(());
+            }
+            let (code, printed) = retry.output(&[&APPLY[..], &["-q"]].concat());
+            if code != Some(0) || rest.plan.risk() == Risk::Replace {
+                return Err(format!("after {steps} steps, risk {:?}: {printed}", rest.plan.risk()));
+            }
+            retry.world.run_interleaved(&rest, usize::MAX, &mut |_| 0);
+        }
+        Err(format!("after {steps} steps, it does not finish"))
+    }
+
+    fn assert_retries_finish(&self) {
+        self.run(&SAVE, 0);
+        let planning = self.planning();
+        let cuts = subset("retry", 4, 1..=planning.plan.step_count());
+        let results = in_parallel(&cuts, |steps| {
+            [false, true].map(|reboots| self.retry_after(&planning, *steps, reboots))
+        });
+        let failures: Vec<String> = results.into_iter().flatten().filter_map(Result::err).collect();
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 }
 
@@ -92,6 +157,8 @@ fn new_change_is_refused_and_named() {
     let mut pipeline = Pipeline::new();
     pipeline.run(&SAVE, 0);
     apply_event(&mut pipeline.world, "stop questdb.service node-1");
+    pipeline.run(&APPLY, 5);
+    pipeline.record_killed_run();
     let refusal = pipeline.run(&APPLY, 5);
     assert!(
         refusal.contains("[plan.stale]") && refusal.contains("  node-1: start questdb.service"),
@@ -253,4 +320,23 @@ fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
 
     let printed = pipeline.run(&[&APPLY[..], &["-o", "json"]].concat(), 0);
     assert!(printed.contains("than the plan has shown: /etc/haproxy/haproxy.cfg"), "{printed}");
+}
+
+#[test]
+fn first_installation_continues_after_any_step() {
+    Pipeline::on_new_hosts().assert_retries_finish();
+}
+
+#[test]
+fn rolling_change_continues_after_any_step() {
+    let mut pipeline = Pipeline::new();
+    let path = pipeline.path("inventory.yaml");
+    let change = json!({
+        "kuboard": { "image": "eipwork/kuboard:v3.5.2.8", "env": { "TZ": "UTC" } },
+        "questdb": { "heap": "700MiB" },
+        "load_balancer": { "failover": "vrrp" },
+    });
+    fs::write(&path, world::changed_tree(&path, &change).to_string()).unwrap();
+    pipeline.world.set_inventory(&world::inventory(&path));
+    pipeline.assert_retries_finish();
 }

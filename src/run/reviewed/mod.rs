@@ -1,5 +1,6 @@
 //! A plan that a person has read. `up --plan` plans again, and makes only changes that the saved plan has.
 
+mod rest;
 mod start;
 mod tag;
 
@@ -137,7 +138,9 @@ impl SavedPlan {
         let mut planning = target.plan_next(&as_reviewed);
 
         let english = in_english(|| target.plan_next(&as_reviewed));
-        let (new_changes, unread) = self.new_changes(&english, &planning);
+        let is_under_way =
+            has_begun || self.start.as_ref().is_some_and(|start| start.has_unfinished_run(facts));
+        let (new_changes, unread) = self.new_changes(&english, &planning, is_under_way);
         if let Some(mut warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
             if !unread.is_empty() {
                 warning.message += &tr!(
@@ -220,14 +223,19 @@ impl SavedPlan {
 
     /// A saved plan has the English titles. The lines describe the same steps in the language of `shown`. Also returns the files that
     /// pass although their content is new.
-    fn new_changes(&self, english: &Planning, shown: &Planning) -> (Vec<String>, BTreeSet<&'static str>) {
+    fn new_changes(
+        &self,
+        english: &Planning,
+        shown: &Planning,
+        is_under_way: bool,
+    ) -> (Vec<String>, BTreeSet<&'static str>) {
         let saved: BTreeSet<&SavedChange> = self.changes.iter().collect();
         let form = if self.start.is_some() { SavedChange::new } else { SavedChange::in_format_3 };
 
         let (mut lines, mut unread) = (Vec::new(), BTreeSet::new());
         for ((job, step), (_, shown)) in changes(english).zip(changes(shown)) {
             let change = in_english(|| form(job, step));
-            if saved.contains(&change) {
+            if saved.contains(&change) || (is_under_way && in_english(|| self.is_continued_by(job, step))) {
                 continue;
             }
             if let Some(path) = self.revised_file(job, step) {

@@ -88,6 +88,12 @@ impl Start {
         all
     }
 
+    /// Whether an `up` has begun since, and the last one has not succeeded.
+    pub(super) fn has_unfinished_run(&self, facts: &Facts) -> bool {
+        let last = self.later_runs(facts).find(|record| record.command.starts_with("up"));
+        last.is_some_and(|record| record.result.as_ref().is_none_or(|result| result.exit != 0))
+    }
+
     /// The newest first.
     fn later_runs<'f>(&self, facts: &'f Facts) -> impl Iterator<Item = &'f RunRecord> {
         runs(facts).into_iter().take_while(|record| Some(&record.run) != self.run.as_ref())

@@ -8,6 +8,7 @@ use crate::plan::secrets::JOB_PREFIX;
 pub(crate) const AUTHORITY_JOB: &str = "etcd.ca";
 pub(crate) const FILES_JOB: &str = "etcd.certificate-files";
 pub(crate) const PROXY_INSTALL_JOB: &str = "etcd-proxy.install";
+pub(crate) const PREPARE_JOB: &str = "kuboard.prepare";
 pub(crate) const RUN_JOB: &str = "kuboard.run";
 pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";

@@ -11,7 +11,7 @@ use crate::plan::model::{Action, ContainerChange, ContainerSpec, JobId, Reason, 
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
-use crate::services::common::jobs::RUN_JOB;
+use crate::services::common::jobs::{PREPARE_JOB, RUN_JOB};
 use crate::services::common::names::is_importing;
 use crate::services::common::units;
 use crate::services::kuboard::names::{
@@ -241,7 +241,7 @@ fn prepare(
 ) -> (JobId, bool) {
     let inventory = builder.inventory;
     let docker_was_stopped = docker::was_stopped(builder, host);
-    let mut job = builder.job("kuboard.prepare", STAGE, host);
+    let mut job = builder.job(PREPARE_JOB, STAGE, host);
     // The environment contains this password.
     job.after(before).after_milestone(Milestone::AuditPassword);
     write_files(&mut job, shared);
