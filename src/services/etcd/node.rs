@@ -57,8 +57,8 @@ pub(crate) fn report_collisions(builder: &mut PlanBuilder<'_>) -> bool {
     let has_our_name = theirs.contains(&&KubernetesEtcd::Unit);
     let why = if has_our_name {
         choose(
-            "A second etcd cannot run there, because both would be etcd.service.",
-            "那里不能再运行第二个 etcd，因为两者都叫 etcd.service。",
+            "A second etcd cannot run there, because both units would have the same name.",
+            "那里不能再运行第二个 etcd，因为两者的 systemd 单元同名。",
         )
     } else {
         choose(

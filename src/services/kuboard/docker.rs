@@ -16,7 +16,6 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
 use crate::services::common::earlier_plans;
-use crate::services::kuboard::names::FORWARDING_FILE;
 use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, SERVED};
 use crate::services::kuboard::plan::STAGE;
 use crate::shell::{Procedure, TITLE};
@@ -191,13 +190,17 @@ fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
     }
 
     let args = [
-        ("file", FORWARDING_FILE.to_owned()),
+        ("file", forwarding_file()),
         (TITLE, tr!("keep forwarding on beside Docker", "让转发在安装 Docker 后保持不变")),
     ];
     let procedure = Procedure::new("kuboard.forwarding", include_str!("forwarding.sh"), args);
     let reason =
         Reason::Needed(tr!("this host forwards packets for others", "这台主机在转发其他来源的数据包"));
-    job.call(ResourceId::new("file", FORWARDING_FILE), procedure, reason, Risk::None, limits::QUICK);
+    job.call(ResourceId::new("file", forwarding_file()), procedure, reason, Risk::None, limits::QUICK);
+}
+
+pub(super) fn forwarding_file() -> String {
+    format!("/etc/systemd/system/{DOCKER_UNIT}.d/keep-forwarding.conf")
 }
 
 /// Adds the job that pulls or loads the image, before any replica is changed.

@@ -16,7 +16,6 @@ use crate::services::etcd_proxy;
 pub const ADMIN_FILE: &str = "/etc/kuboard-admin.yaml";
 /// Manifest entry: a restore has stopped the replica.
 pub(super) const PAUSED: &str = "kuboard paused";
-pub(super) const FORWARDING_FILE: &str = "/etc/systemd/system/docker.service.d/keep-forwarding.conf";
 /// Docker's unit.
 pub const DOCKER_UNIT: &str = units::DOCKER.name;
 /// Docker's package, by its Debian name.

@@ -128,7 +128,7 @@ pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
     let args = [
         ("units", format!("{DOCKER_UNIT} {CONTAINERD_UNIT}")),
         ("unit_file", UNIT_FILE.to_owned()),
-        ("forwarding_file", super::names::FORWARDING_FILE.to_owned()),
+        ("forwarding_file", super::docker::forwarding_file()),
         ("client", CLIENT.to_owned()),
         ("entry", DOCKER_ROOT.to_owned()),
         (
