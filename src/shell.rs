@@ -163,6 +163,12 @@ pub fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
+/// One word of a command that users paste, quoted only if necessary.
+pub(crate) fn word(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"@%+=:,./_-".contains(&byte);
+    if !text.is_empty() && text.bytes().all(is_plain) { text.to_owned() } else { quote(text) }
+}
+
 /// Each value as a single-quoted word with a space before it.
 pub fn words<'a>(values: impl IntoIterator<Item = &'a String>) -> String {
     values.into_iter().map(|value| format!(" {}", quote(value))).collect()

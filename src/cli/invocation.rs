@@ -5,7 +5,8 @@ use std::cell::RefCell;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use crate::cli::site::{is_default_inventory, word};
+use crate::cli::site::is_default_inventory;
+use crate::shell::word;
 
 const PROGRAM: &str = "kuboard-ha ";
 const WITH_INVENTORY: [&str; 9] =

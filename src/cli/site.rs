@@ -28,7 +28,7 @@ use crate::resource::HostName;
 use crate::run::operations::Phase;
 use crate::run::{Outcome, Secrets, Target, started_by};
 use crate::services::backup::has_begun;
-use crate::shell::quote;
+use crate::shell::{quote, word};
 
 /// The path of the inventory.
 #[derive(Clone, Debug, clap::Args)]
@@ -276,10 +276,4 @@ fn finding(name: &str, advice: Advice) -> Finding {
     let severity = if code == "load_balancer.router-id-derived" { Severity::Note } else { Severity::Warning };
     Finding::cluster(severity, code, message)
         .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or(choose("see this line", "见这一行"))))
-}
-
-/// A path as one word of a command that users paste.
-pub(super) fn word(path: &str) -> String {
-    let is_plain = path.bytes().all(|b| b.is_ascii_alphanumeric() || b"/._-".contains(&b));
-    if is_plain { path.to_owned() } else { quote(path) }
 }

@@ -7,8 +7,8 @@ use clap::error::{ContextKind, ErrorKind};
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::site::word;
 use crate::language::tr;
+use crate::shell::word;
 
 const VERBS: [&str; 8] = ["check", "plan", "up", "down", "status", "backup", "logs", "exec"];
 

@@ -79,7 +79,7 @@ fn read(output: &str, facts: &mut HostFacts) {
 /// The records of all hosts, the newest first.
 pub fn runs(facts: &Facts) -> Vec<&RunRecord> {
     let mut runs: BTreeMap<(&str, &str), &RunRecord> = BTreeMap::new();
-    let hosts = facts.hosts.keys().filter_map(|name| facts.host(name));
+    let hosts = facts.reached();
     for record in hosts.flat_map(|host| &host.history.runs) {
         let known = runs.entry((&record.started, &record.run)).or_insert(record);
         // A host that was down at the end of the run does not know the result.
@@ -93,7 +93,7 @@ pub fn runs(facts: &Facts) -> Vec<&RunRecord> {
 /// Whether the last run applied the present inventory. A host that was down since then does not know that run.
 pub fn is_current(facts: &Facts) -> bool {
     let newest = runs(facts).first().map(|record| &record.run);
-    let mut hosts = facts.hosts.keys().filter_map(|name| facts.host(name));
+    let mut hosts = facts.reached();
     hosts.any(|host| host.history.is_current && host.history.runs.last().map(|record| &record.run) == newest)
 }
 

@@ -95,6 +95,11 @@ impl Facts {
         self.hosts.keys().all(|host| self.host(host).is_none())
     }
 
+    /// The facts of all hosts that were observed.
+    pub(crate) fn reached(&self) -> impl Iterator<Item = &HostFacts> + Clone {
+        self.hosts.keys().filter_map(|host| self.host(host))
+    }
+
     /// Leaves hosts out of this run and drops what was observed on them.
     pub fn leave_out(&mut self, hosts: &[HostName]) {
         for host in hosts {

@@ -42,7 +42,7 @@ pub(crate) struct Shutdown {
 impl Shutdown {
     pub(crate) fn of(facts: &Facts) -> Option<Self> {
         let record = last_record(facts).filter(|record| record.kind != OperationKind::Start)?;
-        let mut hosts = facts.hosts.keys().filter_map(|host| facts.host(host));
+        let mut hosts = facts.reached();
         let author = hosts.find_map(|observed| {
             observed.manifest.get(STOPPED_BY)?.strip_prefix(&record.id)?.trim_start().split_once(' ')
         });
@@ -78,6 +78,6 @@ pub(crate) fn records(observed: &HostFacts) -> impl Iterator<Item = OperationRec
 
 /// The one that wins.
 pub(crate) fn last_record(facts: &Facts) -> Option<OperationRecord> {
-    let all = facts.hosts.keys().filter_map(|host| facts.host(host)).flat_map(records);
+    let all = facts.reached().flat_map(records);
     all.max_by_key(|record| (record.sequence, record.kind, record.state))
 }

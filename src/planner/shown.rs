@@ -18,7 +18,7 @@ const STAGE: &str = "findings";
 pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
     let is_recorded = |code: &str, digest: &String| {
         let translated = outline(findings, code, choose("en", "zh"));
-        let records = facts.hosts.keys().filter_map(|name| facts.host(name)?.manifest.get(&entry(code)));
+        let records = facts.reached().filter_map(|host| host.manifest.get(&entry(code)));
         records.flat_map(|record| record.split(',')).any(|shown| shown == digest || shown == translated)
     };
     let known = digests(findings).into_iter().filter(|(code, digest)| is_recorded(code, digest));

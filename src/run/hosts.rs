@@ -242,8 +242,8 @@ impl Cluster for Hosts<'_> {
         }
         self.disk_speed.complete(&mut facts);
         self.remember_kept(&mut facts);
-        let mut reached = facts.hosts.keys().filter_map(|host| facts.host(host));
-        self.is_first_run = reached.all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
+        self.is_first_run =
+            facts.reached().all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
         if self.installs && self.is_first_run {
             // These hosts will get archives. Their sessions open during the tests below.
             let receivers =
@@ -252,7 +252,7 @@ impl Cluster for Hosts<'_> {
                 receivers.into_iter().flatten().filter(|host| self.sessions.contains_key(*host)),
             );
         }
-        let is_partial = facts.hosts.keys().filter_map(|host| facts.host(host)).any(HostFacts::is_partial);
+        let is_partial = facts.reached().any(HostFacts::is_partial);
         if self.options.test_network && !is_partial {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
             network::test(&mut self.sessions, self.target.inventory, &mut facts).await;

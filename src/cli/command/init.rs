@@ -14,9 +14,9 @@ use crate::cli::files;
 use crate::cli::language::{tr, with_comments};
 use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
-use crate::cli::site::word;
 use crate::inventory::LARGEST;
 use crate::inventory::import::{READABLE, VariableFile, import_with};
+use crate::shell::word;
 
 /// Print a new inventory, with comments
 ///

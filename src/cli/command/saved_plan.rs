@@ -8,12 +8,13 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::tr;
 use crate::cli::output::console::Console;
-use crate::cli::site::{Site, word};
+use crate::cli::site::Site;
 use crate::language::choose;
 use crate::plan::model::Risk;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
 use crate::services::common::earlier_plans;
+use crate::shell::word;
 
 const LARGEST: usize = 16 << 20;
 

@@ -83,7 +83,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     let hosts = members(&site.inventory).iter();
     let unreachable: Vec<&HostName> =
         hosts.filter(|host| facts.host(host).is_none_or(HostFacts::is_partial)).collect();
-    let observed = facts.hosts.keys().filter_map(|host| facts.host(host));
+    let observed = facts.reached();
     let mut audit_log: Vec<&AuditLogBackup> =
         observed.flat_map(|observed| &observed.backups.audit_log).collect();
     audit_log.sort_by_key(|backup| backup.age);
@@ -151,12 +151,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
 
 /// The names of backups with a date in the future.
 fn future(facts: &Facts) -> Vec<&String> {
-    facts
-        .hosts
-        .keys()
-        .filter_map(|host| facts.host(host))
-        .flat_map(|observed| &observed.backups.future)
-        .collect()
+    facts.reached().flat_map(|observed| &observed.backups.future).collect()
 }
 
 /// One line for each backup, the newest first.

@@ -55,7 +55,7 @@ pub(super) fn observed_only(findings: &[Finding], facts: &Facts) -> Vec<Finding>
     }
 
     // A dead host of a running cluster is an outage, and the other findings have the ways out.
-    let is_new = facts.hosts.keys().filter_map(|host| facts.host(host)).all(|host| host.manifest.is_empty());
+    let is_new = facts.reached().all(|host| host.manifest.is_empty());
     others.retain(|finding| !is_new && (!is_refused(facts) || is_always_shown(finding)));
     others.into_iter().cloned().chain(by_cause(&failed, facts.hosts.len())).collect()
 }

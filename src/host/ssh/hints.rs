@@ -5,7 +5,7 @@ use super::failure::Log;
 use super::master::{Login, key_option};
 use super::refusal::Refusal;
 use crate::language::{choose, tr};
-use crate::shell::quote;
+use crate::shell::word;
 
 /// OpenSSH 9.8 and later log under the second name.
 const SSHD_LOG: &str = "journalctl -t sshd -t sshd-session -n 9";
@@ -221,10 +221,4 @@ fn has_wrong_line_ends(file: &str) -> bool {
     let is_small = std::fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() < 1 << 16);
     let is_wrong = |key: String| key.starts_with("-----BEGIN ") && (key.contains('\r') || key.ends_with('-'));
     is_small && std::fs::read_to_string(file).is_ok_and(is_wrong)
-}
-
-/// One word of a shell command, quoted only if necessary.
-fn word(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"@%+=:,./_-".contains(&byte);
-    if !text.is_empty() && text.bytes().all(is_plain) { text.to_owned() } else { quote(text) }
 }

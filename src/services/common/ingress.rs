@@ -6,8 +6,7 @@ use crate::resource::HostName;
 
 /// The settings that keep a new Kuboard away from port 80 of a node. A `hostPort` takes it on the floating address too.
 pub(crate) fn other_ports(inventory: &Inventory, facts: &Facts) -> Vec<(String, String)> {
-    let is_new =
-        facts.hosts.keys().filter_map(|host| facts.host(host)).all(|observed| observed.manifest.is_empty());
+    let is_new = facts.reached().all(|observed| observed.manifest.is_empty());
     let has_node =
         |hosts: &[HostName]| hosts.iter().any(|host| facts.host(host).is_some_and(HostFacts::is_node));
 

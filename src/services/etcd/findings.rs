@@ -18,6 +18,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::common::usage::{data_history, hosts_that_served};
+use crate::shell::word;
 
 /// Adds the findings; returns whether jobs can be planned.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
@@ -261,10 +262,7 @@ impl<'a> FindingContext<'a> {
         let finding = |view: &MemberView<'_>| {
             let names: Vec<&String> =
                 view.etcd?.aside.iter().filter(|name| is_set_aside_by_us(name)).collect();
-            let paths: Vec<String> = names
-                .iter()
-                .map(|name| recovery_commands::quote_if_needed(&format!("{dir}/{name}")))
-                .collect();
+            let paths: Vec<String> = names.iter().map(|name| word(&format!("{dir}/{name}"))).collect();
             let message = tr!(
                 "{} keeps the old data of its replaced member in {}.",
                 "{} 在 {} 中保留着被替换成员的旧数据。",

@@ -4,7 +4,7 @@ use super::{BOOTSTRAP, CLUSTER_ID, DISK};
 use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::plan::manual;
-use crate::shell::quote;
+use crate::shell::word;
 
 /// Stops etcd and moves the member's data to a new folder `aside-by-hand.*` in the data directory.
 pub(super) fn move_member_aside(dir: &str) -> String {
@@ -20,13 +20,9 @@ pub(super) fn move_aside(dir: &str, entries: &[&str]) -> String {
     if entries.is_empty() {
         return stop.to_owned();
     }
-    let paths: Vec<String> = entries.iter().map(|entry| quote_if_needed(&format!("{dir}/{entry}"))).collect();
+    let paths: Vec<String> = entries.iter().map(|entry| word(&format!("{dir}/{entry}"))).collect();
     // The target comes first, so that a command that was pasted in part never moves one entry into another.
-    format!(
-        "{stop}; mv -t \"$(mktemp -d {}/aside-by-hand.XXXXXX)\" {}",
-        quote_if_needed(dir),
-        paths.join(" ")
-    )
+    format!("{stop}; mv -t \"$(mktemp -d {}/aside-by-hand.XXXXXX)\" {}", word(dir), paths.join(" "))
 }
 
 /// Shows the disks of a host and mounts those in `/etc/fstab`.
@@ -47,12 +43,6 @@ pub(super) fn remove_disk_record(inventory: &Inventory) -> String {
 /// Records another cluster id.
 pub(super) fn record_cluster(inventory: &Inventory, id: &str) -> String {
     format!("sed -i 's/^{CLUSTER_ID} .*/{CLUSTER_ID} {id}/' {}", manual::manifest(inventory))
-}
-
-/// Quotes a word only if the shell would change it.
-pub(super) fn quote_if_needed(text: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-+:@".contains(letter);
-    if text.chars().all(plain) { text.to_owned() } else { quote(text) }
 }
 
 #[cfg(test)]

@@ -47,12 +47,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
 
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     let facts = builder.observed;
-    if facts
-        .hosts
-        .keys()
-        .filter_map(|host| facts.host(host))
-        .any(|observed| observed.capabilities.kuboard.has_public_password)
-    {
+    if facts.reached().any(|observed| observed.capabilities.kuboard.has_public_password) {
         let message = choose(
             "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.",
             "用户 admin 使用的是 Kuboard 手册中的密码。能访问 Kuboard 的人都能控制所有已导入的集群。",

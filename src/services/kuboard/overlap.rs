@@ -54,7 +54,7 @@ fn needed<'i>(inventory: &'i Inventory, facts: &Facts, observed: &HostFacts) -> 
     let is_container_of = |host: &HostFacts, network: &Network| {
         host.addresses.iter().any(|own| own.interface == "docker0" && own.network().contains(network))
     };
-    let hosts: Vec<&HostFacts> = facts.hosts.keys().filter_map(|host| facts.host(host)).collect();
+    let hosts: Vec<&HostFacts> = facts.reached().collect();
 
     let mut named = inventory.named_addresses();
     named.retain(|(key, network)| {

@@ -184,11 +184,7 @@ fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
 
 /// Whether a host of the inventory has this hardware address.
 fn is_own_hardware(facts: &Facts, address: &str) -> bool {
-    facts
-        .hosts
-        .keys()
-        .filter_map(|host| facts.host(host))
-        .any(|observed| observed.system.hardware_addresses.contains(address))
+    facts.reached().any(|observed| observed.system.hardware_addresses.contains(address))
 }
 
 /// More than one holder, because adverts do not pass between them.

@@ -8,7 +8,7 @@ use crate::facts::HostFacts;
 use crate::facts::rules::{Hook, Ruleset};
 use crate::language::{choose, tr};
 use crate::resource::Network;
-use crate::shell::quote;
+use crate::shell::word;
 
 /// Commands for one host, and what the user must know about them.
 #[derive(Default)]
@@ -79,12 +79,6 @@ fn pairs(opening: &Opening) -> Vec<(Option<Network>, Option<Network>)> {
         .into_iter()
         .flat_map(|from| destinations.iter().map(move |to| (from, *to)))
         .collect()
-}
-
-/// A name from the host as one word of a command.
-fn word(name: &str) -> String {
-    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
-    if is_plain { name.to_owned() } else { quote(name) }
 }
 
 impl Commands {

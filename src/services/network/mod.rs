@@ -164,11 +164,7 @@ fn causes(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
 }
 
 fn any_host(facts: &Facts, test: impl Fn(&Network) -> bool) -> bool {
-    facts
-        .hosts
-        .keys()
-        .filter_map(|host| facts.host(host))
-        .any(|observed| test(&observed.capabilities.network))
+    facts.reached().any(|observed| test(&observed.capabilities.network))
 }
 
 /// The findings that do not depend on the plan. `health` decides about the others.

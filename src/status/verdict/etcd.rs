@@ -11,7 +11,7 @@ use crate::status::{ClusterState, EtcdStatus, MemberStatus, Status};
 
 /// Whether our members form several clusters with quorum, so that replicas mix their data. They avoid a cluster without quorum.
 fn has_two_quorums(facts: &Facts) -> bool {
-    let hosts = facts.hosts.keys().filter_map(|host| facts.host(host));
+    let hosts = facts.reached();
     let members = hosts.filter_map(|observed| observed.recorded_cluster().and(observed.etcd.as_ref()));
     let healthy = members.filter(|etcd| etcd.health.known() == Some(&Ok(())));
     let clusters: BTreeSet<&String> =

@@ -104,7 +104,7 @@ pub(crate) fn returned_members(builder: &mut PlanBuilder<'_>) {
 
 /// Whether a host has recorded the restore with this id, so that a plain `up` continues it.
 pub fn has_begun(facts: &Facts, id: &str) -> bool {
-    facts.hosts.keys().filter_map(|host| facts.host(host)).any(|observed| observed.has_begun(id))
+    facts.reached().any(|observed| observed.has_begun(id))
 }
 
 /// The backup that undoes the restore with this id, if the replaced data had any content.
