@@ -5,10 +5,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::later;
 use crate::facts::model::{HostFacts, System};
+use crate::facts::{databases, machine, replica, traffic};
 
-/// Facts that decide which form of a file a host gets. It also carries the groups of `facts::later`, where new facts belong.
+/// Facts that decide which form of a file a host gets. It also carries the private groups of facts, which can get new fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Capabilities {
@@ -25,20 +25,20 @@ pub struct Capabilities {
     /// `None` on a host without a replica.
     pub(crate) docker_settings: Option<super::probe::docker_settings::DockerSettings>,
     #[serde(flatten)]
-    pub(crate) host: later::Host,
+    pub(crate) host: machine::Host,
     #[serde(flatten)]
-    pub(crate) etcd: later::Etcd,
+    pub(crate) etcd: databases::Etcd,
     #[serde(flatten)]
-    pub(crate) questdb: later::Questdb,
+    pub(crate) questdb: databases::Questdb,
     #[serde(flatten)]
-    pub(crate) kuboard: later::Kuboard,
+    pub(crate) kuboard: replica::Kuboard,
     #[serde(flatten)]
-    pub(crate) balancer: later::Balancer,
+    pub(crate) balancer: traffic::Balancer,
     #[serde(flatten)]
-    pub(crate) network: later::Network,
+    pub(crate) network: traffic::Network,
     pub(crate) kubernetes: super::probe::node::Kubernetes,
     #[serde(flatten)]
-    pub(crate) files: later::Files,
+    pub(crate) files: machine::Files,
     /// Files that stay as they are. `earlier_plans` decides which.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,

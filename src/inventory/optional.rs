@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 
 use serde::Serialize;
 
-use super::later::PrivateSettings;
+use super::private_settings::PrivateSettings;
 
 /// A section that the file may omit. The value then has its defaults and no hosts, so code for each of its hosts does nothing, and former
 /// hosts are still cleaned up.

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::facts::later::Answer;
+use crate::facts::traffic::Answer;
 use crate::inventory::Inventory;
 use crate::limits::Pace;
 use crate::resource::HostName;

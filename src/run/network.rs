@@ -9,8 +9,8 @@ use super::entrance::ask_listener;
 use crate::facts::connections::{
     Channel, ConnectionRequests, ConnectionTest, LISTENED, narrow_paths, stop_listening, strangers,
 };
-use crate::facts::later::Answer;
 use crate::facts::model::{Facts, HostState};
+use crate::facts::traffic::Answer;
 use crate::host::session::Session;
 use crate::inventory::Inventory;
 use crate::limits::{self, Pace};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::{PACKAGES, forward, hosts, tls};
-use crate::inventory::later::Failover;
 use crate::inventory::model::{Host, LoadBalancer, Packages};
+use crate::inventory::private_settings::Failover;
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
 use crate::inventory::scalar;

@@ -19,7 +19,7 @@ use super::model::{Firewall, Inventory, Mirror, Optional, Packages, Transfer};
 use super::read::{Reading, SectionReader};
 use super::scalar;
 use super::tree::Node;
-use crate::inventory::later::PrivateSettings;
+use crate::inventory::private_settings::PrivateSettings;
 use crate::language::choose;
 
 const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("present", Packages::Present)];

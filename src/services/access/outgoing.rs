@@ -8,9 +8,9 @@ use minijinja::value::Serde;
 
 use super::{forward, networks};
 use crate::facts::capabilities::Offer;
-use crate::facts::later::LocalClient;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
+use crate::facts::traffic::LocalClient;
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};

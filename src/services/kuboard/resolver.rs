@@ -11,7 +11,7 @@ use super::state::runs;
 use crate::codes::KUBOARD_NAME;
 use crate::event::Cause;
 use crate::facts::late::Late;
-use crate::facts::later::Resolution;
+use crate::facts::replica::Resolution;
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;

@@ -8,7 +8,7 @@ use super::evidence::stands_for;
 use super::path::{Passage, Paths};
 use super::table::{floating_hosts, to_host};
 use super::{Connection, Problem};
-use crate::facts::later::Answer;
+use crate::facts::traffic::Answer;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;

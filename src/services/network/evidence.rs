@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use super::table::{Connection, Origin};
 use crate::facts::connections::{Channel, ConnectionTest};
 use crate::facts::health::BalancerVerdict;
-use crate::facts::later::Answer;
+use crate::facts::traffic::Answer;
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};

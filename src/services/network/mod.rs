@@ -21,8 +21,8 @@ pub(crate) use table::{Connection, Origin, connections};
 
 use self::path::{Passage, Paths};
 use crate::event::Cause;
-use crate::facts::later::Network;
 use crate::facts::requests::FactRequests;
+use crate::facts::traffic::Network;
 use crate::facts::{Facts, rules};
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;

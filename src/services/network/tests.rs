@@ -1,8 +1,8 @@
 use expect_test::expect;
 
 use super::*;
-use crate::facts::later::Answer;
 use crate::facts::model::Address;
+use crate::facts::traffic::Answer;
 use crate::inventory::sample::{manual, single};
 use crate::plan::goal::Goal;
 use crate::planner::lint::wrappable;

@@ -3,8 +3,8 @@
 use minijinja::context;
 
 use crate::codes::QUESTDB_DELETES;
+use crate::facts::databases::AuditRecords;
 use crate::facts::health::TableFault;
-use crate::facts::later::AuditRecords;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;

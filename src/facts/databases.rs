@@ -1,0 +1,30 @@
+//! The data of etcd and QuestDB.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Etcd {
+    /// When the member last wrote to its write-ahead log, in seconds since 1970.
+    pub etcd_written: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Questdb {
+    /// Observed only with `questdb.retention`, if Kuboard has created its table.
+    pub audit_records: Option<AuditRecords>,
+    /// Whether some of them are older than the last deletion, as after a restore.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub audit_records_returned: bool,
+}
+
+/// What a retention would do to Kuboard's audit table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum AuditRecords {
+    /// The table lacks this, so QuestDB cannot delete from it.
+    Lacks(String),
+    /// The records before this time in UTC. A damaged table cannot count them.
+    Expired { before: String, count: Option<u64> },
+}

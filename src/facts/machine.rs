@@ -1,0 +1,33 @@
+//! How quickly a host answers, and what is on its disks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::late::Late;
+use super::ownership::Ownership;
+use super::probe::sizes::DirectorySize;
+use crate::limits::Pace;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Host {
+    pub pace: Pace,
+    /// The seconds until the root shell, if that is slow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub slow_login: Option<u64>,
+    /// Whether DNS is silent about the host's own name. It is asked only after a slow login.
+    pub awaits_own_name: bool,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub late: BTreeSet<Late>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Files {
+    /// The directories that can grow, on disks that are short of space.
+    pub directory_sizes: Vec<DirectorySize>,
+    pub ownership: Ownership,
+    /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
+    pub edited: BTreeMap<String, String>,
+}

@@ -1,0 +1,37 @@
+//! The image and the container of a replica, and the names that it needs.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::Observed;
+use super::probe::docker::ReplicaSetup;
+use crate::resource::Sha256Digest;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Kuboard {
+    /// The processor that the host's copy of Kuboard's image is built for, if the host has another one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_image_architecture: Option<String>,
+    /// What the host's copy of that image consists of.
+    pub image_content: Option<Sha256Digest>,
+    /// How the container of the replica was created, if it exists.
+    pub replica: Option<ReplicaSetup>,
+    /// Whether the user `admin` has the password from Kuboard's manual.
+    pub has_public_password: bool,
+    /// The names that the replica needs.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, Resolution>,
+}
+
+/// The addresses of a name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Resolution {
+    /// In the host's `/etc/hosts`.
+    pub in_file: Option<IpAddr>,
+    /// From the name servers of the container.
+    pub in_dns: Observed<Option<IpAddr>>,
+}

@@ -1,0 +1,71 @@
+//! Routes, filters and balancers: how connections reach a host and leave it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+
+use serde::{Deserialize, Serialize};
+
+use super::probe::routes::Route;
+use super::rules::Ruleset;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Network {
+    /// The address from which the host sees this login come.
+    pub ssh_client: Option<IpAddr>,
+    /// By the address of each host with an access list.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub routes: BTreeMap<IpAddr, Route>,
+    /// Whether the kernel's packet filter has the present access lists.
+    pub filters_ports: bool,
+    /// Whether the kernel has the present rules for outgoing connections.
+    pub filters_outgoing: bool,
+    /// Connections of containers and of users other than root. They are observed only before those rules change.
+    pub local_clients: Vec<LocalClient>,
+    /// The package sources that do not work. They are observed only if a package is needed.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub broken_sources: BTreeSet<String>,
+    /// `None` if they could not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rules: Option<Ruleset>,
+    /// The ports on which something else has answered in place of the listener of a test.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub strangers: BTreeSet<u16>,
+    /// The hosts to which only small packets get through.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub loses_large: BTreeSet<IpAddr>,
+    /// What the machine that runs kuboard-ha got at Kuboard's public port; `None` if it is not needed for that test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer_to_user: Option<Answer>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Balancer {
+    /// Whether the network answers ARP requests for the floating address in place of a machine.
+    pub has_proxy_arp: bool,
+    /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub haproxy_exporter: Option<bool>,
+}
+
+/// Who has answered on a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Answer {
+    Ours,
+    Other,
+    /// The request was refused, or timed out.
+    Failed,
+    /// No request was possible.
+    Nothing,
+}
+
+/// A connection from this host that the server cannot tell from one of kuboard-ha.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LocalClient {
+    pub from: IpAddr,
+    pub to: SocketAddr,
+    /// The first process of a container, or a user.
+    pub who: String,
+}
