@@ -1,4 +1,4 @@
-//! The command line. Only this folder reads arguments, the environment and the user's files, prints, and sets exit codes.
+//! The command line. Only this folder reads arguments, prints, and sets exit codes.
 
 pub mod command;
 pub mod engine;

@@ -131,7 +131,7 @@ impl EtcdPlanner<'_, '_> {
         if let Some(artifact) = artifact {
             links(&mut job, &artifact);
         }
-        settle_files(&mut job, inventory, host);
+        flip_to_existing(&mut job, inventory, host);
         settle_records(&mut job, &records);
         if !job.is_empty() {
             job.guard(choose("the cluster has quorum", "集群有 quorum"), guard);
@@ -256,12 +256,13 @@ pub(super) fn settle_steps(
     host: &HostName,
     records: &Records,
 ) {
-    settle_files(job, inventory, host);
+    flip_to_existing(job, inventory, host);
     settle_unit(job);
     settle_records(job, records);
 }
 
-fn settle_files(job: &mut JobBuilder<'_, '_>, inventory: &Inventory, host: &HostName) {
+/// Writes the files of a member with the initial cluster state "existing" in place of "new", so that it can never found a second cluster.
+fn flip_to_existing(job: &mut JobBuilder<'_, '_>, inventory: &Inventory, host: &HostName) {
     files(job, inventory, host, InitialState::Existing);
 }
 
