@@ -465,7 +465,8 @@ fn check_problems(text: &str) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: world::sampling::by_tier(32, 256), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: world::sampling::by_tier(32, 256), failure_persistence: None,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(world::sampling::seed()), ..ProptestConfig::default() })]
 
     #[test]
     fn any_text_gives_valid_problems(text in "(?s).{0,400}") {

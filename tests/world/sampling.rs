@@ -9,7 +9,6 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::str::FromStr;
 use std::sync::{LazyLock, Mutex};
 use std::thread;
-use std::time::UNIX_EPOCH;
 
 /// The value for the tier that `KUBOARD_HA_TESTS` names.
 pub fn by_tier<T>(quick: T, full: T) -> T {
@@ -37,13 +36,10 @@ fn number<T: FromStr>(variable: &str) -> Option<T> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} must be a number, not `{text}`")))
 }
 
-/// The seed of this test program, from `KUBOARD_HA_SEED` or else from the clock.
+/// The seed of this test program, which only `KUBOARD_HA_SEED` changes.
 #[expect(clippy::print_stderr, reason = "a failed test must show its seed")]
 pub fn seed() -> u64 {
-    static SEED: LazyLock<u64> = LazyLock::new(|| {
-        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
-        number("KUBOARD_HA_SEED").unwrap_or(now.subsec_nanos().into())
-    });
+    static SEED: LazyLock<u64> = LazyLock::new(|| number("KUBOARD_HA_SEED").unwrap_or(1));
     thread_local!(static IS_PRINTED: Cell<bool> = const { Cell::new(false) });
 
     // Each test has a thread, and a failure shows only the output of that test.

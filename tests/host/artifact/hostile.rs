@@ -362,7 +362,8 @@ fn other_archives_are_not_images() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: world::sampling::count("PROPTEST_CASES", 32, 256), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: world::sampling::count("PROPTEST_CASES", 32, 256), failure_persistence: None,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(world::sampling::seed()), ..ProptestConfig::default() })]
 
     #[test]
     fn random_bytes_are_refused_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..4096)) {
