@@ -269,6 +269,10 @@ fn foreign_questdb_data_blocks() {
     let questdb = on(&mut facts, "questdb").questdb.get_or_insert_default();
     questdb.has_data = true;
     questdb.data_owner = Some("root:root".to_owned());
+    let unproven = plan(&inventory, &facts, &Goal::Converge).findings.remove(0).hint.unwrap();
+    assert!(unproven.starts_with("set another questdb.data_dir") && !unproven.contains('\n'), "{unproven}");
+
+    on(&mut facts, "questdb").questdb.get_or_insert_default().format = Some("426".to_owned());
     let planning = plan(&inventory, &facts, &Goal::Converge);
     assert_eq!(codes(&planning, Severity::Blocked), ["questdb.foreign-data"]);
     let hint = planning.findings.iter().find_map(|found| found.hint.as_deref()).unwrap_or_default();
