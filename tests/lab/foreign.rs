@@ -93,7 +93,7 @@ fn built(lab: &Lab) {
     lab.exec("other", "systemctl disable --now keepalived");
     run_hint("lb-1", "file.foreign", "lb-1");
     run_hint("kuboard-1", "kuboard.foreign-container", "kuboard-1");
-    lab.exec("kuboard-2", "docker rm -f $(docker ps -q)");
+    lab.exec("kuboard-2", "docker update --restart no shop && docker stop shop");
     assert!(
         command(&check, "kuboard.foreign-folder", "kuboard-2").contains("data_dir: /var/lib/kuboard/kuboard")
     );

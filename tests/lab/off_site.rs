@@ -170,9 +170,11 @@ fn audit_log(lab: &Lab) {
     let query = |text| pgwire::query(lab.address("store"), &password, text);
     query("drop table audit_events").unwrap();
     let page = include_str!("../../docs/backup.md");
-    let (_, commands) = page.split_once("```sh\nsystemctl stop questdb\n").unwrap();
+    let (_, commands) = page.split_once("\nsystemctl stop questdb\n").unwrap();
     let (commands, _) = commands.split_once("```").unwrap();
-    let commands = commands.replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());
+    let commands = commands
+        .replace("DATA_DIR", "/var/lib/questdb")
+        .replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());
     lab.exec("store", &format!("set -e\nsystemctl stop questdb\n{commands}"));
     until("the records are back", || query("select * from audit_events"));
     converged(lab);

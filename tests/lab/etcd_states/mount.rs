@@ -61,7 +61,7 @@ pub fn faster_disk(lab: &Lab) {
     let manual = include_str!("../../../docs/operations.md");
     let (_, section) = manual.split_once("## Move etcd to a faster disk").unwrap();
     let commands = section.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
-    let commands = commands.replace("/dev/sdb /var/lib/etcd ext4 defaults 0 2", DISK);
+    let commands = commands.replace("/dev/sdb DATA_DIR ext4 defaults 0 2", DISK).replace("DATA_DIR", DATA);
 
     let writer = start_writer(&etcd(lab), "faster-disk");
     lab.exec("node-2", &format!("mkdir /srv/disk\n{commands}"));
