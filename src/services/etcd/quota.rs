@@ -64,22 +64,11 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
 }
 
 /// Whether a member has nearly filled the quota that it runs with, and the inventory has a larger one. Until all have restarted, any
-/// write can raise the alarm. They restart if all answer, or if writes fail anyway.
+/// write can raise the alarm. The threshold is low, so that a run that was interrupted after its compaction can be continued.
 pub(super) fn is_outgrown(builder: &PlanBuilder<'_>) -> bool {
-    let views = MemberView::all(builder.inventory, builder.observed);
-    views.iter().all(|view| view.status().is_some()) && needs_larger_quota(builder, WARNING)
-        || is_exhausted(builder)
-}
-
-/// Whether logins fail, or are about to, until the members have restarted with the quota of the inventory.
-pub(super) fn is_exhausted(builder: &PlanBuilder<'_>) -> bool {
-    needs_larger_quota(builder, FULL)
-}
-
-fn needs_larger_quota(builder: &PlanBuilder<'_>, percent: u64) -> bool {
     let needs_more = |view: &MemberView<'_>| {
         let running = running_quota(view)?;
-        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * percent;
+        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * WARNING;
         Some(is_tight && (1..quota(builder.inventory)).contains(&running))
     };
     MemberView::all(builder.inventory, builder.observed).iter().any(|view| needs_more(view) == Some(true))

@@ -92,7 +92,7 @@ impl EtcdPlanner<'_, '_> {
         for (host, why) in &rolling {
             let risk = if self.keeps_quorum(host, voters) {
                 Risk::Restart
-            } else if quota::is_exhausted(self.builder) && !self.changes_version(host) {
+            } else if quota::is_outgrown(self.builder) && !self.changes_version(host) {
                 self.builder.find(restart_without_margin());
                 Risk::Replace
             } else {
@@ -227,8 +227,8 @@ impl EtcdPlanner<'_, '_> {
 
 fn restart_without_margin() -> Finding {
     let message = choose(
-        "The database is full, and a larger quota needs a restart of each member. Another member is down, so etcd has no quorum during each restart.",
-        "数据库已满，调大配额需要重启每个成员。由于另有成员宕机，每次重启期间 etcd 都没有 quorum。",
+        "The database is full or nearly full, and a larger quota needs a restart of each member. Another member is down, so etcd has no quorum during each restart.",
+        "数据库已满或即将写满，调大配额需要重启每个成员。由于另有成员宕机，每次重启期间 etcd 都没有 quorum。",
     );
     Finding::cluster(Severity::Warning, "etcd.no-margin", message)
 }
