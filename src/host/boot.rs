@@ -1,6 +1,6 @@
 //! Starts the resident shell on a host: the constant bootstrap, sudo and its password.
 
-use crate::shell::{quote, without_comments};
+use crate::shell::{RUNTIME, quote, without_comments};
 use std::collections::hash_map::RandomState;
 use std::fmt::Write as _;
 use std::hash::{BuildHasher, Hasher};
@@ -193,7 +193,9 @@ fn program(options: &SessionOptions) -> Result<String, HostError> {
     let _ = writeln!(text, "started_by={}", quote(&displayable(&options.started_by).unwrap_or_default()));
     let _ = writeln!(text, "interpreter={}", quote(&options.interpreter));
     let _ = writeln!(text, "watchdog_limit={}", options.watchdog.as_secs().max(1));
-    for (name, value) in [("prelude", PRELUDE), ("runtime", &options.runtime)] {
+    // Each request brings its part of the default runtime.
+    let runtime = if options.runtime == RUNTIME { "" } else { &options.runtime };
+    for (name, value) in [("prelude", PRELUDE), ("runtime", runtime)] {
         let _ = writeln!(text, "{name}={}", quote(&without_comments(value)));
     }
     // No string of the shell's program contains an indented line.

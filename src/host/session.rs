@@ -29,7 +29,7 @@ use crate::language::{choose, tr};
 use crate::limits::{self, Pace};
 use crate::resource::{HostName, Sha256Digest};
 use crate::secret::{Secret, SecretId};
-use crate::shell::RUNTIME;
+use crate::shell::{RUNTIME, runtime_for};
 
 /// The standard input of the resident shell; `None` after it was closed.
 pub(super) type ShellInput = Option<Pin<Box<dyn AsyncWrite + Send>>>;
@@ -57,7 +57,7 @@ pub struct Session {
     login_time: Duration,
     /// How many answers to requests that were sent ahead are still to come.
     unread: usize,
-    /// Whether its runtime is [`RUNTIME`], of which a job needs only a part.
+    /// Whether its runtime is [`RUNTIME`], of which each request brings the part that it needs.
     has_default_runtime: bool,
 }
 
@@ -152,7 +152,7 @@ impl Session {
         script: &str,
         limit: Duration,
     ) -> Result<Observation, HostError> {
-        let _input = self.send(&gather_request(pace, script, limit)).await?;
+        let _input = self.send(&self.gather_request(pace, script, limit)).await?;
         self.timer()
             .after_work(pace, limit, async {
                 match self.answer().await? {
@@ -167,6 +167,20 @@ impl Session {
                 }
             })
             .await
+    }
+
+    fn gather_request(&self, pace: Pace, script: &str, limit: Duration) -> String {
+        let text = self.script_text(pace, script);
+        format!("gather {} {}\n{text}", seconds(pace.stretch(limit)), text.len())
+    }
+
+    fn script_text(&self, pace: Pace, script: &str) -> String {
+        format!("pace={}\n{}{script}{END}", pace.factor(), self.functions_for(script))
+    }
+
+    /// The functions that a script needs, unless the shell got them at its start.
+    fn functions_for(&self, script: &str) -> String {
+        if self.has_default_runtime { runtime_for(script) } else { String::new() }
     }
 
     /// Reads the value of a secret; `None` if the host does not have it.
@@ -385,11 +399,6 @@ impl Drop for Session {
             ping_task.abort();
         }
     }
-}
-
-fn gather_request(pace: Pace, script: &str, limit: Duration) -> String {
-    let text = format!("pace={}\n{script}{END}", pace.factor());
-    format!("gather {} {}\n{text}", seconds(pace.stretch(limit)), text.len())
 }
 
 fn secret_request(id: &SecretId, value: &Secret<String>) -> String {

@@ -67,7 +67,7 @@ release() {
     [ -z "$watchdog_pid" ] || kill -9 "$watchdog_pid" 2>/dev/null
     [ -z "$listener_pid" ] || kill -9 "$listener_pid" 2>/dev/null
     if [ -n "$leased" ]; then
-        # Steps leave these scripts for what must not outlast the run.
+        # Steps leave these scripts for what must not outlast the run. Each has its own functions.
         for script in "$WORK"/at-release.*; do
             [ ! -f "$script" ] || run_observation $((10 * pace)) "pace=$pace; . '$script'" >/dev/null 2>&1
         done
@@ -226,7 +226,7 @@ job() {
     send "done $job"
 }
 
-# use_runtime [TEXT]: sets what each precondition and step of this request reads first. The default is the whole runtime.
+# use_runtime [TEXT]: sets what each precondition and step of this request reads first. The default is $runtime.
 use_runtime() { write_file "$WORK/runtime" '%s\n' "pace=$pace" "$prelude" "${1:-$runtime}"; }
 
 # next_job ID: ends the job and starts the next one of the same request. Nothing runs after a job that has not succeeded.

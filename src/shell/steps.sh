@@ -1,6 +1,6 @@
 # Functions for steps, probes and preconditions. POSIX sh (dash, bash, busybox); TCP connections use bash's
 # /dev/tcp. Variables that are set: STATE (/var/lib/kuboard-ha/CLUSTER), CLUSTER, RUN, WORK (a folder in /run
-# that only root can read, deleted when the shell ends). A job gets only the functions that it names (functions.rs).
+# that only root can read, deleted when the shell ends). A script gets only the functions that it names (functions.rs).
 umask 077
 export LC_ALL=C
 PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin

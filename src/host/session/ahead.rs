@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{Session, gather_request, secret_request};
+use super::{Session, secret_request};
 use crate::host::HostError;
 use crate::secret::{Secret, SecretId};
 
@@ -19,7 +19,7 @@ impl Session {
 
     /// Runs a short script before the next request, or before the shell ends. Its output and its exit status are dropped.
     pub(crate) async fn run_ahead(&mut self, script: &str, limit: Duration) -> Result<(), HostError> {
-        self.send_ahead(&gather_request(
+        self.send_ahead(&self.gather_request(
             self.paces.slowest(),
             &format!("exec >/dev/null 2>&1\n{script}"),
             limit,

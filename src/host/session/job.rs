@@ -10,7 +10,7 @@ use crate::host::HostError;
 use crate::host::answer::JobProgress;
 use crate::host::cancel::Cancel;
 use crate::limits::{self, Pace};
-use crate::shell::{JobScript, quote, runtime_for};
+use crate::shell::{JobScript, quote};
 
 /// Jobs that the shell is running. Any input would stop them, so the session sends nothing while this exists.
 pub(crate) struct SentJobs {
@@ -42,7 +42,7 @@ impl Session {
         let next = next.into_iter();
         let next = next.map(|script| format!("next_job {}\n{}", quote(&script.id), job_text(pace, script)));
         let jobs = job_text(pace, first) + &next.collect::<String>();
-        let runtime = if self.has_default_runtime { runtime_for(&jobs) } else { String::new() };
+        let runtime = self.functions_for(&jobs);
         let text = format!("pace={}\nuse_runtime {}\n{jobs}{END}", pace.factor(), quote(&runtime));
         Ok(SentJobs { input: self.send(&format!("job {} {}\n{text}", first.id, text.len())).await?, pace })
     }

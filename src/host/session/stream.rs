@@ -17,7 +17,7 @@ impl Session {
 
     /// Starts a script without a lease and without a time limit. Dropping the session kills all its processes.
     pub(crate) async fn start_stream(&mut self, script: &str) -> Result<(), HostError> {
-        let text = format!("pace={}\n{script}{END}", self.pace().factor());
+        let text = self.script_text(self.pace(), script);
         self.send(&format!("stream {}\n{text}", text.len())).await.map(drop)
     }
 

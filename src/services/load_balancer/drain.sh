@@ -22,7 +22,7 @@ while $needs_spare && ! logins ^UP | grep -qvxF "$replica"; do
 	sleep 0.5
 done
 
-printf '%s\n' "$abandon" >"$WORK/at-release.drain-$replica"
+printf '%s\n' "$abandon" | cat "$WORK/runtime" - >"$WORK/at-release.drain-$replica"
 record "$entry" "$id"
 answer=$(admin "set server logins/$replica state maint")
 [ -z "$answer" ] || fail "HAProxy answers: $answer"
