@@ -31,6 +31,9 @@ pub const SUPPLIED: &str = "supplied_secrets";
 /// The argument of a probe that names a file. If the file exists, the probe does not run.
 pub const UNLESS: &str = "unless_file";
 
+/// The argument of a probe with a condition in shell text, see [`Procedure::only_if`].
+pub(crate) const ONLY_IF: &str = "only_if";
+
 const OPTIONAL: &str = "optional";
 const SPARES_LAST: &str = "spares_last";
 
@@ -67,6 +70,13 @@ impl Procedure {
         self.args.get(SUPPLIED).into_iter().flat_map(|ids| ids.split_whitespace()).map(SecretId::new)
     }
 
+    /// For a probe whose answer matters only under this condition. The condition must start no process.
+    #[must_use]
+    pub(crate) fn only_if(mut self, condition: &str) -> Self {
+        self.args.insert(ONLY_IF, condition.to_owned());
+        self
+    }
+
     /// Lets the run continue after it has reported a failure. The rest of the job is skipped.
     #[must_use]
     pub(crate) fn optional(mut self) -> Self {
@@ -98,7 +108,9 @@ impl Procedure {
     /// The assignments of the arguments, then the text.
     pub fn script(&self) -> String {
         let mut text = String::new();
-        for (name, value) in self.args.iter().filter(|(name, _)| **name != TITLE && !CAUSE.contains(name)) {
+        for (name, value) in
+            self.args.iter().filter(|(name, _)| ![TITLE, ONLY_IF].contains(name) && !CAUSE.contains(name))
+        {
             let _ = writeln!(text, "{name}={}", quote(value));
         }
         text.push_str(self.text);

@@ -96,8 +96,10 @@ fn unused_arguments(inventory: &Inventory) -> Vec<String> {
                 None => after.trim_start_matches('{').split(|letter| !is_name(letter)).next() == Some(name),
             })
         };
-        let names =
-            procedure.args.keys().filter(|name| ![SUPPLIED, TITLE, UNLESS].contains(name) && !is_used(name));
+        let names = procedure
+            .args
+            .keys()
+            .filter(|name| ![SUPPLIED, TITLE, UNLESS, "only_if"].contains(name) && !is_used(name));
         unused.extend(names.map(|name| format!("the probe {} does not use ${name}", procedure.name)));
     }
     unused

@@ -28,7 +28,10 @@ is_narrow() {
 if [ -n "${large_targets:-}" ] && [ -e "$STATE/manifest" ]; then
 	# shellcheck disable=SC2016,SC2086  # bash fills in its own variables; $large_targets is a list
 	narrow_passed=$(command timeout 1 bash -c "$reacts"'
-		for target; do reacts "${target%=*}" "${target#*=}" 1600 && echo "<$target>" & done
+		try() { reacts "${1%=*}" "${1#*=}" 1600 && echo "<$1>"; }
+		for target in "${@:2}"; do try "$target" & done
+		trap : PIPE
+		try "$1"
 		wait' - $large_targets)
 	for target in $large_targets; do
 		case $narrow_passed in *"<$target>"*) continue ;; esac

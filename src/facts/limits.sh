@@ -26,11 +26,15 @@ awaiting() {
 	awaited=$1
 	shift
 	[ "$hanging" != "$awaited" ] || return 124
-	timeout "$stall" "$@" && return
-	set -- "$?"
-	case $1 in 124 | 137 | 143) hanging=$awaited && echo "hangs $awaited" >>"$probes.late" ;; esac
+	timeout "$stall" "$@" || note_hanging "$?" "$awaited"
+}
+
+# note_hanging STATUS THING : returns this status of `timeout`.
+note_hanging() {
+	case $1 in 124 | 137 | 143) hanging=$2 && echo "hangs $2" >>"$probes.late" ;; esac
 	return "$1"
 }
+
 systemctl() { awaiting systemd systemctl "$@"; }
 rpm() { awaiting packages rpm "$@"; }
 
@@ -73,6 +77,8 @@ ask_each() {
 	timeout "$limit" bash -c "$http_ask"'
 		mark=$1 probes=$2 pace=$3
 		shift 3
+		# The last request needs no process of its own. Its server must not be able to end this shell.
+		trap : PIPE
 		header() { printf "%s probe %s\n" "$mark" "$1" >"$probes.$1"; }
 		request() {
 			read -r started _ </proc/uptime
@@ -86,7 +92,7 @@ ask_each() {
 		}
 		while [ "$#" -ge 7 ]; do
 			header "$1"
-			request "$@" &
+			if [ "$#" -gt 7 ]; then request "$@" & else request "$@"; fi
 			shift 7
 		done
 		wait' - "$mark" "$probes" "$pace" "$@"
@@ -104,4 +110,5 @@ end_probes() {
 	section mounted
 	cat /proc/self/mountinfo "$probes".*
 	section end
+	trap 'exec rm -rf "$probes"*' EXIT
 }

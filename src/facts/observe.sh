@@ -22,12 +22,15 @@ section() {
 
 read_system() {
 	section system
-	(
-		ID='' VERSION_ID='' ID_LIKE=''
-		# shellcheck disable=SC1091  # a file of the host
-		. /etc/os-release 2>/dev/null
-		printf 'os %s\nversion %s\nlike %s\n' "$ID" "$VERSION_ID" "$ID_LIKE"
-	)
+	[ ! -f /etc/os-release ] || while IFS='=' read -r key value || [ -n "$key" ]; do
+		value=${value#[\"\']}
+		value=${value%[\"\']*}
+		case $key in
+		ID) printf 'os %s\n' "$value" ;;
+		VERSION_ID) printf 'version %s\n' "$value" ;;
+		ID_LIKE) printf 'like %s\n' "$value" ;;
+		esac
+	done </etc/os-release
 	read -r kernel </proc/sys/kernel/osrelease
 	# Linux 6.1 or later
 	{ read -r machine </proc/sys/kernel/arch; } 2>/dev/null || machine=$(uname -m)
@@ -124,10 +127,10 @@ $1 "}"
 	esac
 }
 
-# is_recorded PATH : whether the manifest lists this file as ours.
+# is_recorded 'KIND NAME' : whether the manifest has this entry.
 is_recorded() {
 	case $manifest in *"
-file $1 "*) return 0 ;; *) return 1 ;; esac
+$1 "*) return 0 ;; *) return 1 ;; esac
 }
 
 # read_mounts PATH... : each path with its nearest existing parent or itself, the free space there, and its real
@@ -209,7 +212,7 @@ read_paths() {
 	[ -z "$regular$secrets" ] || sha256sum $regular $secrets 2>/dev/null || true
 	section defaults
 	for path in $regular; do
-		if ! is_recorded "$path" && package_default "$path"; then printf '%s\n' "$path"; fi
+		if ! is_recorded "file $path" && package_default "$path"; then printf '%s\n' "$path"; fi
 	done
 }
 
@@ -252,7 +255,7 @@ guarded $1"
 # of NAME= are shown. A value that is stored as a secret here was secret when the file was written, whatever
 # the inventory says now.
 read_clear_text() {
-	is_text "$1" && is_recorded "$1" || return 0
+	is_text "$1" && is_recorded "file $1" || return 0
 	shown="$shown
 only $1"
 	shift
@@ -337,9 +340,10 @@ read_units() {
 		set -- "$@" "$unit"
 	done
 	[ "$#" != 0 ] || return 0
-	units=$(systemctl show -p Id,LoadState,ActiveState,SubState,UnitFileState,Result,NRestarts,MainPID,NeedDaemonReload \
-		-p FragmentPath,DropInPaths,IPIngressBytes,InvocationID,ActiveEnterTimestampMonotonic,ExecMainStartTimestampMonotonic "$@" 2>/dev/null)
-	case $? in 124 | 137 | 143) hanging=systemd ;; esac
+	capture "$stall" systemctl show -p Id,LoadState,ActiveState,SubState,UnitFileState,Result,NRestarts,MainPID,NeedDaemonReload \
+		-p FragmentPath,DropInPaths,IPIngressBytes,InvocationID,ActiveEnterTimestampMonotonic,ExecMainStartTimestampMonotonic "$@" 2>/dev/null
+	note_hanging "$?" systemd
+	units=$captured
 	printf '%s\n' "$units"
 	section stamps
 	for unit in "$@"; do
@@ -381,28 +385,29 @@ read_docker() {
 	echo present
 	is_active docker.service || return 0
 	grep -s '^pulled ' "$STATE/created"
-	docker_said=$(ask_docker "$2")
+	ask_docker "$2"
 	case $? in 124 | 137 | 143) echo silent && return ;; esac
 	# The list has an id in place of an image name that now belongs to another image. A missing list is not an
 	# empty one.
-	case $docker_said in
+	case $captured in
 	*'"Image":"sha256:'*) call_docker "$1" "$2" ;;
 	*"Server: Docker/"*"
-["*) printf '%s\n' "$docker_said" ;;
+["*) printf '%s\n' "$captured" ;;
 	*) call_docker "$1" "$2" ;;
 	esac
 }
 
-# ask_docker 'IMAGE...' : answers of the engine, each followed by `url ADDRESS STATUS`, with status 000 if there was
+# ask_docker 'IMAGE...' : puts answers of the engine into $captured, each followed by `url ADDRESS STATUS`, with status 000 if there was
 # none. The list of containers does not contain environments. The version is taken from the headers, because the
-# engine runs programs to answer a question for it. Prints nothing without curl.
+# engine runs programs to answer a question for it. There are none without curl.
 docker_socket=/run/docker.sock
 ask_docker() {
+	captured=
 	[ -S "$docker_socket" ] || return 0
 	set -- "$1" 'http://docker/containers/json?all=1'
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
-	timeout "$stall" curl -s -g -i --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
+	capture "$stall" curl -s -g -i --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
 }
 
 # call_docker 'CONTAINER...' 'IMAGE...' : the same with the docker client. Its calls are slow, so they run in

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::model::HostFacts;
 use crate::facts::requests::Probe;
-use crate::limits;
 use crate::resource::HostName;
 use crate::secret::names_secret;
 use crate::shell::Procedure;
@@ -37,7 +36,7 @@ pub(crate) fn probe<'d>(directories: impl Iterator<Item = (&'d str, &'d String)>
     let directories = directories.map(|(kind, path)| format!("{kind}={path} ")).collect();
     let procedure = Procedure::new("ownership", include_str!("ownership.sh"), [("directories", directories)]);
 
-    Probe { procedure, limit: Some(limits::PROBE), parse: read }
+    Probe { procedure, limit: None, parse: read }
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

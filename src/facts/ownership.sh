@@ -1,4 +1,8 @@
 # Prints the first entries of some directories that belong to other programs. Argument: directories (KIND=PATH ...).
+set --
+for directory in $directories; do set -- "$@" "${directory#*=}"; done
+modes=$(stat -c '<%n %u:%g:%a>' "$@")
+
 for directory in $directories; do
 	kind=${directory%%=*} directory=${directory#*=}
 	[ -d "$directory" ] || continue
@@ -13,15 +17,20 @@ for directory in $directories; do
 		;;
 	*)
 		data=
-		[ "$(stat -c %u:%g:%a "$directory")" != 0:0:755 ] || continue
+		case $modes in *"<$directory 0:0:755>"*) continue ;; esac
 		;;
 	esac
 
 	# Most directories have nothing else, which the shell sees without a process.
-	has_others=false
+	others=none
 	for entry in "$directory"/* "$directory"/.[!.]* "$directory"/..?*; do
 		case "|$data|" in *"|${entry##*/}|"*) continue ;; esac
-		if [ -L "$entry" ] || [ -e "$entry" ]; then has_others=true && break; fi
+		[ -L "$entry" ] || [ -e "$entry" ] || continue
+		if is_own_name "$kind" "${entry##*/}"; then others=own-names; else others=some && break; fi
 	done
-	! $has_others || entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*)\$"
+	case $others in
+	none) continue ;;
+	own-names) entry=$(find "$directory/" -mindepth 1 -maxdepth 1 ! -user "$kind" -print -quit) && [ -z "$entry" ] && continue ;;
+	esac
+	entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*)\$"
 done

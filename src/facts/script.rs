@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use crate::facts::requests::{FactRequests, FileRequest, HttpRequest};
 use crate::secret::SECRET_WORDS;
-use crate::shell::{UNLESS, quote, without_comments, words};
+use crate::shell::{ONLY_IF, Procedure, UNLESS, quote, without_comments, words};
 
 const FUNCTIONS: &str = concat!(include_str!("observe.sh"), include_str!("limits.sh"));
 
@@ -37,11 +37,10 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
         let script = without_comments(&probe.procedure.script());
         let limit_line = limit.map_or_else(String::new, |limit| format!("http_limit={limit}\n"));
         let _ = writeln!(text, "probe_{index}() {{\n{limit_line}{script}}}");
-        let unless = probe.procedure.args.get(UNLESS);
-        let unless = unless.map_or_else(String::new, |file| format!("[ -e {} ] || ", quote(file)));
+        let condition = conditions(&probe.procedure);
         let _ = match limit {
-            Some(_) => writeln!(text, "{unless}beside {name} probe_{index}"),
-            None => writeln!(reading, "section probe {name}\n{unless}probe_{index} 2>/dev/null"),
+            Some(_) => writeln!(text, "{condition}beside {name} probe_{index}"),
+            None => writeln!(reading, "section probe {name}\n{condition}probe_{index} 2>/dev/null"),
         };
     }
     if !requests.http.is_empty() && is_wanted(REQUESTS) {
@@ -70,6 +69,12 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
     }
     let _ = writeln!(text, "read_system\nread_network{ports}\nend_probes");
     text
+}
+
+/// The start of a line that runs a probe only if its answer can matter.
+fn conditions(probe: &Procedure) -> String {
+    let is_absent = probe.args.get(UNLESS).map(|file| format!("[ ! -e {} ]", quote(file)));
+    is_absent.iter().chain(probe.args.get(ONLY_IF)).map(|condition| format!("{condition} && ")).collect()
 }
 
 /// The calls that read the requested files and directories.

@@ -4,6 +4,8 @@
 umask 077
 export LC_ALL=C
 PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+newline='
+'
 
 # fail MESSAGE... : prints the reason on stderr and ends the step.
 fail() {
@@ -22,8 +24,18 @@ timeout() {
 	timeout_limit=$(($1 * pace))
 	shift
 	# shellcheck disable=SC2086  # words
-	command timeout $timeout_kill "$timeout_limit" "$@" && return
-	set -- "$?"
+	command timeout $timeout_kill "$timeout_limit" "$@" || note_failure "$?"
+}
+
+# capture LIMIT COMMAND... : the same, with the output in $captured. `$(timeout ...)` would start one more process.
+capture() {
+	timeout_limit=$(($1 * pace))
+	shift
+	captured=$(exec timeout "$timeout_limit" "$@") || note_failure "$?"
+}
+
+# note_failure STATUS : returns this status of `timeout`.
+note_failure() {
 	# busybox returns the status of the process that it killed.
 	case $1 in 124 | 137 | 143) note_late ;; esac
 	return "$1"
@@ -31,6 +43,18 @@ timeout() {
 
 # note_late : reports that a limit ran out. Only an observation listens.
 note_late() { :; }
+
+# unit_properties UNIT : puts its lines from $units, the output of `systemctl show`, into $properties. An empty line ends each unit.
+unit_properties() {
+	set -- "$1" "${units:-}" "$newline$newline"
+	while [ -n "$2" ]; do
+		properties=${2%%"$3"*}
+		case $3$properties$3 in *"${newline}Id=$1$newline"*) return 0 ;; esac
+		[ "$properties" != "$2" ] || break
+		set -- "$1" "${2#*"$3"}" "$3"
+	done
+	properties=
+}
 
 # ---- the manifest: lines of "KIND NAME VALUE", each pair of kind and name once
 
@@ -859,5 +883,11 @@ http_get() {
 	timeout "${http_limit:-10}" bash -c "$http_ask"'ask "$@" && printf "%s" "$answer"' - "$@"
 }
 
-# http_post HOST PORT PATH BODY : the same with a JSON body.
+# http_capture HOST PORT PATH [BODY] : the same, with the answer in $captured.
+http_capture() {
+	# shellcheck disable=SC2016  # bash fills in its own arguments
+	capture "${http_limit:-10}" bash -c "$http_ask"'ask "$@" && printf "%s" "$answer"' - "$@"
+}
+
+# http_post HOST PORT PATH BODY : http_get with a JSON body.
 http_post() { http_get "$@"; }

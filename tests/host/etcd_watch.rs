@@ -136,6 +136,7 @@ fn probed(tries: &str, rules: &str) -> String {
     const STUBS: &str = r#"
         container=kuboard targets=10.0.0.1=2379
         find_replica() { process=/proc/self; }
+        capture() { captured=$(timeout "$@"); }
         timeout() {
             case $* in *iptables*) echo "$RULES" && return ;; esac
             echo entered

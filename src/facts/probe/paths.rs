@@ -19,7 +19,8 @@ const MAX_LINKS: usize = 40;
 pub(crate) struct PathFacts {
     /// By real path.
     parts: BTreeMap<String, PathPart>,
-    /// `USER=DIRECTORY` for each user who could enter the directory, or its nearest existing parent.
+    /// `USER=DIRECTORY` for each user who could enter the directory, or its nearest existing parent. Users whom all modes admit are not
+    /// tested.
     entered: BTreeSet<String>,
 }
 

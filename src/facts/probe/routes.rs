@@ -21,7 +21,7 @@ pub(crate) fn probe(destinations: &BTreeSet<IpAddr>) -> Probe {
     let questions: String = destinations.iter().map(|address| format!("route get {address}\n")).collect();
     let procedure = Procedure::new(
         "network.routes",
-        "printf %s \"$questions\" | ip -o -force -batch -\n",
+        "ip -o -force -batch - <<QUESTIONS\n$questions\nQUESTIONS\n",
         [("questions", questions)],
     );
     Probe { procedure, limit: None, parse: read }

@@ -41,12 +41,13 @@ print_iptables() {
 		END { if (table == "*filter" || table == "*nat") print "cut" }'
 }
 
-# ask_nft [-j] COMMAND : firewalld brings the library of nftables, but not its program.
+# ask_nft [-j] COMMAND : puts the answer into $captured. firewalld brings the library of nftables, but not its program.
 ask_nft() {
+	captured=
 	if command -v nft >/dev/null 2>&1; then
-		timeout 3 nft "$@"
+		capture 3 nft "$@"
 	elif is_active firewalld.service; then
-		timeout 3 /usr/bin/python3 -c 'import nftables, sys
+		capture 3 /usr/bin/python3 -c 'import nftables, sys
 nft = nftables.Nftables()
 nft.set_json_output(len(sys.argv) > 2)
 status, output, _ = nft.cmd(sys.argv[-1])
@@ -57,7 +58,11 @@ sys.exit(status)' "$@"
 
 if is_active docker.service; then
 	# Docker writes its rules while it starts, so they are unknown until then.
-	[ "$(timeout 1 systemctl is-active docker.service)" != activating ] || exit 0
+	unit_properties docker.service
+	case $properties in
+	*ActiveState=active*) ;;
+	*) [ "$(timeout 1 systemctl is-active docker.service)" != activating ] || exit 0 ;;
+	esac
 	echo docker
 fi
 printed=
@@ -75,7 +80,8 @@ if command -v "$iptables-save" >/dev/null 2>&1; then
 	fi
 fi
 
-{ ask_nft 'list tables' || echo failed; } | while read -r word family name; do
+ask_nft 'list tables' || echo incomplete
+while read -r word family name; do
 	case "$family:$printed
 " in "${iptables%tables}:"*"
 *$name
@@ -83,17 +89,19 @@ fi
 	case $word:$family:$name in
 	*:docker-bridges) echo docker-nftables ;;
 	*:kuboard_ha | *:kuboard_ha_outgoing) ;;
-	failed:* | *:kube-proxy | *:calico) echo incomplete ;;
+	*:kube-proxy | *:calico) echo incomplete ;;
 	*:inet:* | *:"${iptables%tables}":*)
-		if json=$(ask_nft -j "list table $family $name") && [ "${#json}" -lt "$limit" ]; then
-			printf 'nft %s\n' "$json"
-			limit=$((limit - ${#json}))
+		if ask_nft -j "list table $family $name" && [ "${#captured}" -lt "$limit" ]; then
+			printf 'nft %s\n' "$captured"
+			limit=$((limit - ${#captured}))
 		else
 			echo incomplete
 		fi
 		;;
 	esac
-done
+done <<TABLES
+$captured
+TABLES
 
 if is_active nftables.service; then
 	for file in /etc/sysconfig/nftables.conf /etc/nftables.conf; do

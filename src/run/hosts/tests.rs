@@ -147,7 +147,7 @@ async fn busy_host_repeats_only_late_parts_unless_a_host_is_missing() {
         assert_eq!(Vec::from_iter(&observed.clusters), [result]);
         assert!(observed.history.is_current, "the result of the first attempt stays");
         let runs = |part: &str| cluster.host.received().matches(&format!("beside {part} ")).count();
-        assert_eq!([runs("etcd.local"), runs("etcd.data"), runs("files")], [attempts, 1, 1]);
+        assert_eq!([runs("etcd.local"), runs("health.probe"), runs("files")], [attempts, 1, 1]);
     }
 }
 

@@ -63,7 +63,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         },
         Probe {
             procedure: read_data_ids("etcd.data", inventory),
-            limit: Some(limits::ANSWER),
+            limit: None,
             parse: |output, facts| {
                 etcd_facts(facts).data = wal::ids(output);
                 facts.capabilities.etcd.etcd_written = wal::written(output).unwrap_or_default();
@@ -74,7 +74,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
                 "etcd.kubernetes",
                 include_str!("sh/probe_kubernetes.sh"),
                 [("port", etcd.client_port.to_string()), ("request", KUBERNETES.to_owned())],
-            ),
+            )
+            .only_if("[ -e /etc/etcd.env ] && ! is_recorded 'etcd cluster-id'"),
             limit: Some(limits::ANSWER),
             parse: |output, facts| etcd_facts(facts).kubernetes = read::has_keys(&answer(output)),
         },

@@ -36,14 +36,16 @@ echo "forwards $forwards"
 # Puts the targets that the container cannot reach into $cut. $status is 0 unless the limit has run out.
 find_cut() {
 	# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
-	output=$(timeout 2 nsenter --net="$process/ns/net" bash -c "$opens"'
+	capture 2 nsenter --net="$process/ns/net" bash -c "$opens"'
 		echo entered
-		for target; do opens "${target%=*}" "${target#*=}" && echo "<$target>" & done
-		wait' - $targets)
+		try() { opens "${1%=*}" "${1#*=}" && echo "<$1>"; }
+		for target in "${@:2}"; do try "$target" & done
+		[ -z "$1" ] || try "$1"
+		wait' - $targets
 	status=$? cut=
-	case $output in entered*) ;; *) echo untested && exit 0 ;; esac
+	case $captured in entered*) ;; *) echo untested && exit 0 ;; esac
 	for target in $targets; do
-		case $output in *"<$target>"*) ;; *) cut="$cut $target" ;; esac
+		case $captured in *"<$target>"*) ;; *) cut="$cut $target" ;; esac
 	done
 }
 

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::facts::requests::{FactRequests, Probe};
+use crate::facts::requests::{FactRequests, Parser, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::choose;
 use crate::limits;
@@ -38,11 +38,16 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         // Its forms in Base64, at each of the three alignments.
         ("forms", [0, 1, 2].map(|skipped| STANDARD.encode(&MD5[skipped..skipped + 30])).join(" ")),
     ];
-    requests.probes.push(Probe {
-        procedure: Procedure::new("health.password", include_str!("public_password.sh"), args),
-        limit: Some(limits::ANSWER),
-        parse: |output, facts| facts.capabilities.kuboard.has_public_password = output.contains("public"),
-    });
+    let procedure = Procedure::new("health.password", include_str!("public_password.sh"), args);
+    let parse: Parser =
+        |output, facts| facts.capabilities.kuboard.has_public_password = output.contains("public");
+
+    if let Some(users) = requests.http.iter_mut().find(|request| request.name == "etcd.users") {
+        users.next = Some((procedure, parse));
+    } else {
+        let procedure = procedure.only_if(r#"[ -n "$manifest" ]"#);
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse });
+    }
 }
 
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {

@@ -1,10 +1,10 @@
-# Prints `public` if etcd's answer has one of these texts. Arguments: request, forms; port, or external (arguments of curl).
-[ -e "$STATE/manifest" ] || exit 0
+# Prints `public` if etcd's answer has one of these texts. Arguments: request, forms; port, or external (arguments of curl). On a member,
+# it continues an HTTP request, whose bash has `ask`.
 if [ -n "$external" ]; then
 	# shellcheck disable=SC2086  # words
 	answer=$(timeout 2 curl -sfg --noproxy '*' --data-binary "$request" $external)
 else
-	answer=$(http_post 127.0.0.1 "$port" /v3/kv/range "$request")
+	ask 127.0.0.1 "$port" /v3/kv/range "$request"
 fi
 
 for form in $forms; do

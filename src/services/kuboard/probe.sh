@@ -2,7 +2,7 @@
 # questdb_port login folder_key (a path) processes (patterns of the files with the processes of containers). Connections are tested in
 # parallel, because one to a dead host hangs. Only a replica that reports failing logins is asked to start one.
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
-output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
+capture 2 bash -c "$http_ask$opens$logs_in$connected"'
 	try() { opens "$2" "$3" && echo "<$1>"; }
 	address=$1 http_port=$2 agent_port=$3 processes=$4
 	[ -z "$5" ] || try questdb "$5" "$6" &
@@ -27,19 +27,19 @@ output=$(timeout 2 bash -c "$http_ask$opens$logs_in$connected"'
 		case ${answer#* } in 30[23]*"req="*) echo "<login>" ;; esac
 		;;
 	esac
-	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" $etcd)
+	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" $etcd
 
 say() {
-	case $output in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac
+	case $captured in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac
 }
 say web
 say agent
-case $output in *"<agents "*)
-	agents=${output#*"<agents "}
+case $captured in *"<agents "*)
+	agents=${captured#*"<agents "}
 	printf 'agents %s\n' "${agents%%>*}"
 	;;
 esac
-case $output in *"<login>"*) echo 'login yes' ;; *"<no login>"*) echo 'login no' ;; esac
+case $captured in *"<login>"*) echo 'login yes' ;; *"<no login>"*) echo 'login no' ;; esac
 for member in $etcd; do say "etcd ${member%%=*}"; done
 [ -z "$questdb" ] || say questdb
 # The container can write to this directory, so links are not followed. Docker leaves an empty file.

@@ -213,7 +213,11 @@ pub(super) fn probe(inventory: &Inventory) -> Probe {
         ("processes", PROCESSES.to_owned()),
     ];
     let text = concat!(include_str!("process.sh"), include_str!("resolver.sh"));
-    Probe { procedure: Procedure::new("kuboard.names", text, args), limit: Some(limits::ANSWER), parse: read }
+    let mut procedure = Procedure::new("kuboard.names", text, args);
+    if names.is_empty() {
+        procedure = procedure.only_if(&format!("is_recorded '{PASSED}'"));
+    }
+    Probe { procedure, limit: Some(limits::ANSWER), parse: read }
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

@@ -5,7 +5,8 @@
 # Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. listen.pl and listen.py let the kernel
 # collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each.
 listen() { perl_or_python 5 "$listen_perl" "$listen_python" "$own" && echo 'listened yes'; }
-is_ours=$(recorded "file $conf")
+is_ours=
+if is_recorded "file $conf"; then is_ours=yes; fi
 if [ -z "$hex" ] && [ -z "$is_ours" ]; then listen & fi
 
 # Peers that are no longer in the inventory. Only a machine accepts or refuses a connection, while a router may answer ARP in its place.
@@ -13,10 +14,14 @@ peer() {
 	if at_address host "$1" 22; then echo "peer $1 yes"; else echo "peer $1 no"; fi
 }
 if [ -n "$is_ours" ]; then
-	# shellcheck disable=SC2013  # addresses contain no spaces
-	for at in $(awk '/unicast_peer/ { list = 1; next } /}/ { list = 0 } list { print $1 }' "$conf" 2>/dev/null); do
-		case " $known " in *" $at "*) ;; *) peer "$at" & ;; esac
-	done
+	list=
+	while read -r at rest; do
+		case $list:$at$rest in
+		*unicast_peer*) list=peers ;;
+		*'}'*) list= ;;
+		peers:?*) case " $known " in *" $at "*) ;; *) peer "$at" & ;; esac ;;
+		esac
+	done <"$conf"
 fi
 
 if [ -n "$hex" ]; then
@@ -30,11 +35,12 @@ fi
 verdict "$conf"
 http_limit=2
 if [ "$kind" != host ]; then
-	runs=$(http_get 127.0.0.1 "$health" /configuration)
-	case $runs in
+	http_capture 127.0.0.1 "$health" /configuration
+	case $captured in
 	'HTTP/1.'[01]' '[23]0*)
 		# HAProxy before 2.2 cannot answer with a text, so it redirects to the digest.
-		printf 'live yes\nruns %s\n' "$(printf '%s' "$runs" | grep -oE '[0-9a-f]{16}')"
+		case $captured in *'ocation: /'*) runs=${captured#*ocation: /} ;; *) runs=${captured##*[[:space:]]} ;; esac
+		printf 'live yes\nruns %.16s\n' "$runs"
 		servers "$health"
 		;;
 	*) echo 'live no' ;;
@@ -44,7 +50,8 @@ for at in $direct; do
 	if tcp_open "$own" "$at"; then echo "serves $at yes"; else echo "serves $at no"; fi
 done
 if [ "$kind" = kuboard ]; then
-	case $(http_get "$address" "$port" /kuboard-resources/version.json) in
+	http_capture "$address" "$port" /kuboard-resources/version.json
+	case $captured in
 	'HTTP/1.'[01]' 200'*text/html*) echo 'answers no' ;;
 	'HTTP/1.'[01]' 200'*) echo 'answers yes' ;;
 	*'x-kuboard-ha: audit-log-down'*) printf 'answers no\nrefuses yes\n' ;;
@@ -58,11 +65,12 @@ fi
 # The request above made the kernel resolve the hardware address. Only a fresh entry (REACHABLE) counts. A holder never resolves its own
 # address, but its check does. Once the balancers run, an answer from one of them is no news.
 if command -v ip >/dev/null 2>&1; then
-	neighbour=$(ip neigh show 2>/dev/null | awk -v address="$address" -v found="$owner" -v ours=" ${is_ours:+$known} " '
+	ip neigh show >"$probes-neighbours" 2>/dev/null
+	neighbour=$(awk -v address="$address" -v found="$owner" -v ours=" ${is_ours:+$known} " '
 		$4 != "lladdr" { next }
 		$1 == address && /REACHABLE/ && found == "-" { found = $5 }
 		index(ours, " " $1 " ") { is_peer[$5] = 1 }
-		END { if (found != "-" && !(found in is_peer)) print found }')
+		END { if (found != "-" && !(found in is_peer)) print found }' "$probes-neighbours")
 	if [ -n "$neighbour" ]; then
 		echo "neighbour $neighbour"
 		# With proxy ARP, gateways and other hosts have the same hardware address. A connection makes the kernel resolve it.

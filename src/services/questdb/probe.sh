@@ -1,17 +1,14 @@
 # Observes QuestDB, quick checks first. Arguments: address port user database password (the secret's id) data_dir.
 # find does not follow links, because QuestDB's user can create them. Each table is a directory; sys.* and telemetry* are QuestDB's own.
-(cd -- "$data_dir" && find . -ignore_readdir_race -maxdepth 2 -path './db*' -printf '%y %u:%g %s %P\n') 2>/dev/null | awk '
-	$4 == "db" { owner = $2 }
-	$4 ~ /^db\// { found = 1; if ($1 == "d" && $4 !~ /^db\/(sys\.|telemetry)/) tables = 1 }
-	$4 ~ /^db\/_(tab_index|upgrade)\.d$/ && !$3 { unreadable = 1 }
-	END {
-		print "data", found ? owner : "none"
-		if (tables) print "tables yes"
-		if (unreadable) print "unreadable yes"
-	}'
+echo 'data none'
+(cd -- "$data_dir" && find . -ignore_readdir_race -maxdepth 2 \
+	-path ./db -type d ! -empty -printf 'data %u:%g\n' \
+	-o -path './db/*' -type d ! -name 'sys.*' ! -name 'telemetry*' -printf 'tables yes\n' \
+	-o \( -path ./db/_tab_index.d -o -path ./db/_upgrade.d \) -size 0 -printf 'unreadable yes\n') 2>/dev/null
 # The format of the tables, and since QuestDB 7 a second number for the whole database.
-[ ! -d "$data_dir" ] || as_owner "$data_dir" 'exec od -An -tu4 -N8 db/_upgrade.d' 2>/dev/null |
-	awk '{ print "format", ($2 ? $1 "." $2 : $1) }'
+printf 'format '
+[ ! -d "$data_dir" ] || as_owner "$data_dir" 'exec od -An -tu4 -N8 db/_upgrade.d' 2>/dev/null
+echo
 
 # Reading the version from Java's release file is 30 times faster than running Java.
 if [ -x /usr/bin/java ]; then

@@ -17,7 +17,10 @@ pub fn read(output: &str, facts: &mut HostFacts) {
             }
             Some(("tables", answer)) => questdb.has_tables = answer == "yes",
             Some(("unreadable", answer)) => questdb.unreadable = answer == "yes",
-            Some(("format", format)) => questdb.format = Some(format.trim().to_owned()),
+            Some(("format", numbers)) => {
+                let numbers: Vec<&str> = numbers.split_whitespace().collect();
+                questdb.format = Some(numbers.join(".").trim_end_matches(".0").to_owned());
+            }
             Some(("java", version)) => questdb.java = java_major(version),
             Some(("login", answer)) => questdb.login = Observed::Known(answer == "yes"),
             _ => {}
@@ -55,6 +58,15 @@ mod tests {
         assert_eq!(questdb.format.as_deref(), Some("426"));
         assert_eq!(questdb.java, Some(17));
         assert_eq!(questdb.login, Observed::Known(true));
+    }
+
+    #[test]
+    fn second_number_of_the_format_counts_unless_it_is_zero() {
+        for (numbers, format) in [("  426    0", Some("426")), (" 426  430", Some("426.430")), ("", None)] {
+            let mut facts = HostFacts::default();
+            read(&format!("format {numbers}\n"), &mut facts);
+            assert_eq!(facts.questdb.unwrap().format.as_deref(), format);
+        }
     }
 
     #[test]

@@ -15,6 +15,7 @@ use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 use crate::services::access;
+use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
 
 /// Minimal RPM systems lack these, and no step needs them to install them.
@@ -45,7 +46,8 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         };
         requests.probes.push(Probe { procedure, limit: None, parse });
 
-        let procedure = Procedure::new("system.docker", include_str!("docker.sh"), []);
+        let procedure = Procedure::new("system.docker", include_str!("docker.sh"), [])
+            .only_if(&format!("! is_active {}", units::DOCKER.name));
         requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
 }

@@ -127,7 +127,7 @@ PATH=$PWD/bin:$PATH data_dir=$PWD/data
     in_every_shell(|scratch| {
         let complains = |restarts: u32, active: &str| {
             let units = format!(
-                "units='Id=etcd.service\nLoadState=loaded\nActiveState={active}\nSubState=start\nMainPID=0\nNRestarts={restarts}\nInvocationID=1f'"
+                "units='Id=docker.service\nActiveState=active\n\nId=etcd.service\nLoadState=loaded\nActiveState={active}\nSubState=start\nMainPID=0\nNRestarts={restarts}\nInvocationID=1f'"
             );
             scratch.run(&format!("{journal}{units}\n{text}")).unwrap().contains("complaint amnesiac")
         };

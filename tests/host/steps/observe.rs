@@ -269,7 +269,7 @@ fn docker_without_answer_is_unknown() {
     let docker = DockerRequest { containers: ["kuboard".into()].into(), images: ["a/b:1".into()].into() };
     let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
     // The engine seems to run, and only the client can ask it.
-    let asks = "is_active() { true; }\nask_docker() { :; }\nbeside docker";
+    let asks = "is_active() { true; }\nask_docker() { captured=; }\nbeside docker";
     let script = facts_script(&requests).replacen("beside docker", asks, 1);
     let client = format!(
         r#"case "$*" in "$(cat hangs)"*) {EXPIRE}; exec sleep 600 ;; version*) echo version 20.10.24 ;; esac"#

@@ -2,6 +2,7 @@
 # Prints for each imported cluster whether Kuboard reaches it through an agent: `agent KEY` or `direct KEY`, the key in Base64. The values in
 # etcd are credentials, so they stay in this shell. Bash; $answer lists the keys, $managed those of the inventory, $port is etcd's. $known and
 # $direct match values in Base64.
+[[ $answer == *'"key"'* ]] || return 0
 (
 	rest=${answer//[[:space:]]/}
 	while [[ $rest == *'"key":"'* ]]; do
@@ -14,13 +15,11 @@
 ) &
 # Prints `decoded KEY` for each token in the range $tokens that matches $decoded. etcd writes a key before its value, and only keys start
 # with /kind/.
-if [[ $answer == *'"key"'* ]]; then
-	(
-		ask 127.0.0.1 "$port" /v3/kv/range "$tokens"
-		set -f
-		IFS='"'
-		for word in $answer; do
-			if [[ $word == L2tpbmQv* ]]; then key=$word; elif [[ $word =~ $decoded ]]; then echo "decoded $key"; fi
-		done
-	) &
-fi
+(
+	ask 127.0.0.1 "$port" /v3/kv/range "$tokens"
+	set -f
+	IFS='"'
+	for word in $answer; do
+		if [[ $word == L2tpbmQv* ]]; then key=$word; elif [[ $word =~ $decoded ]]; then echo "decoded $key"; fi
+	done
+) &

@@ -2,45 +2,48 @@
 echo 'wal no'
 if [ -d "$data_dir" ]; then
 	# etcd ignores other files, so they only matter before it gets the directory.
-	others=-false
-	if [ -e "$STATE/secrets/etcd-token" ] && [ "$(stat -c %U "$data_dir")" = etcd ]; then others=-true; fi
+	others=-false owner=$(stat -L -c %u:%U "$data_dir")
+	if [ -e "$STATE/secrets/etcd-token" ] && [ ! -L "$data_dir" ] && [ "${owner#*:}" = etcd ]; then others=-true; fi
 	# find does not follow links, which the service could create.
 	(cd -- "$data_dir" && find . -ignore_readdir_race -mindepth 1 -maxdepth 3 \
 		-path './member/wal/*.wal' -printf 'wal yes\n' \
 		-o -path ./member/wal \
 		-o -path './*/*' -prune \
 		-o -name lost+found -prune \
-		-o -name 'aside-*' -prune -type d \( -uid "$(stat -c %u .)" -o -name 'aside-by-hand.*' \) -printf 'aside %P\n' \
+		-o -name 'aside-*' -prune -type d \( -uid "${owner%:*}" -o -name 'aside-by-hand.*' \) -printf 'aside %P\n' \
 		-o "$others" ! -name member ! -name proxy -prune \
 		-o ! -name 'aside-*' -printf 'entry %P\n') || exit 1
 fi
-if grep -qsx 'ETCD_INITIAL_CLUSTER_TOKEN="\{0,1\}kuboard_etcd_cluster_token"\{0,1\}' /etc/etcd.env; then echo token manual; fi
-unit='' load='' active='' sub='' pid=0 run='' restarts=0
-# Each unit is a block of properties in any order, and an empty line ends it.
-while IFS='=' read -r key value; do
-	case $key in
-	'')
-		[ "$unit" != etcd.service ] || break
-		load='' active='' sub='' pid=0 run='' restarts=0
-		;;
-	Id) unit=$value ;;
-	LoadState) load=$value ;;
-	ActiveState) active=$value ;;
-	SubState) sub=$value ;;
-	MainPID) pid=$value ;;
-	InvocationID) run=$value ;;
-	NRestarts) restarts=$value ;;
+[ ! -f /etc/etcd.env ] || while IFS='=' read -r key value || [ -n "$key" ]; do
+	value=${value#\"}
+	[ "$key=${value%\"}" != ETCD_INITIAL_CLUSTER_TOKEN=kuboard_etcd_cluster_token ] || echo token manual
+done </etc/etcd.env
+unit_properties etcd.service
+load='' active='' sub='' pid=0 run='' restarts=0
+for property in $properties; do
+	case $property in
+	LoadState=*) load=${property#*=} ;;
+	ActiveState=*) active=${property#*=} ;;
+	SubState=*) sub=${property#*=} ;;
+	MainPID=*) pid=${property#*=} ;;
+	InvocationID=*) run=${property#*=} ;;
+	NRestarts=*) restarts=${property#*=} ;;
 	esac
-done <<UNITS
-${units:-}
-
-UNITS
+done
 if [ "${pid:-0}" != 0 ] && exe=$(readlink "/proc/$pid/exe"); then
 	# The kernel names the program without links.
-	real=$(cd -P /opt/kuboard-ha && pwd -P) && case $exe in "$real"/*) exe=/opt/kuboard-ha${exe#"$real"} ;; esac
+	cd -P /opt/kuboard-ha && case $exe in "$PWD"/*) exe=/opt/kuboard-ha${exe#"$PWD"} ;; esac
 	printf 'exe %s\n' "$exe"
-	tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null |
-		sed -n -e 's/^\(ETCD_INITIAL_CLUSTER_TOKEN=\).*/env \1***/p;t' -e 's/^ETCD_[A-Z0-9_]*=/env &/p'
+	environment=$(tr '\0' '\n' <"/proc/$pid/environ")
+	set -f
+	IFS=$newline
+	for line in $environment; do
+		case $line in
+		ETCD_INITIAL_CLUSTER_TOKEN=*) echo 'env ETCD_INITIAL_CLUSTER_TOKEN=***' ;;
+		ETCD_*=*) printf 'env %s\n' "$line" ;;
+		esac
+	done
+	unset IFS
 fi
 # If the process does not stay up, the journal of its last run shows why. After an automatic restart this run may have no output
 # yet, so all runs of the last minute count. The journal of a stopped unit is not read, because its reason may be outdated.
