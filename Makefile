@@ -40,7 +40,7 @@ demo-lab:
 	@$(lab) boot --topology eight
 
 demo-build:
-	cargo build --locked
+	cargo build --locked --bins --examples
 
 demo-down:
 	@$(lab) down --lab demo --images

@@ -55,10 +55,9 @@ update_inventory() {
     fi
 }
 
-# The dev profile without the settings that only pay off in tests and in later builds.
+# With --examples, Cargo gives the dependencies the features that the tests need. So `cargo test` compiles none of this again.
 demo_binary() {
-    logged "compiling kuboard-ha" "$(lab_dir)/cargo.log" cargo build --locked --color never \
-        --config profile.dev.debug=false --config profile.dev.incremental=false --config profile.dev.package.minijinja.opt-level=0
+    logged "compiling kuboard-ha" "$(lab_dir)/cargo.log" cargo build --locked --color never --bins --examples
 }
 
 # demo_failed INVENTORY
