@@ -6,7 +6,9 @@ use crate::event::Cause;
 use crate::facts::model::Mount;
 use crate::language::{choose, tr};
 
+const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
 /// With fewer free inodes than this, packages and images cannot be unpacked.
 pub const INODES: u64 = 5000;
 
@@ -77,10 +79,21 @@ pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
     )
 }
 
-/// `1.5 GiB`, `300 MiB`.
+/// `512 B`, `2.5 MiB`, `300 MiB`, `12.0 GiB`, rounded down.
 pub fn size(bytes: u64) -> String {
-    let mib = bytes / MIB;
-    if mib < 1024 { format!("{mib} MiB") } else { format!("{}.{} GiB", mib / 1024, mib % 1024 * 10 / 1024) }
+    let (unit, name) = match bytes {
+        0..KIB => return format!("{bytes} B"),
+        KIB..MIB => (KIB, "KiB"),
+        MIB..GIB => (MIB, "MiB"),
+        _ => (GIB, "GiB"),
+    };
+
+    let (whole, tenths) = (bytes / unit, bytes % unit * 10 / unit);
+    if unit == GIB || whole < 10 && tenths > 0 {
+        format!("{whole}.{tenths} {name}")
+    } else {
+        format!("{whole} {name}")
+    }
 }
 
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
-use indicatif::BinaryBytes;
 use serde::Serialize;
 
 use crate::artifact::bundle::BundleEntry;
@@ -20,6 +19,7 @@ use crate::cli::output::text::{Canvas, Tone};
 use crate::cli::secrets::{ThisMachine, registry_password};
 use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
+use crate::diagnosis::disk::size;
 use crate::inventory::Inventory;
 use crate::inventory::model::BundleSource;
 use crate::resource::{Arch, Sha256Digest};
@@ -176,15 +176,11 @@ fn access(inventory: &Inventory, plain_http: bool) -> Result<RegistryAccess, Cli
 impl BundleDocument {
     fn render(&self, next: &str, canvas: &Canvas) -> String {
         let summary =
-            format!("{}, {}", counted(self.archives.len(), "archive", "个安装包"), BinaryBytes(self.bytes));
+            format!("{}, {}", counted(self.archives.len(), "archive", "个安装包"), size(self.bytes));
         let mut text =
             format!("{}: {}\n", canvas.paint(Tone::Strong, &self.file), canvas.paint(Tone::Good, &summary));
         for BundleEntry { product, version, arch, bytes, .. } in &self.archives {
-            let _ = writeln!(
-                text,
-                "  {product:<13}  {version:<8}  {arch}  {:>10}",
-                BinaryBytes(*bytes).to_string()
-            );
+            let _ = writeln!(text, "  {product:<13}  {version:<8}  {arch}  {:>10}", size(*bytes));
         }
         for reason in &self.left_out {
             text.push_str(

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use indicatif::HumanBytes;
 use serde::Serialize;
 
 use crate::cli::error::CliError;
@@ -13,6 +12,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::login_view::login_view;
 use crate::cli::output::text::{Canvas, columns};
 use crate::cli::site::Site;
+use crate::diagnosis::disk::size;
 use crate::facts::backup::{AuditLogBackup, Backup};
 use crate::facts::{Facts, HostFacts};
 use crate::language::choose;
@@ -133,7 +133,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
         let _ = writeln!(text, "{}", further.observed_summary(!facts.has_unreachable_host()));
     }
     for AuditLogBackup { name, age: seconds, bytes, rows } in audit_log {
-        let (bytes, rows) = (HumanBytes(*bytes), counted(rows, "record", "条记录"));
+        let (bytes, rows) = (size(*bytes), counted(rows, "record", "条记录"));
         let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", age(*seconds));
     }
     console.result(&text)?;
@@ -172,7 +172,7 @@ fn table(backups: &[(HostName, Backup)], future: &[&String], canvas: &Canvas) ->
         let row = [
             canvas.cell(None, &backup.name, wide),
             canvas.cell(None, &age, if is_chinese() { 8 } else { 7 }),
-            canvas.cell(None, &HumanBytes(backup.bytes).to_string(), 10),
+            canvas.cell(None, &size(backup.bytes), 10),
             canvas.cell(None, &backup.keys.unwrap_or(backup.users).to_string(), 5),
             canvas.cell(None, &backup.clusters.to_string(), 8),
             backup.identity.as_ref().map_or("-", |identity| identity.reason.as_str()).to_owned(),
@@ -203,8 +203,8 @@ mod tests {
         ];
         expect_test::expect![[r#"
             name                    age      size        users  clusters  reason
-            20261217T055600Z-etcd2  3 min    17.17 MiB   3      2         -
-            20261210T055600Z-etcd1  7 days   2.00 KiB    12     2         -
+            20261217T055600Z-etcd2  3 min    17 MiB      3      2         -
+            20261210T055600Z-etcd1  7 days   2 KiB       12     2         -
         "#]]
         .assert_eq(&table(&backups, &[], &Canvas::PLAIN));
     }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use crate::cli::language::counted;
 use crate::cli::output::job_lines::JobLines;
 use crate::cli::output::text::{clean_line, elapsed, short_reason};
+use crate::diagnosis::disk::size;
 use crate::event::Event;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
@@ -182,10 +183,9 @@ pub fn next_attempt(attempt: usize, attempts: usize) -> String {
 
 /// `12.0 MiB of 40.0 MiB`.
 pub fn transferred(done: u64, total: Option<u64>) -> String {
-    let bytes = |bytes| indicatif::BinaryBytes(bytes).to_string();
     match total {
-        Some(total) => tr!("{} of {}", "{}，共 {}", bytes(done), bytes(total)),
-        None => bytes(done),
+        Some(total) => tr!("{} of {}", "{}，共 {}", size(done), size(total)),
+        None => size(done),
     }
 }
 
@@ -315,7 +315,7 @@ pub(crate) mod tests {
             etcd1    | bind: address\x1b[2J already in use
             questdb  unreachable: timed out, trying again (2 of 2)
                      planned again: 1 step
-                     etcd 3.5.6 downloaded and verified (1.00 KiB)
+                     etcd 3.5.6 downloaded and verified (1 KiB)
         "#]]
         .assert_eq(&lines(0, false));
     }
@@ -335,7 +335,7 @@ pub(crate) mod tests {
                      run r1
             etcd1    connected
                      planned: 2 steps
-                     etcd 3.5.6 is in the cache (1.00 KiB)
+                     etcd 3.5.6 is in the cache (1 KiB)
             etcd1    start of job etcd.start@etcd1
             etcd1    start etcd.service …
             etcd1    start etcd.service (1.2 s)
@@ -343,7 +343,7 @@ pub(crate) mod tests {
             etcd1    | bind: address\x1b[2J already in use
             questdb  unreachable: timed out, trying again (2 of 2)
                      planned again: 1 step
-                     etcd 3.5.6 downloaded and verified (1.00 KiB)
+                     etcd 3.5.6 downloaded and verified (1 KiB)
         "#]]
         .assert_eq(&lines(2, false));
     }

@@ -11,12 +11,11 @@ mod tests;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use indicatif::HumanBytes;
-
 pub(crate) use self::next::unbuilt_view;
 use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
+use crate::diagnosis::disk::size;
 use crate::inventory::EtcdTls;
 use crate::status::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict};
 
@@ -246,7 +245,7 @@ impl View<'_> {
             words.push("follower".to_owned());
         }
         words.extend(member.version.clone());
-        words.extend(member.db_bytes.map(|bytes| tr!("{} of data", "数据 {}", HumanBytes(bytes))));
+        words.extend(member.db_bytes.map(|bytes| tr!("{} of data", "数据 {}", size(bytes))));
         words.extend(member.raft_index.map(|index| format!("index {index}")));
         words.extend(member.alarms.iter().map(|alarm| self.canvas.paint(Tone::Bad, clean_line(alarm))));
         words.join("  ")

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::time::{Duration, Instant, SystemTime};
 
 use indicatif::{
-    BinaryBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle, TermLike as _,
+    MultiProgress, ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle, TermLike as _,
 };
 
 use crate::cli::output::event_lines::EventLines;
@@ -14,6 +14,7 @@ use crate::cli::output::feed::Renderer;
 use crate::cli::output::progress::{RunProgress, ServiceJobs, TransferRow};
 use crate::cli::output::terminal_writer::TerminalWriter;
 use crate::cli::output::text::{Canvas, elapsed};
+use crate::diagnosis::disk::size;
 use crate::event::Event;
 use crate::language::tr;
 use crate::resource::HostName;
@@ -107,15 +108,16 @@ fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar())
 }
 
-/// `3.20 MiB/s, 12 s left`; nothing while the rate is unknown.
+/// `3.2 MiB/s, 12 s left`; nothing while the rate is unknown.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     reason = "the rate is positive and rounded"
 )]
 fn pace(state: &ProgressState, out: &mut dyn fmt::Write) {
-    let rate = BinaryBytes(state.per_sec() as u64);
-    let _ = match (rate.0, state.len()) {
+    let bytes = state.per_sec() as u64;
+    let rate = size(bytes);
+    let _ = match (bytes, state.len()) {
         (0, _) => Ok(()),
         (_, None) => write!(out, "{rate}/s"),
         (_, Some(_)) => out.write_str(&tr!("{rate}/s, {} left", "{rate}/s，还剩 {}", elapsed(state.eta()))),

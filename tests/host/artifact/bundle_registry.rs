@@ -200,7 +200,7 @@ async fn interrupted_layer_continues_with_a_token_that_stays_at_the_registry() {
     assert!(bundler.has_no_bundle());
     assert_says(
         &bundler.run(make, 0),
-        "layer 1 of 1 of the image for amd64 downloaded and verified (292.97 KiB)",
+        "layer 1 of 1 of the image for amd64 downloaded and verified (292 KiB)",
     );
     assert_eq!(storage.ranges(), [None, Some(100_000), Some(150_000)]);
     assert!(storage.requests().iter().all(|request| request.authorization.is_none()));
@@ -226,7 +226,7 @@ async fn progress_fits_a_terminal_of_80_columns() {
     printed(&output, 0);
     let screen = console::strip_ansi_codes(std::str::from_utf8(&output.stdout).unwrap()).into_owned();
     let lines: Vec<&str> = screen.split(['\r', '\n']).map(str::trim_end).collect();
-    let is_progress = |line: &&str| line.starts_with("download") && line.ends_with("KiB of 292.97 KiB");
+    let is_progress = |line: &&str| line.starts_with("download") && line.ends_with("KiB of 292 KiB");
     assert!(lines.iter().any(is_progress), "{screen}");
     assert!(lines.iter().any(|line| line.contains("[==") && line.contains('%')), "{screen}");
     assert!(lines.iter().all(|line| line.chars().count() <= 80), "{screen}");

@@ -14,15 +14,15 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
     let output = bundler.command("bundle --to k.tar --arch arm64,x86_64,amd64").output().unwrap();
     printed(&output, 0);
     expect_test::expect![[r#"
-        k.tar: 8 archives, 24.50 KiB
-          etcd           3.5.6     amd64    2.02 KiB
-          questdb        6.6.1     amd64    2.02 KiB
-          docker         28.5.2    amd64    2.02 KiB
-          kuboard-image  v3.5.2.9  amd64    2.02 KiB
-          etcd           3.5.6     arm64    2.02 KiB
-          questdb        6.6.1     arm64    2.02 KiB
-          docker         28.5.2    arm64    2.02 KiB
-          kuboard-image  v3.5.2.9  arm64    2.02 KiB
+        k.tar: 8 archives, 24 KiB
+          etcd           3.5.6     amd64       2 KiB
+          questdb        6.6.1     amd64       2 KiB
+          docker         28.5.2    amd64       2 KiB
+          kuboard-image  v3.5.2.9  amd64       2 KiB
+          etcd           3.5.6     arm64       2 KiB
+          questdb        6.6.1     arm64       2 KiB
+          docker         28.5.2    arm64       2 KiB
+          kuboard-image  v3.5.2.9  arm64       2 KiB
 
         The hosts also need these packages of their distribution:
           tar                   all hosts

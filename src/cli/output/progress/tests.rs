@@ -97,9 +97,9 @@ fn a_transfer_is_shown_until_it_ends_or_fails() {
     screen.record(8, &upload("etcd1", 1024));
     screen.record(9, &upload("etcd2", 512));
     expect_test::expect![[r#"
-        download      9 s  QuestDB 6.6.1: 1.00 MiB
-        etcd1         8 s  etcd 3.5.6: 1.00 KiB of 2.00 KiB
-        etcd2         7 s  etcd 3.5.6: 512 B of 2.00 KiB
+        download      9 s  QuestDB 6.6.1: 1 MiB
+        etcd1         8 s  etcd 3.5.6: 1 KiB of 2 KiB
+        etcd2         7 s  etcd 3.5.6: 512 B of 2 KiB
     "#]]
     .assert_eq(&texts(&screen));
     let (job, host, error) = ("etcd.install@etcd2".into(), HostName::new("etcd2"), "disk full".into());

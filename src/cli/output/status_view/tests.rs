@@ -26,9 +26,9 @@ fn a_healthy_cluster() {
         kuboard is healthy
 
         etcd      3 of 3 members healthy; survives 1 more failure
-                  etcd1  healthy    leader    3.5.6  20.00 KiB of data  index 12
-                  etcd2  healthy    follower  3.5.6  20.00 KiB of data  index 12
-                  etcd3  healthy    follower  3.5.6  20.00 KiB of data  index 12
+                  etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
+                  etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
+                  etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
         QuestDB   healthy on questdb  6.6.1
         Kuboard   2 of 2 replicas healthy; http://10.99.16.20
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -55,9 +55,9 @@ fn chinese_rows_have_the_same_columns() {
           - 有 6 处与清单不一致
 
         etcd      3 个成员中 2 个健康；不能再容忍故障
-                  etcd1  健康       leader    3.5.6  数据 20.00 KiB  index 12
+                  etcd1  健康       leader    3.5.6  数据 20 KiB  index 12
                   etcd2  未知       主机无法连接
-                  etcd3  健康       follower  3.5.6  数据 20.00 KiB  index 12
+                  etcd3  健康       follower  3.5.6  数据 20 KiB  index 12
         QuestDB   健康，位于 questdb  6.6.1
         Kuboard   2 个副本中 2 个健康；http://10.99.16.20
                   kuboard-1  健康       http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -166,7 +166,7 @@ fn two_of_three_members_are_down() {
           - etcd member etcd1 is not healthy: no answer within 2 s: no quorum
 
         etcd      no quorum: 0 of 3 members healthy, 2 needed
-                  etcd1  unhealthy  3.5.6  20.00 KiB of data  index 12  no answer
+                  etcd1  unhealthy  3.5.6  20 KiB of data  index 12  no answer
                       within 2 s: no quorum
                   etcd2  unknown    its host is unreachable
                   etcd3  unknown    its host is unreachable
@@ -192,9 +192,9 @@ fn a_changed_setting_is_drift() {
           - 6 things differ from the inventory
 
         etcd      3 of 3 members healthy; survives 1 more failure
-                  etcd1  healthy    leader    3.5.6  20.00 KiB of data  index 12
-                  etcd2  healthy    follower  3.5.6  20.00 KiB of data  index 12
-                  etcd3  healthy    follower  3.5.6  20.00 KiB of data  index 12
+                  etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
+                  etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
+                  etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
         QuestDB   healthy on questdb  6.6.1
         Kuboard   2 of 2 replicas healthy; http://10.99.16.20
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -221,7 +221,7 @@ fn one_machine() {
         kuboard is healthy
 
         etcd      1 of 1 member healthy; a single member survives no failure
-                  box  healthy    leader    3.5.6  20.00 KiB of data  index 12
+                  box  healthy    leader    3.5.6  20 KiB of data  index 12
         QuestDB   healthy on box  6.6.1
         Kuboard   1 of 1 replica healthy; http://10.99.16.20
                   box  healthy    http://10.99.16.11:80  eipwork/kuboard:v3.5.2.9

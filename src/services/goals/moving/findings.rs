@@ -1,5 +1,6 @@
 //! Findings about an existing Kuboard: what is migrated, or why it cannot be.
 
+use crate::diagnosis::disk::size;
 use crate::facts::existing::{ExistingKuboard, OtherRuntime};
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
@@ -236,13 +237,4 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
         ));
     }
     Finding::on(host, Severity::Warning, "moving.plan", message)
-}
-
-/// `122 MiB`
-fn size(bytes: u64) -> String {
-    match bytes {
-        0..0x10_0000 => format!("{} KiB", bytes >> 10),
-        0x10_0000..0x4000_0000 => format!("{} MiB", bytes >> 20),
-        _ => format!("{}.{} GiB", bytes >> 30, (bytes >> 20) % 1024 / 103),
-    }
 }
