@@ -14,15 +14,15 @@ pub struct Optional<T> {
     value: T,
     #[serde(skip)]
     is_present: bool,
-    /// Read it through [`Inventory::later`](super::Inventory::later).
-    #[serde(skip_serializing_if = "PrivateSettings::is_empty")]
-    pub(super) later: PrivateSettings,
+    /// Read it through [`Inventory::private`](super::Inventory::private).
+    #[serde(rename = "later", skip_serializing_if = "PrivateSettings::is_empty")]
+    pub(super) private: PrivateSettings,
 }
 
 impl<T> Optional<T> {
     /// The section, or its defaults if the file does not have it.
     pub(super) fn new(value: T, is_present: bool) -> Self {
-        Self { value, is_present, later: PrivateSettings::default() }
+        Self { value, is_present, private: PrivateSettings::default() }
     }
 
     /// Whether the file has the section.

@@ -34,16 +34,16 @@ impl PrivateSettings {
 }
 
 impl Inventory {
-    pub(super) fn later(&self) -> &PrivateSettings {
-        &self.kuboard.later
+    pub(super) fn private(&self) -> &PrivateSettings {
+        &self.kuboard.private
     }
 
     pub(crate) fn uses_plain_vrrp(&self) -> bool {
-        self.later().failover == Failover::Vrrp
+        self.private().failover == Failover::Vrrp
     }
 
     /// For how many days audit records are kept; `None` is forever.
     pub(crate) fn audit_retention(&self) -> Option<usize> {
-        self.later().audit_days.filter(|_| self.questdb.is_some())
+        self.private().audit_days.filter(|_| self.questdb.is_some())
     }
 }

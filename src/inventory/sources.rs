@@ -101,7 +101,7 @@ impl Inventory {
 
     /// Gives new hosts this release of Docker's archive, unless the inventory names one or its digest is unknown.
     pub(crate) fn default_to_docker(&mut self, version: &str) {
-        if !self.later().names_docker && docker_versions().any(|known| known == version) {
+        if !self.private().names_docker && docker_versions().any(|known| known == version) {
             let url = self.kuboard.docker_archive.take().and_then(|archive| archive.download.url);
             let download = Download { url, sha256: BTreeMap::new() };
             self.kuboard.docker_archive = Some(DockerArchive { version: version.to_owned(), download });

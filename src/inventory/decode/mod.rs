@@ -52,7 +52,8 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let load_balancer = load_balancer.map(|section| balancer::balancer(reading, section, &hosts));
     let kuboard = kuboard::kuboard(reading, root.section_or_empty("kuboard"), &hosts, load_balancer.as_ref());
     let mut kuboard = Optional::new(kuboard, root.node("kuboard").is_some());
-    kuboard.later = PrivateSettings { audit_days, failover, names_docker: kuboard.docker_archive.is_some() };
+    kuboard.private =
+        PrivateSettings { audit_days, failover, names_docker: kuboard.docker_archive.is_some() };
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
     let backup = backup::backup(reading, root.section_or_empty("backup"));
     let monitoring = root.section("monitoring").map(|section| monitoring::monitoring(reading, section));
