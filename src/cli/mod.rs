@@ -21,9 +21,9 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 
 use clap::error::ErrorKind;
-use clap::{ArgAction, Args, CommandFactory as _, FromArgMatches as _, Parser};
+use clap::{ArgAction, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
 
-use crate::cli::command::Command;
+use crate::cli::command::{AnyCommand, Command};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::{Language, help};
@@ -104,10 +104,10 @@ pub fn run() -> Exit {
     simplify_help(&mut arguments);
     let parsed = program().try_get_matches_from(&arguments).and_then(|matches| {
         invocation::Invocation::of(&matches).select();
-        Cli::from_arg_matches(&matches)
+        Ok((Global::from_arg_matches(&matches)?, AnyCommand::from_arg_matches(&matches)?))
     });
-    let cli = match parsed {
-        Ok(cli) => cli,
+    let (global, command) = match parsed {
+        Ok(parsed) => parsed,
         Err(error) => {
             if let Some(tip) = tips::for_mistake(&error, &arguments) {
                 default_console().fail(&tip);
@@ -120,10 +120,10 @@ pub fn run() -> Exit {
         }
     };
     let console = Console::new(OutputOptions {
-        mode: cli.global.output,
-        color: cli.global.color,
-        verbose: cli.global.verbose,
-        quiet: cli.global.quiet,
+        mode: global.output,
+        color: global.color,
+        verbose: global.verbose,
+        quiet: global.quiet,
     });
     let is_chinese = language::is_chinese() && !console.is_json() && !console.is_prometheus();
     set_chinese(is_chinese);
@@ -138,7 +138,7 @@ pub fn run() -> Exit {
             return Exit::Unexpected;
         }
     };
-    let result = runtime.block_on(cli.command.run(&cli.global, &console));
+    let result = runtime.block_on(command.run(&global, &console));
     // A thread may still wait for standard input or ssh.
     runtime.shutdown_background();
     result.unwrap_or_else(|error| {
@@ -153,7 +153,9 @@ fn program() -> clap::Command {
         "{EXAMPLES}\n\nExit codes (if several apply, the first of 3, 4, 5 and 10):\n{}",
         Exit::table()
     );
+    let all = AnyCommand::augment_subcommands(clap::Command::default());
     Cli::command()
+        .subcommands(all.get_subcommands().filter(|command| !Command::has_subcommand(command.get_name())))
         .after_help(format!("{EXAMPLES}\n\n`kuboard-ha --help` lists the exit codes."))
         .after_long_help(codes)
 }

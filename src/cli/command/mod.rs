@@ -86,20 +86,42 @@ pub enum Command {
     Man(man::ManArgs),
 }
 
+/// All commands. [`Command`] is released and cannot grow, so a new command is a variant here.
+#[derive(Debug, Subcommand)]
+pub(super) enum AnyCommand {
+    #[command(flatten)]
+    Released(Command),
+}
+
+impl AnyCommand {
+    pub(super) async fn run(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
+        match self {
+            Self::Released(command) => command.run(global, console).await,
+        }
+    }
+}
+
+/// Runs a command, so that programs get an outcome in place of a missing result.
+async fn with_outcome(
+    console: &Console,
+    command: impl Future<Output = Result<Exit, CliError>>,
+) -> Result<Exit, CliError> {
+    let start = Instant::now();
+    let result = command.await;
+
+    if console.is_json() && !console.has_result() && !matches!(result, Ok(Exit::Ok)) {
+        let error =
+            result.clone().map_or_else(|error| error, |exit| CliError::new(exit, "there is no result"));
+        let event = OutcomeEvent::of_error(&error, start.elapsed().as_secs_f64());
+        let _ = console.document(&JsonLine::new(event, SystemTime::now()));
+    }
+    result
+}
+
 impl Command {
     /// Runs the command.
     pub async fn run(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
-        let start = Instant::now();
-        let result = self.dispatch(global, console).await;
-
-        // Programs get an outcome in place of a missing result.
-        if console.is_json() && !console.has_result() && !matches!(result, Ok(Exit::Ok)) {
-            let error =
-                result.clone().map_or_else(|error| error, |exit| CliError::new(exit, "there is no result"));
-            let event = OutcomeEvent::of_error(&error, start.elapsed().as_secs_f64());
-            let _ = console.document(&JsonLine::new(event, SystemTime::now()));
-        }
-        result
+        with_outcome(console, Box::pin(self.dispatch(global, console))).await
     }
 
     async fn dispatch(&self, global: &Global, console: &Console) -> Result<Exit, CliError> {
