@@ -47,9 +47,9 @@ fn for_cluster(key: &str, value: &str) -> Option<String> {
     Some(Vec::from_iter(items).join(", "))
 }
 
-/// What differs for the hosts between earlier [`values`] and an inventory.
+/// What differs for the hosts between earlier [`whole_values`] and an inventory.
 pub(crate) fn changes_since(before: &BTreeMap<String, String>, text: &str) -> Vec<InventoryChange> {
-    differences(before, &values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
+    differences(before, &whole_values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
 }
 
 fn differences(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<InventoryChange> {
@@ -79,7 +79,7 @@ impl fmt::Display for InventoryChange {
 pub fn changes(before: &str, after: &str) -> Vec<InventoryChange> {
     let (Some(before), Some(after)) = (leaves(before), leaves(after)) else { return Vec::new() };
     let masked = |InventoryChange { key, before, after }| {
-        let [before, after] = [before, after].map(|value| value.map(|value| shown(&key, &value)));
+        let [before, after] = [before, after].map(|value| value.map(|value| shortened(shown(&key, &value))));
         InventoryChange { key, before, after }
     };
     differences(&before, &after).into_iter().take(MOST).map(masked).collect()
@@ -87,6 +87,11 @@ pub fn changes(before: &str, after: &str) -> Vec<InventoryChange> {
 
 /// The values of an inventory by key, in the same form as in [`InventoryChange`].
 pub fn values(text: &str) -> BTreeMap<String, String> {
+    whole_values(text).into_iter().map(|(key, value)| (key, shortened(value))).collect()
+}
+
+/// The values of an inventory by key, with secrets masked.
+pub(crate) fn whole_values(text: &str) -> BTreeMap<String, String> {
     let leaves = leaves(text).unwrap_or_default().into_iter();
     leaves.map(|(key, value)| (key.clone(), shown(&key, &value))).collect()
 }
@@ -141,6 +146,10 @@ fn shown(key: &str, value: &str) -> String {
             text = text.replace("****", "***");
         }
     }
+    text
+}
+
+fn shortened(text: String) -> String {
     match text.char_indices().nth(LONGEST) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
@@ -153,6 +162,16 @@ mod tests {
 
     fn lines(before: &str, after: &str) -> String {
         changes(before, after).iter().map(|change| format!("{change}\n")).collect()
+    }
+
+    #[test]
+    fn long_list_is_compared_to_its_end_in_any_order() {
+        let middle: String = (1..30).map(|number| format!("node-{number}, ")).collect();
+        let text = |first, last| format!("kuboard: {{ hosts: [{first}, {middle}{last}] }}");
+        let saved = whole_values(&text("a", "z"));
+
+        assert_eq!(changes_since(&saved, &text("z", "a")), []);
+        assert_eq!(changes_since(&saved, &text("a", "y")).len(), 1);
     }
 
     #[test]

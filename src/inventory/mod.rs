@@ -35,8 +35,8 @@ mod validate;
 mod web_url;
 
 pub use backup::{BackupSettings, OffSiteFolder};
-pub(crate) use changes::changes_since;
 pub use changes::{InventoryChange, changes, values};
+pub(crate) use changes::{changes_since, whole_values};
 pub use context::Context;
 pub use etcd_tls::EtcdTls;
 pub use mask::masked;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codes::QUESTDB_DELETES;
 use crate::facts::Facts;
-use crate::inventory::{changes_since, values};
+use crate::inventory::{changes_since, whole_values};
 use crate::language::{Text, choose, in_english, tr};
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, ImageSource, Job, Planning, Risk, Severity, Step};
 use crate::plan::title::step_title;
@@ -101,7 +101,7 @@ impl SavedPlan {
             schema: SCHEMA.to_owned(),
             cluster: target.inventory.cluster.clone(),
             inventory: inventory_digest(target.text),
-            values: Some(values(target.text)),
+            values: Some(whole_values(target.text)),
             revision: earlier_plans::REVISION,
             changes: in_english(|| {
                 changes(&planning).map(|(job, step)| SavedChange::new(job, step)).collect()
