@@ -59,11 +59,12 @@ fn check_that_begins_after_its_timeout_does_nothing() {
     assert!(configuration.contains("\n    timeout 3\n"));
     let (start, _) = include_str!("../golden/keepalived/haproxy-answers").split_once("\naddress=").unwrap();
 
-    for (delay, expected) in [(0, "runs\n"), (4, "")] {
-        let late = format!(r#"sleep {delay}; exec bash -c "$0""#);
-        let output = Command::new("sh").args(["-c", &late, &format!("{start}\necho runs")]).output().unwrap();
+    for (delay, expected) in [(3, "runs\n"), (4, "")] {
+        let late = start.replace("</proc/uptime", &format!("<<<$((stat[21] + {delay}00))"));
+        assert_ne!(late, start);
+        let output = Command::new("bash").args(["-c", &format!("{late}\necho runs")]).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
-        assert_eq!(output.status.success(), delay == 0);
+        assert_eq!(output.status.success(), delay == 3);
     }
 }
 
