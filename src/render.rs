@@ -1,6 +1,8 @@
 //! Renders templates. An undefined value is an error. Secrets are placeholders: a template contains
 //! `{{ secret("questdb-password", "systemd-env") }}` and never sees the value.
 
+use std::cell::RefCell;
+
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior, Value};
 
@@ -48,6 +50,24 @@ pub fn render(template: Template, values: &Value) -> Result<Content, RenderError
 }
 
 fn fill(template: Template, values: &Value) -> Result<Content, Error> {
+    thread_local! {
+        /// Has the compiled templates, because a plan renders each of them many times.
+        static COMPILED: RefCell<Option<Environment<'static>>> = const { RefCell::new(None) };
+    }
+
+    COMPILED.with_borrow_mut(|compiled| {
+        let environment = match compiled {
+            Some(environment) => environment,
+            None => compiled.insert(environment()?),
+        };
+        if !environment.get_template(template.name).is_ok_and(|known| known.source() == template.text) {
+            environment.add_template(template.name, template.text)?;
+        }
+        parts(&environment.get_template(template.name)?.render(values)?)
+    })
+}
+
+fn environment() -> Result<Environment<'static>, Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_syntax(
@@ -55,8 +75,7 @@ fn fill(template: Template, values: &Value) -> Result<Content, Error> {
     );
     environment.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
     environment.add_function("secret", placeholder);
-    environment.add_template(template.name, template.text)?;
-    parts(&environment.get_template(template.name)?.render(values)?)
+    Ok(environment)
 }
 
 fn placeholder(id: &str, form: &str) -> String {
