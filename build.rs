@@ -1,12 +1,17 @@
-//! Adds the commit to `--version`.
+//! Adds the commit to `--version`, and sets `cfg(dev_profile)` for checks that a release leaves out.
 
 use std::path::Path;
 use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    // Otherwise each commit would compile all tests again.
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    println!("cargo::rustc-check-cfg=cfg(dev_profile)");
+    if !is_release {
+        println!("cargo::rustc-cfg=dev_profile");
+    }
+
+    // Otherwise each commit would compile all tests again.
     let commit = packaged_commit().or_else(|| is_release.then(checked_out_commit)?);
     let suffix = commit.map(|commit| format!(" ({commit:.8})")).unwrap_or_default();
     println!("cargo::rustc-env=KUBOARD_HA_VERSION={}{suffix}", env!("CARGO_PKG_VERSION"));

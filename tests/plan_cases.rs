@@ -47,6 +47,7 @@ fn planned(path: &Path) -> Arc<(Inventory, Facts, Goal, Planning)> {
 }
 
 fn case(path: &Path) -> datatest_stable::Result<()> {
+    static UNUSED: Cache<Vec<String>> = Cache::empty();
     let (inventory, facts, goal, planning) = &*planned(path);
     let mut shown = without_standing_notes(inventory, planning.clone());
     let mut rest = String::new();
@@ -60,8 +61,9 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     // The lint expects that nothing is left for `up`.
     let mut breaches =
         if matches!(goal, Goal::Down(_)) { Vec::new() } else { lint(inventory, facts, planning) };
-    breaches.extend(in_chinese(|| untranslated(&plan(inventory, facts, goal), planning, facts)));
-    breaches.extend(incomplete_question(goal, inventory, facts, planning));
+    let chinese = in_chinese(|| plan(inventory, facts, goal));
+    breaches.extend(in_chinese(|| untranslated(&chinese, planning, facts)));
+    breaches.extend(incomplete_question(goal, inventory, facts, planning, &chinese));
     breaches.extend(
         planning
             .findings
@@ -69,7 +71,7 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
             .flat_map(|finding| &finding.hint)
             .flat_map(|hint| world::danger::violations(hint)),
     );
-    breaches.extend(unused_arguments(inventory));
+    breaches.extend(UNUSED.get(inventory, || unused_arguments(inventory)));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
 }
 
@@ -117,6 +119,7 @@ fn incomplete_question(
     inventory: &Inventory,
     facts: &Facts,
     planning: &Planning,
+    chinese: &Planning,
 ) -> Vec<String> {
     if !asks(planning) {
         return Vec::new();
@@ -142,7 +145,7 @@ fn incomplete_question(
         (!fits || !needed.is_empty())
             .then(|| format!("the question is too large, or lacks {needed:?}:\n{screen}"))
     };
-    let chinese = in_chinese(|| check(&plan(inventory, facts, goal), "登录"));
+    let chinese = in_chinese(|| check(chinese, "登录"));
     check(planning, "log in").into_iter().chain(chinese).collect()
 }
 
@@ -151,13 +154,16 @@ fn questions(path: &Path) -> datatest_stable::Result<()> {
     let (mut found, mut seen) = (String::new(), BTreeSet::new());
     for case in world::cases::all() {
         let (inventory, facts, goal, planning) = &*planned(&case);
+        if !asks(planning) {
+            continue;
+        }
         let screen = question(inventory, goal, facts, planning, &SCREEN);
         let words: BTreeSet<String> = screen
             .split_whitespace()
             .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
             .map(str::to_owned)
             .collect();
-        if asks(planning) && seen.insert(words) {
+        if seen.insert(words) {
             let name = case.parent().and_then(Path::file_name).unwrap_or_default();
             let _ = writeln!(found, "# {}{}\n", name.display(), screen.trim_end());
         }

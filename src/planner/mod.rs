@@ -122,7 +122,9 @@ fn new_builder<'a>(inventory: &'a Inventory, facts: &'a Facts, goal: &'a Goal) -
 
 /// Like [`order`]. In tests, it also fails if a job waits for an id that nobody plans.
 fn checked_order(stages: Vec<Stage>, jobs: Vec<Job>) -> Plan {
-    debug_assert!(misspelt(&jobs).is_empty(), "no job has these ids: {:?}", misspelt(&jobs));
+    if cfg!(dev_profile) {
+        assert!(misspelt(&jobs).is_empty(), "no job has these ids: {:?}", misspelt(&jobs));
+    }
     order(stages, jobs)
 }
 
@@ -220,7 +222,7 @@ fn clear_stages(builder: &mut PlanBuilder<'_>) {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(all(test, dev_profile))]
 mod tests {
     use super::*;
     use crate::plan::model::JobId;

@@ -342,6 +342,9 @@ fn exhaustive_types(source: &str) -> Vec<String> {
     let is_open = |attrs: &[syn::Attribute]| !attrs.iter().any(|attr| attr.path().is_ident("non_exhaustive"));
 
     let mut names = Vec::new();
+    if !source.contains("pub enum") && !source.contains("pub struct") {
+        return names;
+    }
     for item in syn::parse_file(source).unwrap().items {
         let (name, visibility, attrs) = match item {
             syn::Item::Enum(item) => (item.ident, item.vis, item.attrs),

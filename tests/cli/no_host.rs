@@ -16,10 +16,19 @@ fn no_command_reports_on_hosts_that_did_not_answer() {
     fs::set_permissions(ssh, fs::Permissions::from_mode(0o755)).unwrap();
     fs::copy("inventories/three-machines.yaml", folder.path().join("inventory.yaml")).unwrap();
     let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
-    for words in ["plan", "backup", "backup --list", "status --history", "down --yes", "logs"] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
-        command.args(words.split(' ')).env("PATH", &path).current_dir(folder.path());
-        let output = command.stdin(Stdio::null()).output().unwrap();
+    // Each command retries its logins for some seconds, so all start at once.
+    let started =
+        ["plan", "backup", "backup --list", "status --history", "down --yes", "logs"].map(|words| {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
+            command.args(words.split(' ')).env("PATH", &path).current_dir(folder.path());
+            (
+                words,
+                command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap(),
+            )
+        });
+
+    for (words, process) in started {
+        let output = process.wait_with_output().unwrap();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap().to_lowercase();
         assert_eq!(output.status.code(), Some(4), "{words}: {printed}");
         for claim in ["quorum", "no backup", "no run", "nothing to do", "stopped on"] {

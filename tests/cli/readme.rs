@@ -554,10 +554,11 @@ fn every_code_has_an_explanation() {
 #[test]
 fn every_explained_code_is_in_the_source() {
     let source: String = texts("src", ".rs").into_iter().map(|(_, text)| text).collect();
+    let quoted: std::collections::BTreeSet<&str> = source.split('"').collect();
     for code in codes::all().into_keys() {
         // Some codes are composed of the name of a service and a fixed end.
         let end = code.split('.').next_back().unwrap();
-        let is_used = source.contains(&format!("\"{code}\"")) || source.contains(&format!("\"{{}}.{end}\""));
+        let is_used = quoted.contains(code) || quoted.contains(format!("{{}}.{end}").as_str());
         assert!(is_used, "nothing reports {code}");
     }
 }

@@ -74,7 +74,7 @@ fn down_cases<G: PartialEq + std::fmt::Debug>(
 
     let mut down = Vec::new();
     for (gap, all) in &hosts_by_gap {
-        for hosts in all.chunks(1).chain([&all[..]]) {
+        for hosts in all.chunks(1).chain((all.len() > 1).then_some(&all[..])) {
             let mut facts = well.clone();
             for host in hosts {
                 hide(&inventory, host, facts.host_mut(host).unwrap(), gap);
