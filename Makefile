@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-starved test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -18,6 +18,7 @@ help:
 	@echo 'cargo test       the quick tests, which need only Rust and a C compiler'
 	@echo 'make check       also the tests that need root, and one lab'
 	@echo 'make test        all tests. PART=NAME runs a part, and LAB=NAME one lab: see tests/run --list'
+	@echo 'make test-starved  hosts with 2 % and 5 % of a core (up to 3 hours)'
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, scripts, workflows'
 	@echo 'make advisories  known vulnerabilities of the dependencies (downloads the RustSec database)'
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
@@ -89,6 +90,9 @@ small-lab:
 
 image-test:
 	@tests/run image
+
+test-starved:
+	@tests/run starved
 
 upgrade-test:
 	@tests/run upgrade

@@ -76,6 +76,7 @@ mod shared_etcd;
 mod single_host;
 mod slow;
 mod slow_disk;
+mod starved;
 mod tool;
 mod torture;
 mod turns;

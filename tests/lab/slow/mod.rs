@@ -12,18 +12,10 @@ use crate::tool::Outcome;
 
 #[test]
 #[ignore = "needs root and Docker"]
-fn one_of_three_hosts_has_2_percent_of_a_core() {
+fn one_of_three_hosts_has_10_percent_of_a_core() {
     let lab = Lab::boot("slow/three", "10.99.66", Image::Full, "three", |text| text);
-    lab.limit_cpu("node-3", 2);
+    lab.limit_cpu("node-3", 10);
     life(&lab, &["node-1", "node-2"], "node-3 the host is slow");
-}
-
-#[test]
-#[ignore = "needs root and Docker"]
-fn only_host_has_5_percent_of_a_core() {
-    let lab = Lab::boot("slow/one", "10.99.67", Image::Full, "one", |text| text);
-    lab.limit_cpu("node-1", 5);
-    life(&lab, &["node-1"], "node-1 the host is slow");
 }
 
 #[test]
@@ -69,7 +61,7 @@ fn logins_take_40_seconds() {
 }
 
 /// The first `up`, a rolling change, a backup and a restore, without an option for the slowness.
-fn life(lab: &Lab, members: &[&str], notice: &str) {
+pub fn life(lab: &Lab, members: &[&str], notice: &str) {
     let run = |arguments: &[&str]| -> Outcome {
         let outcome = lab.start(arguments).within(Duration::from_hours(2)).finish();
         lab.record(&outcome);
