@@ -22,8 +22,10 @@ fn stdout(command: &mut Command) -> String {
 fn every_lab_is_in_a_part_that_runs() {
     let listed = stdout(Command::new(std::env::current_exe().unwrap()).args(["--list", "--ignored"]));
     let tests = listed.lines().filter_map(|line| line.split_once("::"));
-    let labs: BTreeSet<&str> =
-        tests.filter(|(lab, test)| *lab != "starved" && !test.starts_with("benchmark_")).map(|(lab, _)| lab).collect();
+    let labs: BTreeSet<&str> = tests
+        .filter(|(lab, test)| *lab != "starved" && !test.starts_with("benchmark_"))
+        .map(|(lab, _)| lab)
+        .collect();
 
     let parts = stdout(Command::new("tests/run").arg("--list"));
     let in_parts: BTreeSet<&str> = parts.lines().flat_map(|line| line.split_whitespace().skip(1)).collect();

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::cells::{Cell, Effect, Host, Layout, Packets};
 use super::users::Users;
-use super::{PATIENCE, lead_on, up};
+use super::{PATIENCE, lead_on};
 use crate::checks::login;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
@@ -31,6 +31,7 @@ const HAND_OVER: f64 = 60.0;
 const PROOF: f64 = 10.0;
 /// 2 % of the logins in the 40 s after the limit.
 const TOLERATED: usize = 4;
+const COLUMNS: &str = "layout,host,direction,packets,effect,failed,last_s,late,moved_s,holders,result";
 
 struct Outcome {
     cell: Cell,
@@ -58,11 +59,25 @@ impl Outcome {
         }
     }
 
-    /// The known limit: the holder keeps the address if it loses only adverts, which must cost as little as on a standby.
-    fn is_excused(&self) -> bool {
+    /// The limits that `docs/availability.md` states. A holder that loses only adverts keeps the address, which must cost as little as on
+    /// a standby. And logins fail for as long as a leader that loses packets stays the leader.
+    fn is_known_limit(&self) -> bool {
         self.cell.effect == Effect::Lost
-            && self.cell.packets == Packets::Vrrp
-            && self.late_failures() <= TOLERATED
+            && match self.cell.packets {
+                Packets::Vrrp => self.late_failures() <= TOLERATED,
+                Packets::Ip => self.cell.hits_leader() && self.cell.host != Host::Holder,
+                Packets::Firewall | Packets::PublicPort => false,
+            }
+    }
+
+    fn result(&self) -> &'static str {
+        if self.is_met() {
+            "met"
+        } else if self.is_known_limit() {
+            "known limit"
+        } else {
+            "missed"
+        }
     }
 
     fn is_clear(&self, now: f64) -> bool {
@@ -79,14 +94,14 @@ impl Outcome {
     fn row(&self) -> String {
         let seconds = |time: Option<f64>| time.map_or_else(String::new, |time| format!("{time:.1}"));
         format!(
-            "| {} | {} | {} | {} | {} | {} | {} |",
-            self.cell,
+            "{},{},{},{},{},{},{}",
+            self.cell.to_string().replace(' ', ","),
             self.failed.len(),
             seconds(self.failed.last().copied()),
             self.late_failures(),
             seconds(self.moved),
             self.holders,
-            if self.is_met() { "yes" } else { "**no**" }
+            self.result()
         )
     }
 }
@@ -121,9 +136,13 @@ pub fn run() {
 
     let mut rows: Vec<String> = outcomes.iter().map(Outcome::row).collect();
     rows.sort();
-    eprintln!("| cell | failed | last | late | moved | holders | met |\n|---|---|---|---|---|---|---|");
-    eprintln!("{}", rows.join("\n"));
-    let missed = outcomes.iter().filter(|outcome| !outcome.is_met() && !outcome.is_excused()).count();
+    let table = format!("{COLUMNS}\n{}\n", rows.join("\n"));
+    eprint!("{table}");
+    if chosen.as_str().is_empty() {
+        std::fs::write("benches/failover.csv", table).unwrap();
+    }
+
+    let missed = outcomes.iter().filter(|outcome| outcome.result() == "missed").count();
     assert_eq!(missed, 0, "of {} cells", outcomes.len());
 }
 
@@ -134,7 +153,7 @@ fn cluster(layout: Layout, name: &'static str, network: &'static str) -> Lab {
         super::without_audit_log(&text.replace(", etcd2, etcd3", ""))
             .replace(&format!("  etcd2: {network}.12\n  etcd3: {network}.13\n"), "")
     });
-    up(&lab);
+    lab.up();
     lab
 }
 
@@ -176,4 +195,15 @@ fn measure(lab: &Lab, cell: Cell) -> Outcome {
     outcome.failed = seconds(failed);
     eprintln!("== {} {}: {:.1?}", outcome.row(), lab.floating(), outcome.failed);
     outcome
+}
+
+#[test]
+fn only_the_limits_of_the_manual_are_excused() {
+    let excused = |cell: &Cell| {
+        Outcome { cell: *cell, failed: vec![45.0; 20], moved: None, holders: 1 }.result() != "missed"
+    };
+    let cells = [Layout::Shared, Layout::Apart].map(Cell::all).concat();
+    let names: Vec<String> = cells.into_iter().filter(excused).map(|cell| cell.to_string()).collect();
+
+    assert_eq!(names, ["Shared Higher Both Ip Lost", "Shared Lower Both Ip Lost"]);
 }

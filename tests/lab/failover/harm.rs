@@ -1,5 +1,4 @@
-//! Measures whether the failover costs logins when it cannot help. Clusters with it, without it and with that of the newest release meet
-//! the same events side by side.
+//! Measures whether the failover costs logins when it cannot help. Clusters with it and without it meet the same events side by side.
 
 use std::thread;
 use std::time::Duration;
@@ -11,7 +10,6 @@ use crate::checks::holders;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
 use crate::poll::until;
-use crate::upgrade::{RELEASE_1_0, build_released};
 
 /// Removes all that takes a member, a replica or a balancer out of use because it is slow or fails a login.
 const WITHOUT_FAILOVER: &str = "sed -i -e /observe/d -e '/monitor fail/d' -e 's/rise 24/rise 2/' -e 's/1500ms/5s/' /etc/haproxy/haproxy.cfg
@@ -35,68 +33,40 @@ const WITHOUT_QUORUM: Duration = Duration::from_secs(30);
 /// Longer than a member or a replica stays out of use.
 const AFTERMATH: Duration = Duration::from_secs(25);
 
-const BALANCER_FILES: &str =
-    "/etc/haproxy/haproxy.cfg /etc/keepalived/keepalived.conf /usr/libexec/keepalived";
+/// The name and the network of each cluster, its `etcd.tls`, and whether it has the failover.
+const CLUSTERS: [(&str, &str, &str, bool); 4] = [
+    ("failover/with", "10.99.73", MODES[0], true),
+    ("failover/without", "10.99.74", MODES[0], false),
+    ("failover/tls-with", "10.99.76", MODES[1], true),
+    ("failover/tls-without", "10.99.80", MODES[1], false),
+];
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Today,
-    /// One balancer has the files of the release.
-    Mixed,
-    Released,
-    WithoutFailover,
-}
+pub fn run() {
+    let mut rows = EVENTS.to_vec();
+    rows.retain(|(name, _)| super::chosen().is_match(name));
+    assert!(!rows.is_empty(), "no event matches {}", super::chosen());
 
-fn cluster(kind: Kind, tls: &str) -> Lab {
-    let (name, network) = match kind {
-        Kind::Today => ("failover/with", "10.99.73"),
-        Kind::Mixed => ("failover/mixed", "10.99.75"),
-        Kind::Released => ("failover/released", "10.99.76"),
-        Kind::WithoutFailover => ("failover/without", "10.99.74"),
-    };
-    let lab = Lab::boot(name, network, Image::Full, "three", |text| {
-        super::without_audit_log(&text).replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"))
-    });
-    lab.exec_all(lab.hosts.keys(), super::WITHOUT_KILL);
-    if matches!(kind, Kind::Mixed | Kind::Released) {
-        lab.run_binary(&build_released(RELEASE_1_0), &["up"]).exits(0);
-        lab.exec(NODES[2], &format!("tar -cPf /root/released.tar {BALANCER_FILES}"));
-    }
-    if kind != Kind::Released {
+    let labs = CLUSTERS.map(|(name, network, tls, has_failover)| {
+        let lab = Lab::boot(name, network, Image::Full, "three", |text| {
+            super::without_audit_log(&text).replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"))
+        });
+        lab.exec_all(lab.hosts.keys(), super::WITHOUT_KILL);
         lab.up();
         await_redundancy(&lab);
-    }
-
-    match kind {
-        Kind::Mixed => {
-            drop(lab.exec(NODES[2], "tar -xPf /root/released.tar && systemctl restart haproxy keepalived"));
+        if !has_failover {
+            lab.exec_all(lab.hosts.keys(), WITHOUT_FAILOVER);
         }
-        Kind::WithoutFailover => drop(lab.exec_all(lab.hosts.keys(), WITHOUT_FAILOVER)),
-        Kind::Today | Kind::Released => {}
-    }
-    lab
-}
+        lab
+    });
 
-/// Two cores cannot carry more clusters under load, so the modes follow each other.
-pub fn run() {
-    for tls in MODES {
-        let mut rows = EVENTS.map(|(name, event)| (format!("{name}, tls {tls}"), event)).to_vec();
-        rows.retain(|(name, _)| super::chosen().is_match(name));
-        if rows.is_empty() {
-            eprintln!("KUBOARD_HA_FAULTS leaves out all events with tls {tls}");
-            continue;
-        }
-
-        let labs =
-            [Kind::Today, Kind::Mixed, Kind::Released, Kind::WithoutFailover].map(|kind| cluster(kind, tls));
-
-        eprintln!("| event | today | mixed | released | without the failover |\n|---|---|---|---|---|");
-        for (name, event) in rows {
-            let cells = thread::scope(|scope| {
-                labs.each_ref().map(|lab| scope.spawn(move || event(lab))).map(|run| run.join().unwrap())
-            });
-            eprintln!("| {name} | {} |", cells.join(" | "));
-        }
+    eprintln!(
+        "| event | with the failover | without | TLS, with the failover | TLS, without |\n|---|---|---|---|---|"
+    );
+    for (name, event) in rows {
+        let cells = thread::scope(|scope| {
+            labs.each_ref().map(|lab| scope.spawn(move || event(lab))).map(|run| run.join().unwrap())
+        });
+        eprintln!("| {name} | {} |", cells.join(" | "));
     }
 }
 
@@ -144,13 +114,9 @@ fn reboots(lab: &Lab) -> String {
     failed_logins(lab, || (0..3).for_each(|_| reboot())).len().to_string()
 }
 
-/// Each version updates its own cluster.
 fn rolling_update(lab: &Lab) -> String {
-    let is_released = lab.try_exec(NODES[0], "grep -q track_file /etc/keepalived/keepalived.conf").is_err();
-    let binary =
-        if is_released { build_released(RELEASE_1_0) } else { env!("CARGO_BIN_EXE_kuboard-ha").to_owned() };
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
-    failed_logins(lab, || drop(lab.run_binary(&binary, &["up", "--yes"]).exits(0))).len().to_string()
+    failed_logins(lab, || drop(lab.run(&["up", "--yes"]).exits(0))).len().to_string()
 }
 
 /// Each host keeps all cores busy for 3 min.

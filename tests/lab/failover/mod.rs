@@ -72,14 +72,6 @@ pub fn without_audit_log(inventory: &str) -> String {
     questdb.replace_all(inventory, "").replace("\nkuboard:\n", "\nkuboard:\n  audit: disabled\n")
 }
 
-/// Runs `up` of today's version, or of the commit in `KUBOARD_HA_RELEASE`.
-fn up(lab: &Lab) {
-    match std::env::var("KUBOARD_HA_RELEASE") {
-        Ok(commit) => lab.run_binary(&crate::upgrade::build_released(&commit), &["up"]).exits(0),
-        Err(_) => lab.up(),
-    };
-}
-
 /// Starts the balancers again, so that they forget earlier faults and `holder` has the floating address.
 pub fn start_balancers(lab: &Lab, balancers: &[&str], holder: &str) {
     let hosts: Vec<String> = balancers.iter().map(|host| (*host).to_owned()).collect();
