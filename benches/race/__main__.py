@@ -80,8 +80,8 @@ def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
             benchmark.round(rtt_ms)
         if tools.Ours.name in options.only:
             announce("the three hosts of the README")
-            for case, run in readme.measure(benchmark.folder).items():
-                benchmark.note(f"readme {case}", 3, 0, tools.Ours.name, seconds=run.seconds)
+            for case, figures in readme.measure(benchmark.folder).items():
+                benchmark.note(f"readme {case}", 3, 0, tools.Ours.name, **figures)
     if not options.no_counts:
         announce("counts")
         benchmark.counted()

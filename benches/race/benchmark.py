@@ -4,7 +4,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import lab, loops, tools, verify
+from . import cost, lab, loops, tools, verify
 from .measure import timed
 from .quorum import Quorum
 from .route import Route
@@ -94,6 +94,8 @@ class Benchmark:
         return run
 
     def _again(self, tool, machines, rtt_ms, times):
+        if rtt_ms == 0:
+            self._processor(tool, machines)
         for _ in range(times):
             self.timed("again", machines, rtt_ms, tool, tool.up())
             if tool.has_status:
@@ -103,6 +105,11 @@ class Benchmark:
             self.timed(None, machines, rtt_ms, tool, tool.next())
             for _ in range(times):
                 self.timed("next", machines, rtt_ms, tool, tool.next())
+
+    def _processor(self, tool: Tool, machines: Site) -> None:
+        """The last host has a replica."""
+        seconds = cost.processor_seconds(list(machines.hosts)[-1], lambda: self.timed("again", machines, 0, tool, tool.up()))
+        self.note("processor", machines.count, 0, tool.name, **seconds)
 
     def _logins(self, machines: Site, route: Route, rtt_ms: int) -> None:
         plain = Logins(self.folder)

@@ -4,13 +4,13 @@ import os
 import re
 from pathlib import Path
 
-from . import lab, site, verify
-from .measure import Run, timed
+from . import cost, lab, site, verify
+from .measure import timed
 from .tools import Ours
 
 
-def measure(folder: Path) -> dict[str, Run]:
-    """A first run and one that changes nothing. The profile of the first one is saved as `readme/trace.json`."""
+def measure(folder: Path) -> dict[str, dict[str, float]]:
+    """A first run, one that changes nothing, and a `status`. The profile of the first one is saved as `readme/trace.json`."""
     lab.down()
     lab.call("boot", "--subnet", f"{lab.NETWORK}.0/24", "--image", "bare", "--topology", "three")
     inventory = site.write(folder / "readme" / "inventory.yaml", with_default_flavour(lab.call("inventory", "three", "slow-standin")))
@@ -18,7 +18,12 @@ def measure(folder: Path) -> dict[str, Run]:
     up = [Ours.binary, "up", inventory]
     first = timed([*up, "--timings=trace.json"], dict(os.environ), inventory.parent)
     verify.get(f"http://{lab.NETWORK}.20/kuboard-resources/version.json")
-    return {"first": first, "again": timed(up, dict(os.environ), inventory.parent)}
+    again = timed(up, dict(os.environ), inventory.parent)
+
+    # A traced host can seem slow, and is then asked again. So the least count is the true one.
+    status = [Ours.binary, "status", "--check", inventory]
+    processes = min(cost.processes("node-1", lambda: timed(status, dict(os.environ), inventory.parent)) for _ in range(5))
+    return {"first": {"seconds": first.seconds}, "again": {"seconds": again.seconds}, "status": {"processes": processes}}
 
 
 def with_default_flavour(inventory: str) -> str:

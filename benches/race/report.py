@@ -13,10 +13,10 @@ from .measure import middle, spread
 OURS, FLOOR, ANSIBLE, PYINFRA = "kuboard-ha", "floor", "ansible", "pyinfra"
 INTRODUCTION = """# Benchmark results
 
-Written by `benches/run`. [README.md](README.md) describes the method. Times are
-medians of all rounds, with minimum and maximum. Ratios compare medians."""
+Written by `benches/run`. [README.md](README.md) describes the method. A time with brackets is the median of several runs, with
+their minimum and maximum. A time without brackets is one run. Ratios compare the times before the brackets."""
 ORDER = [OURS, FLOOR, PYINFRA, ANSIBLE]
-CASES = {"first": "first run", "again": "nothing changed", "next": "the same, connections open", "roll": "setting rolled", "status": "`status`"}
+CASES = {"first": "first run", "again": "nothing changed", "next": "nothing changed, connections open", "roll": "setting rolled", "status": "`status`"}
 
 
 class Figures:
@@ -50,7 +50,7 @@ def write(lines: list[dict], folder: Path) -> str:
     figures = Figures(lines)
     runs = " ".join(dict.fromkeys(line["origin"] for line in lines if "origin" in line))
     body = [INTRODUCTION, "", f"{runs} {rounds(figures)}", "", "![seconds of each tool](results.svg)", ""]
-    text = "\n".join([*body, *readme(figures), *seconds(figures), *ratios(figures), *scale(figures), *counts(figures)])
+    text = "\n".join([*body, *readme(figures), *seconds(figures), *ratios(figures), *scale(figures), *processor(figures), *counts(figures)])
     plot(figures, folder / "results.svg")
     (folder / "RESULTS.md").write_text(text)
     return text
@@ -59,8 +59,8 @@ def write(lines: list[dict], folder: Path) -> str:
 def readme(figures: Figures) -> Iterator[str]:
     first, again = (figures.of("seconds", f"readme {case}", 3, 0, OURS) for case in ("first", "again"))
     if first:
-        yield from ["## Seconds, the three hosts of the README", "", "| | first run | nothing changed |", "|---|---|---|"]
-        yield from [f"| kuboard-ha | {spread(first)} | {spread(again)} |", ""]
+        yield from ["## The three hosts of the README", "", "| | first run, s | nothing changed, s | processes of a `status` on node-1 |", "|---|---|---|---|"]
+        yield from [f"| kuboard-ha | {spread(first)} | {spread(again)} | {min(figures.of('processes', 'readme status', 3, 0, OURS))} |", ""]
 
 
 def rounds(figures):
@@ -137,7 +137,7 @@ def scale(figures):
 
 def scale_ratios(figures: Figures, many: list[int]) -> Iterator[str]:
     yield (
-        "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | the same, with one key exchange | connections open / only logins "
+        "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | pyinfra / kuboard-ha with pyinfra's key exchange | connections open / only logins "
         "| floor without our loops | pyinfra without our loops |"
     )
     yield "|---" * 7 + "|"
@@ -153,6 +153,15 @@ def scale_ratios(figures: Figures, many: list[int]) -> Iterator[str]:
         cells = ["" if value is None else f"{value:.2f}" for value in (figures.ratio(*pair) for pair in pairs)]
         cells += [f"{spread(values)} s" if values else "" for values in (figures.of("seconds", "alone", hosts, 0, name) for name in (FLOOR, PYINFRA))]
         yield f"| {hosts} | {' | '.join(cells)} |"
+    yield ""
+
+
+def processor(figures: Figures) -> Iterator[str]:
+    yield from ["## Seconds of processor time, nothing changed", "", f"| | {' | '.join(ORDER)} |", "|---" * (len(ORDER) + 1) + "|"]
+    for hosts in figures.hosts():
+        for figure, place in (("controller", "the controlling machine"), ("host", "one host with a replica")):
+            cells = [figures.of(figure, "processor", hosts, 0, name) for name in ORDER]
+            yield f"| {hosts} hosts: {place} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
     yield ""
 
 
