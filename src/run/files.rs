@@ -35,7 +35,7 @@ pub fn read(path: &Path, limit: usize) -> Result<Vec<u8>> {
 /// Parses JSON. An object can need a thousand times the memory of its text, so their number has a limit too.
 pub(crate) fn json<T: DeserializeOwned>(text: &[u8]) -> Result<T> {
     for (signs, what, most) in [(&b"{"[..], "objects", 200_000), (b",[", "values", 2_000_000)] {
-        if text.iter().filter(|byte| signs.contains(byte)).nth(most).is_some() {
+        if text.len() > most && text.iter().filter(|byte| signs.contains(byte)).nth(most).is_some() {
             return Err(Error::new(ErrorKind::FileTooLarge, format!("it has more than {most} {what}")));
         }
     }

@@ -102,10 +102,14 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
         }
         let mut words = words(paragraph, width).into_iter();
         let mut line = words.next().unwrap_or_default().1;
+        let mut used = columns(&line);
         for (gap, word) in words {
-            if measure_text_width(&line) + gap.len() + measure_text_width(&word) <= width {
+            let needed = columns(&word);
+            used += gap.len() + needed;
+            if used <= width {
                 line.extend([gap, &word]);
             } else {
+                used = needed;
                 lines.push(std::mem::replace(&mut line, word));
             }
         }

@@ -1,5 +1,6 @@
 //! `accept`: codes of findings that are not shown.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use crate::codes;
@@ -11,7 +12,7 @@ const LONGEST: usize = 64;
 /// Reads the key `accept`. An unknown code is a problem.
 pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet<String> {
     let accepted = root.list("accept").unwrap_or_default();
-    let known = codes::all();
+    let known = LazyCell::new(codes::all);
     for (index, code) in accepted.iter().enumerate().filter(|(_, code)| !known.contains_key(code.as_str())) {
         let path = format!("{}/{index}", root.at("accept"));
         let closest = (code.len() <= LONGEST).then(|| codes::closest(code)).flatten();

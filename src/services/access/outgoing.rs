@@ -138,6 +138,10 @@ pub(crate) fn strangers<'f>(
     else {
         return Vec::new();
     };
+    if observed.capabilities.network.local_clients.is_empty() {
+        return Vec::new();
+    }
+
     let mut rules = rules(inventory, host, &networks::container_networks(inventory, observed));
     rules.extend(loopback_port(inventory, host).map(|port| Rule {
         service: Service::Etcd,
