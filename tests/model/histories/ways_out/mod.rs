@@ -256,7 +256,8 @@ impl Operator {
             self.history.note(&world::listing(&outcome.planning));
             return Err(format!("{:?}", outcome.result));
         };
-        require(site.jobs.is_empty(), &format!("{code} comes after changes"))?;
+        let was_urgent = outcome.planning.findings.iter().any(|finding| finding.code == "plan.only-repair");
+        require(site.jobs.is_empty() || was_urgent, &format!("{code} comes after changes"))?;
 
         let mut arguments = vec!["up"];
         arguments.extend(outcome.facts.without.iter().flat_map(|host| ["--without", host.as_str()]));
