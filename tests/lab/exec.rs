@@ -103,7 +103,7 @@ fn first_failure(lab: &Lab) {
     outcome.says("-- sh -c 'echo >>/root/failed; exit 3'");
     let runs = lab.exec_all(lab.hosts.keys(), "cat /root/failed 2>/dev/null || true");
     assert_eq!(runs.into_values().collect::<String>(), "\n");
-    assert!(drained(lab).is_empty());
+    no_drain_outlasts_the_run(lab);
 }
 
 fn killed(lab: &Lab) {
@@ -145,9 +145,7 @@ fn killed(lab: &Lab) {
 
     run.kill();
     lab.exec("node-2", "touch /root/go");
-    // The lock of the killed run ends when its shells notice that.
-    lab.until_status("no run holds a lock", |status| status["running"].is_null());
-    assert!(drained(lab).is_empty());
+    no_drain_outlasts_the_run(lab);
     converged(lab);
     assert_eq!(lab.exec("node-2", "cat /root/runs"), "\n");
 }
@@ -164,7 +162,7 @@ fn new_fault(lab: &Lab) {
 
     let settings = lab.exec_all(&["node-1", "node-2"].map(str::to_owned), "sysctl -n net.ipv4.ip_forward");
     assert_eq!(settings.values().filter(|value| value.trim() == "0").count(), 1, "{settings:?}");
-    assert!(drained(lab).is_empty());
+    no_drain_outlasts_the_run(lab);
     built(lab);
 }
 
@@ -175,7 +173,7 @@ fn reboots(lab: &Lab) {
     });
     let event = outcome.exits(0).last_event();
     assert_eq!((field(&event, "rebooted"), boots.len()), (vec![Value::Bool(true); 3], 3));
-    assert!(drained(lab).is_empty());
+    no_drain_outlasts_the_run(lab);
     lab.until_status("healthy without `up`", is_healthy);
 }
 
@@ -198,7 +196,7 @@ fn own_host(lab: &Lab) {
     assert_eq!((boots.len(), boots.last().unwrap().as_str()), (3, "node-1"));
 
     lab.until_status("healthy without `up`", |status| is_healthy(status) && status["running"].is_null());
-    assert!(drained(lab).is_empty());
+    no_drain_outlasts_the_run(lab);
     lab.run_on("node-1", &["up"]).exits(0).says("nothing changed");
 }
 
@@ -294,4 +292,10 @@ fn drained(lab: &Lab) -> Vec<String> {
         "curl -sS 'http://127.0.0.1:304/stats;csv' | awk -F , '/^logins,/ && $18 ~ /^MAINT/ { print $2 }'";
     let names: String = NODES[..2].iter().map(|balancer| lab.exec(balancer, script)).collect();
     names.lines().map(str::to_owned).collect()
+}
+
+/// The shells of a run end their drains and then their locks, shortly after the program has ended.
+fn no_drain_outlasts_the_run(lab: &Lab) {
+    lab.until_status("no run holds a lock", |status| status["running"].is_null());
+    assert_eq!(drained(lab), [""; 0]);
 }
