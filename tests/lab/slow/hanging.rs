@@ -17,7 +17,7 @@ const UNITS: [(&str, &str, &str); 6] = [
     ("containerd", "containerd.service on node-1 is frozen", ""),
     ("dbus", "dbus.service on node-1 is frozen", ""),
     ("etcd", "etcd member node-1 is not healthy: it did not answer in time", "etcd"),
-    ("questdb", "QuestDB on node-1 is not healthy: it did not answer in time", "questdb"),
+    ("questdb", "QuestDB on node-1 is unknown: it did not answer in time", "questdb"),
     ("haproxy", "HAProxy on node-1", ""),
 ];
 
