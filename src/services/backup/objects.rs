@@ -67,8 +67,8 @@ pub fn replace(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after
 /// Reports that no host can reach etcd yet.
 pub fn not_set_up() -> Finding {
     let message = choose(
-        "No Kuboard host is set up yet, so none can replace the objects in the external etcd.",
-        "还没有部署 Kuboard 主机，所以无法替换外部 etcd 中的对象。",
+        "The Kuboard host for this restore is not set up yet, so it cannot replace the objects in the external etcd.",
+        "用于这次恢复的 Kuboard 主机还没有部署，所以无法替换外部 etcd 中的对象。",
     );
     let finding = Finding::cluster(Severity::Blocked, "backup.not-found", message);
     finding.hint(choose(

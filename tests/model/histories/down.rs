@@ -208,3 +208,18 @@ fn members_must_finish_joining_first() {
     history.succeeds(&Command::Up);
     assert_eq!((history.users(), history.status().etcd.unwrap().quorum.healthy), (users, 3));
 }
+
+#[test]
+fn backup_on_an_uninstalled_host_is_restored_into_an_external_etcd_after_up() {
+    let mut history = History::built(Setup::External);
+    history.succeeds(&Command::Backup);
+    let name = history.site.saved.keys().find(|name| name.ends_with("node-1")).unwrap();
+    let restore = Command::Restore(name.clone());
+    history.leave_out("node-2");
+    history.succeeds(&Command::Uninstall);
+    history.boot();
+
+    history.is_refused(&restore, "backup.not-found");
+    history.succeeds(&Command::Up);
+    history.succeeds(&restore);
+}

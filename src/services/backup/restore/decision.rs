@@ -152,6 +152,9 @@ fn locate<'d, 'a: 'd>(
     match source {
         RestoreSource::Backup(name) => {
             let (host, backup) = history.find(name).ok_or_else(|| findings::not_found(name))?;
+            if is_external && members(inventory).contains(host) && !set_up.contains(host) {
+                return Err(objects::not_set_up());
+            }
             Ok((host, NewData::OnHost(backup)))
         }
         RestoreSource::Member { host, backup } => {
