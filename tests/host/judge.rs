@@ -144,3 +144,26 @@ fn both_surveys_see_the_same() {
         }
     }
 }
+
+#[test]
+fn former_balancer_counts_as_alive_only_with_a_current_hardware_address_of_its_own() {
+    let function = include_str!("../../src/services/load_balancer/answers_arp.sh");
+    let script = format!("ip() {{ echo \"$TABLE\"; }}; others=10.0.0.2\n{function}answers_arp 10.0.0.9");
+
+    for (holds, entry, other, is_alive) in [
+        ("yes", "lladdr a DELAY", "10.0.0.1 dev eth0 lladdr b STALE", true),
+        ("no", "lladdr a REACHABLE", "10.0.0.20 dev eth0 lladdr a STALE", true),
+        ("yes", "lladdr a REACHABLE", "10.0.0.2 dev eth0 lladdr a STALE", false),
+        ("yes", "lladdr a REACHABLE", "10.0.0.1 dev eth0 lladdr a STALE", false),
+        ("no", "lladdr a DELAY", "", false),
+        ("yes", "FAILED", "", false),
+    ] {
+        let table = format!("10.0.0.9 dev eth0 {entry}\n{other}\ndefault via 10.0.0.1 dev eth0");
+        let output = Command::new("sh")
+            .args(["-c", &script])
+            .envs([("holds", holds), ("TABLE", &table)])
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(i32::from(!is_alive)), "{holds} {table}");
+    }
+}

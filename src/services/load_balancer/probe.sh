@@ -9,9 +9,19 @@ is_ours=
 if is_recorded "file $conf"; then is_ours=yes; fi
 if [ -z "$hex" ] && [ -z "$is_ours" ]; then listen & fi
 
-# Peers that are no longer in the inventory. Only a machine accepts or refuses a connection, while a router may answer ARP in its place.
+if [ -n "$hex" ]; then
+	grep -q "^$hex " /proc/net/if_inet6 2>/dev/null && holds=yes || holds=no
+else
+	holds=$(awk -v address="$address" '
+		$1 == "|--" { at = $2 }
+		at == address && $1 == "/32" && $3 == "LOCAL" { found = 1 }
+		END { print found ? "yes" : "no" }' /proc/net/fib_trie)
+fi
+echo "holds $holds"
+
+# Peers that are no longer in the inventory.
 peer() {
-	if at_address host "$1" 22; then echo "peer $1 yes"; else echo "peer $1 no"; fi
+	if at_address host "$1" 22 || answers_arp "$1"; then echo "peer $1 yes"; else echo "peer $1 no"; fi
 }
 if [ -n "$is_ours" ]; then
 	list=
@@ -24,14 +34,6 @@ if [ -n "$is_ours" ]; then
 	done <"$conf"
 fi
 
-if [ -n "$hex" ]; then
-	grep -q "^$hex " /proc/net/if_inet6 2>/dev/null && echo 'holds yes' || echo 'holds no'
-else
-	awk -v address="$address" '
-		$1 == "|--" { at = $2 }
-		at == address && $1 == "/32" && $3 == "LOCAL" { found = 1 }
-		END { print found ? "holds yes" : "holds no" }' /proc/net/fib_trie
-fi
 verdict "$conf"
 http_limit=2
 if [ "$kind" != host ]; then
@@ -76,7 +78,7 @@ if command -v ip >/dev/null 2>&1; then
 		# With proxy ARP, gateways and other hosts have the same hardware address. A connection makes the kernel resolve it.
 		for at in $others; do peer "$at" >/dev/null & done
 		wait
-		for at in $others $({ ip -4 route show default; ip -6 route show default; } | sed -n 's/.*via \([^ ]*\).*/\1/p'); do
+		for at in $others $(gateways); do
 			[ "$at" = "$address" ] || ip neigh show to "$at" | sed -n 's/.* lladdr \([^ ]*\).*/shared \1/p'
 		done
 	fi

@@ -68,6 +68,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         "balancer.probe",
         concat!(
             perl_or_python!("listen"),
+            include_str!("answers_arp.sh"),
             include_str!("at_address.sh"),
             include_str!("servers.sh"),
             include_str!("verdict.sh"),
