@@ -399,7 +399,7 @@ read_docker() {
 
 # ask_docker 'IMAGE...' : puts answers of the engine into $captured, each followed by `url ADDRESS STATUS`, with status 000 if there was
 # none. The list of containers does not contain environments. The version is taken from the headers, because the
-# engine runs programs to answer a question for it. There are none without curl.
+# engine runs programs to answer a question for it. There are none without curl or Perl.
 docker_socket=/run/docker.sock
 ask_docker() {
 	captured=
@@ -407,7 +407,21 @@ ask_docker() {
 	set -- "$1" 'http://docker/containers/json?all=1'
 	for name in $1; do set -- "$@" "http://docker/images/$name/json"; done
 	shift
-	capture "$stall" curl -s -g -i --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
+	if command -v curl >/dev/null 2>&1; then
+		capture "$stall" curl -s -g -i --noproxy '*' --unix-socket "$docker_socket" -w '\nurl %{url_effective} %{http_code}\n' "$@"
+		return
+	fi
+	# A minimal Debian has only Perl. With HTTP/1.0, the answer comes in one piece.
+	# shellcheck disable=SC2016  # Perl's variables
+	capture "$stall" perl -MSocket -e '
+		my $address = sockaddr_un(shift);
+		undef $/;
+		for my $url (@ARGV) {
+			socket(my $engine, AF_UNIX, SOCK_STREAM, 0);
+			connect($engine, $address) && syswrite($engine, "GET " . substr($url, length "http://docker") . " HTTP/1.0\r\n\r\n");
+			my $answer = <$engine>;
+			printf "%s\nurl %s %03d\n", $answer, $url, $answer =~ /^HTTP\S+ (\d+)/;
+		}' "$docker_socket" "$@"
 }
 
 # call_docker 'CONTAINER...' 'IMAGE...' : the same with the docker client. Its calls are slow, so they run in

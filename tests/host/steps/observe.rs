@@ -312,13 +312,13 @@ fn docker_engine(listener: &UnixListener) {
 }
 
 #[test]
-#[ignore = "needs curl"]
-fn docker_engine_is_asked_with_curl_or_its_client() {
+#[ignore = "needs curl and perl"]
+fn docker_engine_is_asked_with_curl_perl_or_its_client() {
     let scratch = Scratch::new(&["sh"]);
     let listener = UnixListener::bind(scratch.path("docker.sock")).unwrap();
     std::thread::spawn(move || docker_engine(&listener));
     scratch.stub("docker", r#"[ "$1" != version ] || echo version 19.03.15"#);
-    scratch.run("ln -s /usr/bin/curl /usr/bin/timeout bin").unwrap();
+    scratch.run("ln -s /usr/bin/curl /usr/bin/perl /usr/bin/timeout bin").unwrap();
     let observe = |image: &str| {
         let docker = DockerRequest {
             containers: ["kuboard".into()].into(),
@@ -329,15 +329,17 @@ fn docker_engine_is_asked_with_curl_or_its_client() {
         let script = facts_script(&requests).replacen("beside docker", setup, 1);
         read(&requests, &scratch.run(&script).unwrap()).0.docker
     };
-    let docker = observe("missing:1").known().cloned().flatten().unwrap();
-    assert_eq!(docker.version.as_deref(), Some("20.10.24"));
-    assert_eq!(docker.images, [("a/b:1".to_owned(), "sha256:ab".to_owned())].into());
-    assert!(docker.containers["kuboard"].running);
-    for image in ["hangs:1", "cut:1"] {
-        assert_eq!(observe(image).known(), None, "{image}");
+    for program in ["bin/curl", "bin/perl"] {
+        let docker = observe("missing:1").known().cloned().flatten().unwrap();
+        assert_eq!(docker.version.as_deref(), Some("20.10.24"));
+        assert_eq!(docker.images, [("a/b:1".to_owned(), "sha256:ab".to_owned())].into());
+        assert!(docker.containers["kuboard"].running);
+        for image in ["hangs:1", "cut:1"] {
+            assert_eq!(observe(image).known(), None, "{image}");
+        }
+        fs::remove_file(scratch.path(program)).unwrap();
     }
 
-    fs::remove_file(scratch.path("bin/curl")).unwrap();
     let docker = observe("missing:1").known().cloned().flatten().unwrap();
     assert_eq!(docker.version.as_deref(), Some("19.03.15"));
 }
