@@ -187,10 +187,10 @@ impl Fleet {
     /// Logs in on a new connection, up to the root shell.
     pub(crate) async fn test_login(&self, name: &HostName) -> Result<(), HostError> {
         let _turn = self.login_tests.acquire().await;
-        let new = self.members.get(name).and_then(|(host, options)| {
-            // This shell runs no script.
-            Some((host.unconnected()?.into(), SessionOptions { runtime: String::new(), ..options.clone() }))
-        });
+        let new = self
+            .members
+            .get(name)
+            .and_then(|(host, options)| Some((host.unconnected()?.into(), options.clone())));
         let Some(new) = new else { return Ok(()) };
 
         let fleet = Self { paces: self.paces.clone(), ..Self::new([(name.clone(), new)].into(), 1) };

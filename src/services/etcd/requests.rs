@@ -16,6 +16,9 @@ const LOCAL: &str = include_str!("sh/probe_local.sh");
 const DATA: &str = include_str!("sh/probe_data.sh");
 const OTHERS: &str = include_str!("sh/probe_others.sh");
 
+/// The name of the request that tells whether a member has users of Kuboard.
+pub(crate) const USERS_REQUEST: &str = "etcd.users";
+
 /// Counts all keys without reading any.
 const ANY_KEY: &str = r#"{"key":"AA==","range_end":"AA==","count_only":true,"serializable":true}"#;
 
@@ -121,7 +124,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         ask("etcd.stored", loopback, etcd.client_port, "/v3/kv/range", ANY_KEY, |output, facts| {
             etcd_facts(facts).stored = read::has_keys(&answer(output));
         }),
-        ask("etcd.users", loopback, etcd.client_port, "/v3/kv/range", users, |output, facts| {
+        ask(USERS_REQUEST, loopback, etcd.client_port, "/v3/kv/range", users, |output, facts| {
             etcd_facts(facts).users = read::has_keys(&answer(output));
         }),
         HttpRequest {

@@ -11,7 +11,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::common::usage::stores_users;
-use crate::services::etcd_proxy;
+use crate::services::{etcd, etcd_proxy};
 use crate::shell::Procedure;
 
 /// The name of this key is assumed. The image's entrypoint shows that the password is stored as its MD5.
@@ -42,7 +42,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     let parse: Parser =
         |output, facts| facts.capabilities.kuboard.has_public_password = output.contains("public");
 
-    if let Some(users) = requests.http.iter_mut().find(|request| request.name == "etcd.users") {
+    if let Some(users) = requests.http.iter_mut().find(|request| request.name == etcd::USERS_REQUEST) {
         users.next = Some((procedure, parse));
     } else {
         let procedure = procedure.only_if(r#"[ -n "$manifest" ]"#);
