@@ -4,11 +4,10 @@ import contextlib
 import ctypes
 import os
 import resource
-import signal
+import statistics
 import subprocess
-import tempfile
+import time
 from collections.abc import Callable, Generator
-from pathlib import Path
 
 from . import lab
 
@@ -52,20 +51,18 @@ def awaiting_daemons() -> Generator[None, None, None]:
     prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
 
-def processes(host: str, run: Callable[[], object]) -> int:
-    """How many processes and threads the sshd of a host starts during a run, including those of the login itself."""
-    listed = subprocess.check_output(["docker", "top", f"kuboard-ha-lab-{lab.NAME}-{host}", "-o", "pid,args"], text=True)
-    sshd = next(line.split()[0] for line in listed.splitlines() if "[listener]" in line)
+def processes(host: str, run: Callable[[], object], times: int = 9) -> int:
+    """The median of the processes and threads that a host starts during a run, less those that it starts in as much idle time."""
+    init = subprocess.check_output(["docker", "inspect", "-f", "{{.State.Pid}}", f"kuboard-ha-lab-{lab.NAME}-{host}"], text=True)
 
-    with tempfile.TemporaryDirectory() as folder:
-        # One file for each process. With `execve` alone, strace still stops at each system call, so it gets the highest priority.
-        command = ["nice", "-n", "-20", "strace", "-ff", "-e", "trace=execve", "-o", f"{folder}/process", "-p", sshd]
-        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tracer:
-            if tracer.stderr is None or "attached" not in tracer.stderr.readline():
-                raise RuntimeError(f"strace cannot attach to the sshd of {host}")
-            try:
-                run()
-            finally:
-                tracer.send_signal(signal.SIGINT)
-                tracer.communicate()
-        return len(list(Path(folder).iterdir())) - 1
+    def last_id() -> int:
+        return int(subprocess.check_output(["nsenter", "--pid", "--target", init.strip(), "cat", "/proc/sys/kernel/ns_last_pid"]))
+
+    def count() -> int:
+        before, begun = last_id(), time.monotonic()
+        run()
+        after = last_id()
+        time.sleep(time.monotonic() - begun)
+        return (after - before) - (last_id() - after)
+
+    return statistics.median_high(count() for _ in range(times))

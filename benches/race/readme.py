@@ -20,9 +20,8 @@ def measure(folder: Path) -> dict[str, dict[str, float]]:
     verify.get(f"http://{lab.NETWORK}.20/kuboard-resources/version.json")
     again = timed(up, dict(os.environ), inventory.parent)
 
-    # A traced host can seem slow, and is then asked again. So the least count is the true one.
     status = [Ours.binary, "status", "--check", inventory]
-    processes = min(cost.processes("node-1", lambda: timed(status, dict(os.environ), inventory.parent)) for _ in range(5))
+    processes = cost.processes("node-1", lambda: timed(status, dict(os.environ), inventory.parent))
     return {"first": {"seconds": first.seconds}, "again": {"seconds": again.seconds}, "status": {"processes": processes}}
 
 

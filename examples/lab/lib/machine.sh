@@ -64,7 +64,6 @@ test_packages='
 pip3 python3-pip
 sshd openssh-server
 tmux tmux
-strace strace
 busybox busybox
 dash dash
 fish fish
