@@ -384,7 +384,9 @@ read_docker() {
 	}
 	echo present
 	is_active docker.service || return 0
-	grep -s '^pulled ' "$STATE/created"
+	[ ! -f "$STATE/created" ] || while read -r line; do
+		case $line in 'pulled '*) printf '%s\n' "$line" ;; esac
+	done <"$STATE/created"
 	ask_docker "$2"
 	case $? in 124 | 137 | 143) echo silent && return ;; esac
 	# The list has an id in place of an image name that now belongs to another image. A missing list is not an

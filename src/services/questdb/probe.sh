@@ -16,7 +16,9 @@ if [ -x /usr/bin/java ]; then
 	java=${java%/bin/java}
 	for file in "$java/release" "${java%/jre}/release"; do
 		[ -f "$file" ] || continue
-		sed -n 's/^JAVA_VERSION="\(.*\)".*/java \1/p' "$file"
+		while IFS='"' read -r key value _ || [ -n "$key" ]; do
+			if [ "$key" = JAVA_VERSION= ]; then printf 'java %s\n' "$value" && break; fi
+		done <"$file"
 		break
 	done
 fi
