@@ -100,11 +100,12 @@ class Benchmark:
             self.timed("again", machines, rtt_ms, tool, tool.up())
             if tool.has_status:
                 self.timed("status", machines, rtt_ms, tool, tool.status())
-                self.timed("same exchange", machines, rtt_ms, tool, tool.up_like_pyinfra())
         if tool.keeps_connections:
-            self.timed(None, machines, rtt_ms, tool, tool.next())
-            for _ in range(times):
-                self.timed("next", machines, rtt_ms, tool, tool.next())
+            for case, command in (("same exchange", tool.up_like_pyinfra()), ("next", tool.next())):
+                # The first run with another inventory records that change on the hosts.
+                self.timed(None, machines, rtt_ms, tool, command)
+                for _ in range(times):
+                    self.timed(case, machines, rtt_ms, tool, command)
 
     def _processor(self, tool: Tool, machines: Site) -> None:
         """The last host has a replica."""
