@@ -154,6 +154,16 @@ fn one_holder_remains_after_lost_and_foreign_beacons() {
 }
 
 #[test]
+fn takeover_from_a_deaf_holder_outlasts_lost_beacons() {
+    let network = Network { deaf: &[1], hidden: Some(1), ..Network::default() };
+    let mut cluster = Cluster::new();
+    cluster.run(22, Network::default());
+    cluster.run(20, Network { lost_percent: 100, ..network });
+
+    assert_eq!(cluster.run(10, network)[5..], [[0]; 5]);
+}
+
+#[test]
 fn standby_reports_a_network_that_passes_no_beacons() {
     for (lost_percent, verdict) in [(100, "unanswered"), (0, "fit")] {
         let mut cluster = Cluster::new();

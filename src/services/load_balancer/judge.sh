@@ -155,12 +155,13 @@ judge_backends() {
 	((changing <= delay)) || poor=$lost changing=0
 }
 
+# A claim lasts until the former holder has yielded. Its adverts show that it has not, even if its beacons get lost.
 count_tenure() {
 	if ! $holds; then
 		held=0
 	elif ((held == 0)); then
 		held=1 outranked=0
-	elif ((rival < 0 && !is_isolated && held < SETTLED)); then
+	elif ! $hears && ((rival < 0 && !is_isolated && held < SETTLED)); then
 		((++held < SETTLED)) || hidden=0 steady=0 claim=${claim/made/spent}
 	fi
 }
