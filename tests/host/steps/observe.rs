@@ -325,8 +325,11 @@ fn docker_engine_is_asked_with_curl_perl_or_its_client() {
             images: ["a/b:1".into(), image.into()].into(),
         };
         let requests = FactRequests { docker: Some(docker), ..FactRequests::default() };
-        let setup = "is_active() { true; }\ndocker_socket=docker.sock PATH=$PWD/bin beside docker";
-        let script = facts_script(&requests).replacen("beside docker", setup, 1);
+        // At the pace of the tests, the limit would take minutes to run out.
+        let pace = if image == "hangs:1" { "pace=1" } else { "" };
+        let setup =
+            format!("is_active() {{ true; }}\n{pace} docker_socket=docker.sock PATH=$PWD/bin beside docker");
+        let script = facts_script(&requests).replacen("beside docker", &setup, 1);
         read(&requests, &scratch.run(&script).unwrap()).0.docker
     };
     for program in ["bin/curl", "bin/perl"] {
