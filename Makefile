@@ -24,7 +24,7 @@ help:
 	@echo 'make torture     kill `up` and its processes 200 times and check the hosts after each (KILLS=50, KUBOARD_HA_SEED=N)'
 	@echo 'make upgrade-test  build a cluster with each released version, and continue with this one'
 	@echo 'make bench       compare with a shell script, pyinfra and Ansible (75 min; see benches/README.md)'
-	@echo 'make bench-failover  measure how long requests fail after each kind of fault, and in a restore (2 hours; see benches/FAILOVER.md)'
+	@echo 'make bench-failover  measure how long requests fail after each kind of fault, and in a restore (80 min; see benches/FAILOVER.md)'
 	@echo 'make install     install kuboard-ha with cargo'
 	@echo 'make dist        build static binaries as archives and Debian packages, in target/dist'
 	@echo 'make dist-test   build clusters with them, with the crate, and with cargo install --git'
