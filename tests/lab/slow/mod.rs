@@ -12,10 +12,24 @@ use crate::tool::Outcome;
 
 #[test]
 #[ignore = "needs root and Docker"]
-fn one_of_three_hosts_has_10_percent_of_a_core() {
+fn one_of_three_hosts_is_slow() {
     let lab = Lab::boot("slow/three", "10.99.66", Image::Full, "three", |text| text);
-    lab.limit_cpu("node-3", 10);
+    slow_down(&lab, "node-3", Duration::from_millis(15));
     life(&lab, &["node-1", "node-2"], "node-3 the host is slow");
+}
+
+/// Limits the processor of a host so that it needs `start` to start a process while it is idle. With a fixed share of a core, the host
+/// would not be slow on a fast machine.
+fn slow_down(lab: &Lab, host: &str, start: Duration) {
+    const PROCESSES: u32 = 500;
+    let work = format!("for i in $(seq {PROCESSES}); do cat /dev/null; done");
+    let times = lab.exec(host, &format!("TIMEFORMAT='%U %S' bash -c 'time sh -c \"$0\"' '{work}' 2>&1"));
+    let seconds = times.split_whitespace().map(|time| time.parse::<f64>().unwrap()).sum();
+    let cost = Duration::from_secs_f64(seconds) / PROCESSES;
+
+    let percent = u32::try_from((100 * cost).as_micros() / start.as_micros()).unwrap().max(1);
+    eprintln!("{host} gets {percent} % of a core");
+    lab.limit_cpu(host, percent);
 }
 
 #[test]
