@@ -139,13 +139,13 @@ async fn create(server: &Server, name: &str, stop: &Arc<AtomicBool>) -> (Vec<Str
         let ends = stop.load(Ordering::Relaxed) || Arc::strong_count(stop) == 1;
         let object = if ends { last.clone() } else { format!("{name}-{}", created.len()) };
         let body = json!({ "metadata": { "name": object, "labels": { "client": name } } }).to_string();
-        match server.ask(Method::POST, CONFIG_MAPS, &body).await {
-            Ok(_) => {
-                gap.success();
-                created.push(object);
-            }
-            Err(why) => failures.push(why),
+        // A failed request may have created the object, so it is repeated even at the end.
+        while let Err(why) = server.ask(Method::POST, CONFIG_MAPS, &body).await {
+            failures.push(why);
+            tokio::time::sleep(INTERVAL).await;
         }
+        gap.success();
+        created.push(object);
         tokio::time::sleep(INTERVAL).await;
     }
     (created, gap.longest, failures)
