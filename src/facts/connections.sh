@@ -67,14 +67,17 @@ greet() {
 # connect_from_container BRIDGE GATEWAY/PREFIX CONTAINER/PREFIX ADDRESS PORT...: connects to this host as a container on this bridge does.
 # Prints `container PORT yes|no`, or nothing if the system has no network namespaces.
 connect_from_container() {
-	namespace=kuboard-ha-$$ link=kha$$
+	namespace=kuboard-ha-$$ link=kha$$ inside=--net=/proc/self/fd/6
 	bridge=$1 gateway=$2 container=$3 own=$4
 	shift 4
 	ip netns add "$namespace" 2>/dev/null || return 0
+	# Only this descriptor keeps the namespace, so the link also goes if the test is killed. It would take the route of the replicas.
+	exec 6<"/run/netns/$namespace"
+	ip netns del "$namespace" 2>/dev/null || return 0
 	# The kernel would remove the link later, and the next test needs its name.
-	trap 'ip link del "$link" 2>/dev/null || :; ip netns del "$namespace" 2>/dev/null' EXIT
+	trap 'ip link del "$link" 2>/dev/null || :' EXIT
 	{
-		ip link add "$link" type veth peer name eth0 netns "$namespace" &&
+		nsenter "$inside" ip link add eth0 type veth peer name "$link" netns "$$" &&
 			if [ -d "/sys/class/net/$bridge" ]; then
 				gateway=$(ip -o -4 addr show "$bridge" | awk '{ print $4; exit }')
 				ip link set "$link" master "$bridge"
@@ -82,12 +85,12 @@ connect_from_container() {
 				ip addr add "$gateway" dev "$link"
 			fi &&
 			ip link set "$link" up &&
-			ip netns exec "$namespace" ip addr add "$container" dev eth0 &&
-			ip netns exec "$namespace" ip link set eth0 up &&
-			ip netns exec "$namespace" ip route add default via "${gateway%/*}"
+			nsenter "$inside" ip addr add "$container" dev eth0 &&
+			nsenter "$inside" ip link set eth0 up &&
+			nsenter "$inside" ip route add default via "${gateway%/*}"
 	} >/dev/null 2>&1 || return 0
 	for number in "$@"; do
-		if try_connect "$own" "$number" ip netns exec "$namespace"; then result=yes; else result=no; fi
+		if try_connect "$own" "$number" nsenter "$inside"; then result=yes; else result=no; fi
 		printf 'container %s %s\n' "$number" "$result"
 	done
 }

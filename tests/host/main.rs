@@ -5,6 +5,7 @@ mod artifact;
 mod backups;
 mod balancing;
 mod clock;
+mod connections;
 mod contract;
 mod etcd_watch;
 mod executable;
