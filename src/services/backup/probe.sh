@@ -8,6 +8,8 @@ for backup_kind in backups audit-log; do
 	[ "$backup_notes" != / ] || backup_notes=
 	for backup_note in failed copy-failed copy-newest copy-dates copy-foreign; do set -- "$@" "$backup_notes$backup_note"; done
 done
+# The report of format 2 stays beside the backups, because nothing proves that it is ours to move.
+[ -e "$STATE/backup-state/backups/copy-newest" ] || set -- "$@" copy-newest
 if cd "$STATE/backups" 2>/dev/null; then
 	grep -s -m 100 -- '' "$@" *Z-*/info audit-log/*Z-*/info
 	for backup_data in *Z-*/etcd.db *Z-*/objects; do

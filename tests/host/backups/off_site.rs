@@ -84,6 +84,20 @@ fn copies_of_earlier_versions_are_shown_and_never_deleted() {
 }
 
 #[test]
+fn newest_copy_of_format_2_is_known_until_the_next_copy() {
+    let mut host = Host::new(Kind::Objects);
+    let report = format!("{} s3:bucket/kuboard/kuboard-20261217T120000Z-a.tar.age\n", host.now);
+    fs::create_dir_all(host.store()).unwrap();
+    fs::write(host.store().join("copy-newest"), report).unwrap();
+
+    host.back_up_after(60);
+    assert_eq!(host.facts().newest_copy.map(|copy| copy.age), Some(60));
+
+    host.copy().unwrap();
+    assert_eq!(host.facts().newest_copy.map(|copy| copy.age), Some(0));
+}
+
+#[test]
 #[ignore = "needs rclone and age"]
 fn one_host_copies_and_another_takes_over() {
     let mut a = Host::new(Kind::Objects);
