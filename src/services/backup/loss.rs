@@ -8,7 +8,7 @@ use crate::plan::builder::{PlanBuilder, Rest};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::plan::way_out::WayOut;
-use crate::services::backup::{STAGE, age};
+use crate::services::backup::{STAGE, age, present};
 use crate::services::common::usage::{data_history, hosts_that_served, users_are_expected};
 use crate::services::etcd::{self, ClusterState};
 use crate::services::{clusters, kuboard};
@@ -41,6 +41,12 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
             && users_are_expected(inventory, builder.observed)
             && history.present().is_some_and(|present| present.lineage == 0);
     if !is_emptied && !history.is_lost() {
+        // Our own etcd may have to start first.
+        let should_answer = state.is_none() || matches!(etcd::member_to_save(builder), Some((_, true)));
+        let is_unread = should_answer && history.baseline.is_some() && history.present().is_none();
+        if is_unread && *builder.goal == Goal::AcceptDataLoss {
+            builder.find(present::unread());
+        }
         return;
     }
     if *builder.goal == Goal::AcceptDataLoss {

@@ -9,6 +9,7 @@ use crate::facts::requests::{FactRequests, HttpRequest, Probe};
 use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::limits;
+use crate::plan::model::{Finding, Severity};
 use crate::services::common::usage::stores_users;
 use crate::services::etcd_proxy;
 use crate::shell::Procedure;
@@ -47,6 +48,18 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     ];
     let procedure = Procedure::new(NAME, include_str!("present.sh"), args);
     requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read_external });
+}
+
+/// The finding for a decision that depends on the data, if no host could read it.
+pub(super) fn unread() -> Finding {
+    let message = choose(
+        "etcd did not say which data it has, so up cannot tell whether any was lost.",
+        "etcd 没有告知它有哪些数据，所以 up 无法判断数据是否丢失。",
+    );
+    Finding::cluster(Severity::Unknown, "etcd.unseen", message).hint(choose(
+        "run the command again. If this stays:\n  kuboard-ha explain etcd.unseen",
+        "请重新执行命令。如果问题依旧：\n  kuboard-ha explain etcd.unseen",
+    ))
 }
 
 fn read_member(output: &str, facts: &mut HostFacts) {

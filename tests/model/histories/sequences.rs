@@ -67,6 +67,64 @@ fn a_loss_is_accepted_only_with_a_confirmation() {
     }
 }
 
+/// From now on etcd works, but no host gets its answer about the users in time.
+fn hide_data(history: &mut History) {
+    let inventory = &history.site.world.inventory;
+    let mut patch = json!({ "backups": { "present": null } });
+    if inventory.external_etcd.is_none() {
+        patch["etcd"] = json!({ "users": { "known": null, "unknown": "it did not answer in time" } });
+    }
+
+    let mut fault = json!({});
+    for host in &inventory.kuboard.hosts {
+        fault["hosts"][host.as_str()]["reached"] = patch.clone();
+    }
+    history.site.fault = Some(fault);
+}
+
+#[test]
+fn a_loss_does_not_count_as_accepted_while_the_data_is_unread() {
+    for setup in WITH_KUBOARD {
+        let mut history = backed_up(setup);
+        history.delete_everything();
+        history.restart_replica("node-1");
+        hide_data(&mut history);
+
+        history.is_refused(&Accept, "etcd.unseen");
+        history.succeeds(&Up);
+    }
+}
+
+#[test]
+fn a_restore_is_not_repeated_while_the_data_is_unread() {
+    for setup in WITH_KUBOARD {
+        let mut history = backed_up(setup);
+        let name = first_backup(&history, "node-1");
+        history.succeeds(&restore(&name));
+        history.write();
+        hide_data(&mut history);
+
+        history.is_refused(&restore(&name), "etcd.unseen");
+        history.kill_at("restore.begin", &RestoreAgain(name));
+    }
+}
+
+#[test]
+fn an_unfinished_restore_waits_while_the_data_is_unread() {
+    for setup in WITH_KUBOARD {
+        let mut history = backed_up(setup);
+        history.kill_at("restore.begin@node-2", &restore("newest"));
+        history.restart_replica("node-1");
+        history.write();
+        let users = history.users();
+        hide_data(&mut history);
+
+        history.is_refused(&Up, "etcd.unseen");
+        history.succeeds(&Abandon);
+        assert_eq!(history.users(), users);
+    }
+}
+
 #[test]
 fn a_later_restore_ends_a_failed_one() {
     for setup in WITH_KUBOARD {

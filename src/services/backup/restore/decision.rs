@@ -9,7 +9,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::{BackupArchive, Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Finding;
 use crate::resource::HostName;
-use crate::services::backup::{hosts, members, objects};
+use crate::services::backup::{hosts, members, objects, present};
 use crate::services::common::usage::users_are_expected;
 use crate::services::etcd::{self, ClusterState};
 use crate::services::kuboard;
@@ -84,6 +84,7 @@ pub(super) fn decide<'d, 'a: 'd>(
         }
         (_, Some(request)) => start(builder, history, request),
         (Some(record), None) if *builder.goal == Goal::AbandonRestore => abandon(builder, history, record),
+        (Some(_), None) if may_lose_work(builder, history) => Err(present::unread()),
         (Some(record), None) => resume(builder, history, record, &record.id),
         (None, None) => Ok(RestoreDecision::Nothing),
     };
@@ -123,15 +124,17 @@ fn start<'d, 'a: 'd>(
     // After `down`, etcd cannot show its data. The `up` that starts it reports a loss.
     let is_stopped =
         Shutdown::of(builder.observed).is_some_and(|down| down.record.kind != OperationKind::Deletion);
-    let is_intact =
-        journal.unfinished().is_none() && (is_stopped || has_data(builder, history)) && !history.is_lost();
-    if was_restored && is_intact && !request.again {
+    let is_repeated = was_restored && !request.again && journal.unfinished().is_none() && !history.is_lost();
+    if is_repeated && (is_stopped || has_data(builder, history) == Some(true)) {
         // Success would hide that the missing users are not back.
         let compared = history.find(subject).zip(history.present());
         if compared.is_some_and(|((_, backup), present)| present.users < backup.users) {
             return Err(findings::restored_before_with_more_users(subject));
         }
         return Ok(RestoreDecision::Repeated(subject.to_owned()));
+    }
+    if is_repeated && may_lose_work(builder, history) {
+        return Err(present::unread());
     }
     let (host, data) = locate(builder, history, &request.source)?;
     let record = OperationRecord::new(kind, subject, &request.id, journal.next_sequence());
@@ -243,7 +246,7 @@ fn end_outdated<'d>(
     // Format 2 recorded a restore while the replicas still ran. With an external etcd, it left the record when a later restore ended.
     let may_be_superseded =
         builder.inventory.external_etcd.is_some() && history.journal.done().next().is_some();
-    if record.is_format_2() && !may_be_superseded || !has_clients(builder) || !has_data(builder, history) {
+    if record.is_format_2() && !may_be_superseded || !has_clients(builder) || !has_data(builder, history)? {
         return None;
     }
     let member = etcd::member_to_save(builder).map(|(host, _)| host);
@@ -265,17 +268,22 @@ pub(super) fn has_clients(builder: &PlanBuilder<'_>) -> bool {
     replicas.is_empty() || replicas.iter().filter_map(|host| builder.observed.host(host)).any(kuboard::runs)
 }
 
-/// Whether etcd works and has users or, without Kuboard, any key.
-fn has_data(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> bool {
+/// Whether clients may have written data that no host could read.
+fn may_lose_work(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> bool {
+    has_clients(builder) && has_data(builder, history).is_none()
+}
+
+/// Whether etcd works and has users or, without Kuboard, any key; `None` if that question got no answer.
+fn has_data(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> Option<bool> {
     let inventory = builder.inventory;
     if inventory.external_etcd.is_some() {
-        return history.present().is_some_and(|present| present.lineage > 0);
+        return history.present().map(|present| present.lineage > 0);
     }
     let healthy = etcd::member_to_save(builder).filter(|(_, has_quorum)| *has_quorum);
     let member = healthy.and_then(|(host, _)| builder.observed.host(host)?.etcd.as_ref());
-    member.is_some_and(|etcd| {
+    member.map_or(Some(false), |etcd| {
         let found = if inventory.kuboard.is_present() { &etcd.users } else { &etcd.stored };
-        found.known() == Some(&true)
+        found.known().copied()
     })
 }
 
