@@ -69,7 +69,7 @@ release() {
     if [ -n "$leased" ]; then
         # Steps leave these scripts for what must not outlast the run. Each has its own functions.
         for script in "$WORK"/at-release.*; do
-            [ ! -f "$script" ] || run_observation $((10 * pace)) "pace=$pace; . '$script'" >/dev/null 2>&1
+            [ ! -f "$script" ] || run_observation $((10 * pace)) "set -eu; pace=$pace; . '$script'" >/dev/null 2>&1
         done
         rm -rf "$WORK"
         flock -u 9

@@ -58,7 +58,7 @@ mod tests {
     fn script_gets_the_functions_that_it_reaches() {
         let defined = |script| bash(&runtime_for(script), "compgen -A function || true");
 
-        assert_eq!(defined("x=$(record a b)"), "record\nrecord_with\n");
+        assert_eq!(defined("x=$(record a b)"), "record\nrecord_with\nreplace_entry\n");
         assert_eq!(defined("records"), "");
     }
 

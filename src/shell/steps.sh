@@ -63,28 +63,24 @@ record() { record_with '' "$@"; }
 
 # record_with FILE 'KIND NAME' VALUE : the same, but FILE is synced to disk before the entry is set.
 record_with() {
-	record_other=$1
-	shift
 	[ -d "$STATE" ] || mkdir -p "$STATE"
-	{
-		if [ -f "$STATE/manifest" ]; then
-			while IFS= read -r record_line; do
-				case $record_line in "$1 "*) ;; *) printf '%s\n' "$record_line" ;; esac
-			done <"$STATE/manifest"
-		fi
-		printf '%s %s\n' "$1" "$2"
-	} >"$STATE/manifest.new"
-	sync "$STATE/manifest.new" ${record_other:+"$record_other"} 2>/dev/null || sync
-	mv -f "$STATE/manifest.new" "$STATE/manifest"
+	replace_entry "$2" "$2 $3$newline" "$1"
 }
 
 # forget 'KIND NAME' : deletes an entry.
-forget() {
-	[ -f "$STATE/manifest" ] || return 0
-	while IFS= read -r record_line; do
-		case $record_line in "$1 "*) ;; *) printf '%s\n' "$record_line" ;; esac
-	done <"$STATE/manifest" >"$STATE/manifest.new"
-	sync "$STATE/manifest.new" 2>/dev/null || sync
+forget() { [ ! -f "$STATE/manifest" ] || replace_entry "$1" '' ''; }
+
+# replace_entry 'KIND NAME' TEXT FILE : a failed write ends the script even without `set -e`, or a full disk would empty the manifest.
+replace_entry() {
+	{
+		if [ -f "$STATE/manifest" ]; then
+			while IFS= read -r record_line; do
+				case $record_line in "$1 "*) ;; *) printf '%s\n' "$record_line" || exit ;; esac
+			done <"$STATE/manifest" || exit
+		fi
+		printf '%s' "$2"
+	} >"$STATE/manifest.new" || exit
+	sync "$STATE/manifest.new" ${3:+"$3"} 2>/dev/null || sync
 	mv -f "$STATE/manifest.new" "$STATE/manifest"
 }
 

@@ -85,6 +85,7 @@ pub async fn all(site: &dyn Fn() -> Site) {
         async { folder_is_sent_as_an_archive(&site()).await },
         async { secrets_are_not_visible(&site()).await },
         async { shell_without_requests_releases_the_lease(&site()).await },
+        async { each_script_at_the_release_stops_at_its_first_failure(&site()).await },
     );
 }
 
@@ -190,6 +191,18 @@ async fn steps_report_status_and_changes(site: &Site) {
     let (end, _) = run(&mut session, &job(&["greet two"])).await;
     assert_eq!(end, JobEnd::Done);
     session.close().await.unwrap();
+}
+
+async fn each_script_at_the_release_stops_at_its_first_failure(site: &Site) {
+    let mut session = site.leased("r1").await;
+    let log = site.path("log");
+    let leave = format!(
+        "for name in a b; do echo \"echo $name >>{log}; false; echo on >>{log}\" >\"$WORK/at-release.$name\"; done"
+    );
+    assert_eq!(run(&mut session, &job(&[&leave])).await.0, JobEnd::Done);
+
+    session.close().await.unwrap();
+    assert_eq!(std::fs::read_to_string(log).unwrap(), "a\nb\n");
 }
 
 async fn step_times_out_with_its_children(site: &Site) {

@@ -38,6 +38,7 @@ fn commands_run_on_the_hosts() {
     course.step("exec keeps arguments, masks secrets and names failures", at_once);
     course.step("exec --rolling stops at the first failure", first_failure);
     course.step("the drain of a killed exec --rolling ends by itself", killed);
+    course.step("a drain that ends on a full disk keeps the manifest", killed_with_a_full_disk);
     course.step("exec --rolling stops at a fault that its command has caused", new_fault);
     course.step("exec --rolling reboots all hosts while users work", reboots);
     course.step("exec --rolling reboots the host that runs it last", own_host);
@@ -107,6 +108,21 @@ fn first_failure(lab: &Lab) {
 }
 
 fn killed(lab: &Lab) {
+    kill_during_a_drain(lab, || {});
+    converged(lab);
+}
+
+fn killed_with_a_full_disk(lab: &Lab) {
+    kill_during_a_drain(lab, || {
+        lab.exec("node-1", &format!("cp {STATE}/manifest /root/; ln -s /dev/full {STATE}/manifest.new"));
+    });
+    lab.exec("node-1", &format!("cmp {STATE}/manifest /root/manifest && rm {STATE}/manifest.new"));
+
+    lab.run(&["up", "--yes"]).exits(0);
+    converged(lab);
+}
+
+fn kill_during_a_drain(lab: &Lab, before_the_kill: impl FnOnce()) {
     let script = "echo >>/root/runs; until [ -e /root/go ]; do sleep 0.1; done";
     let command = [
         "exec",
@@ -143,11 +159,11 @@ fn killed(lab: &Lab) {
         status["reasons"].to_string().contains("node-2 is drained")
     });
 
+    before_the_kill();
     run.kill();
     lab.exec("node-2", "touch /root/go");
     no_drain_outlasts_the_run(lab);
-    converged(lab);
-    assert_eq!(lab.exec("node-2", "cat /root/runs"), "\n");
+    assert_eq!(lab.exec("node-2", "cat /root/runs; rm /root/runs /root/go"), "\n");
 }
 
 fn new_fault(lab: &Lab) {

@@ -394,6 +394,22 @@ fn record_and_forget_change_one_entry() {
 }
 
 #[test]
+fn failed_write_keeps_the_manifest() {
+    in_every_shell(|scratch| {
+        scratch.run(&format!("record 'a b' one; record 'a c' {}", "x".repeat(2000))).unwrap();
+        let before = scratch.manifest();
+
+        for change in ["record 'a d' two", "record 'a c' \"$(recorded 'a c')y\"", "forget 'a b'"] {
+            for (option, blocks) in [("-e", 0), ("-e", 1), ("+e", 0), ("+e", 1)] {
+                let text = format!("trap '' XFSZ; ulimit -f {blocks}; set {option}; {change}");
+                assert!(scratch.run(&text).is_err(), "{text}");
+                assert_eq!(scratch.manifest(), before, "{text}");
+            }
+        }
+    });
+}
+
+#[test]
 fn setting_aside_deletes_nothing() {
     in_every_shell(|scratch| {
         let data = scratch.path("data");
