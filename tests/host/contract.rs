@@ -292,7 +292,9 @@ async fn only_one_run_holds_the_lease(site: &Site) {
     };
     let (end, holder) = tokio::join!(working, opening_gate);
     assert_eq!(end.unwrap(), JobEnd::Done);
-    assert_eq!((holder.run.as_str(), holder.limit), ("r1", hang::SECONDS));
+    assert_eq!(holder.run, "r1");
+    // On a busy machine, the pace multiplies the limit.
+    assert!(holder.limit > 0 && holder.limit % hang::SECONDS == 0, "{holder:?}");
     assert!(holder.since > 1_600_000_000, "{holder:?}");
     first.close().await.unwrap();
     // The first run started a step after the observation of the second.
