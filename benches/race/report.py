@@ -92,14 +92,14 @@ def seconds(figures):
                 shown = " | ".join(spread(cell) if cell else "" for cell in cells)
                 yield f"| {title}, {rtt} ms | {shown} |"
     yield ""
-    pauses = [(name, figures.of("longest", "roll", 6, 0, name)) for name in ORDER]
-    for name, values in pauses:
+    pauses = [(name, rtt, figures.of("longest", "roll", 6, rtt, name)) for rtt in figures.rtts() for name in ORDER]
+    for name, rtt, values in pauses:
         if values:
-            written = sum(figures.of("written", "roll", 6, 0, name))
-            lost = sum(figures.of("lost", "roll", 6, 0, name))
-            without = max(figures.of("without", "roll", 6, 0, name), default=0.0)
+            written = sum(figures.of("written", "roll", 6, rtt, name))
+            lost = sum(figures.of("lost", "roll", 6, rtt, name))
+            without = max(figures.of("without", "roll", 6, rtt, name), default=0.0)
             yield (
-                f"- setting rolled by {name}: longest pause of a writer {spread(values)} s; {written} writes acknowledged, "
+                f"- setting rolled by {name}, {rtt} ms: longest pause of a writer {spread(values)} s; {written} writes acknowledged, "
                 f"{lost} lost; {without:.2f} s without quorum at most"
             )
     yield ""
