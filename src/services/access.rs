@@ -3,6 +3,7 @@
 
 pub(crate) mod filter;
 pub(crate) mod forward;
+pub(crate) mod leaving;
 mod list;
 pub(crate) mod networks;
 pub(crate) mod outgoing;
@@ -99,6 +100,19 @@ impl Service {
         self.unit_state(observed).is_some_and(|unit| !stopped(unit))
     }
 
+    /// Whether the kernel may still have an earlier list than the file.
+    fn has_unread_list(self, observed: &HostFacts) -> bool {
+        let needs_reload = self.unit_state(observed).is_some_and(|unit| unit.needs_reload);
+        let has_other_rules = filter::is_active(observed) && !observed.capabilities.network.filters_ports;
+        observed.has_written(&self.access_file()) && (needs_reload || has_other_rules)
+    }
+
+    /// Whether it is certain that the list on this host lets a network connect now.
+    pub(crate) fn admits_now(self, observed: &HostFacts, network: &Network) -> bool {
+        AccessList::present(self, observed)
+            .is_none_or(|list| list.covers(network) && !self.has_unread_list(observed))
+    }
+
     /// Whether the packet filter or systemd enforces a list on this host. If systemd does, a unit with a list counts its traffic. In a container that may not
     /// load BPF programs, systemd reports no error.
     pub fn is_enforced(self, observed: &HostFacts) -> bool {
@@ -134,6 +148,10 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     for service in Service::RESTRICTED.into_iter().filter(|service| service.hosts(inventory).contains(host)) {
         requests.files.insert(service.access_file(), FileRequest::default());
         requests.ports.insert(service.client_port(inventory));
+    }
+    if inventory.etcd.is_present() {
+        // The host may have a member that leaves.
+        requests.files.insert(Service::Etcd.access_file(), FileRequest::default());
     }
     let used =
         Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(&host));

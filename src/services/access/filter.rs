@@ -13,7 +13,7 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
-use crate::plan::retire::Role;
+use crate::plan::retire::{self, Role};
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::earlier_plans;
@@ -94,7 +94,7 @@ fn files(inventory: &Inventory, host: &HostName, has_selinux: bool) -> Result<[F
 }
 
 /// Adds the steps that give the present lists to the kernel, if the host has the filter. Returns whether one was needed.
-pub(super) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
+pub(crate) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
     let Some(observed) = job.host().filter(|observed| is_installed(observed)) else { return false };
     let is_loaded = observed.capabilities.network.filters_ports && is_active(observed);
     let was_disabled = job.enabled(PORTS_UNIT);
@@ -115,7 +115,7 @@ pub(super) fn resource() -> ResourceId {
 }
 
 /// The jobs of both services use this in any order, so it must work whether the unit is active or not.
-fn reload() -> Action {
+pub(super) fn reload() -> Action {
     let args = [("unit", PORTS_UNIT.to_owned()), (TITLE, tr!("load the packet filter", "加载包过滤规则"))];
     Action::Call(Procedure::new(LOAD, r#"systemctl reload-or-restart "$unit""#, args))
 }
@@ -153,6 +153,12 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
         Action::WriteFile { path, .. } if observed.capabilities.network.filters_ports => {
             let is_list = Service::RESTRICTED.iter().any(|service| service.access_file() == *path);
             observed.capabilities.network.filters_ports = !is_list && path != SCRIPT;
+        }
+        Action::Call(call) if call.name == retire::NAME => {
+            let files = call.args.get("files").map(String::as_str).unwrap_or_default();
+            let deletes_list =
+                Service::RESTRICTED.iter().any(|service| files.contains(&service.access_file()));
+            observed.capabilities.network.filters_ports &= !deletes_list;
         }
         _ => {}
     }

@@ -7,6 +7,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 use serde::Serialize;
 
+use super::leaving;
 use super::networks::{admitted, has_bridge};
 use crate::facts::model::{Address, Facts, HostFacts};
 use crate::inventory::Inventory;
@@ -39,14 +40,37 @@ struct ListEntry<'a> {
 impl AccessList {
     /// The list that the service on `host` needs. An unreachable client keeps its addresses from the current list.
     pub fn wanted(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> Self {
+        Self::for_clients(service, inventory, facts, host, &service.client_hosts(inventory))
+    }
+
+    /// The same until a change has ended: it also admits the members that have yet to leave.
+    pub(super) fn during_change(
+        service: Service,
+        inventory: &Inventory,
+        facts: &Facts,
+        host: &HostName,
+    ) -> Self {
+        let mut clients = service.client_hosts(inventory);
+        if service == Service::Etcd {
+            clients.extend(leaving::members(inventory, facts));
+        }
+        Self::for_clients(service, inventory, facts, host, &clients)
+    }
+
+    fn for_clients(
+        service: Service,
+        inventory: &Inventory,
+        facts: &Facts,
+        host: &HostName,
+        clients: &BTreeSet<&HostName>,
+    ) -> Self {
         let listens_on = inventory.address(host);
         let observed = facts.host(host);
         let present = observed.and_then(|observed| Self::present(service, observed)).unwrap_or_default();
-        let clients = service.client_hosts(inventory);
         let balancer = inventory.load_balancer.as_ref().filter(|balancer| !balancer.hosts.is_empty());
         let floating = balancer.map(|balancer| balancer.address);
         let mut list = Self::default();
-        for client in &clients {
+        for client in clients {
             let known = match facts.host(client) {
                 Some(observed) => source_addresses(observed, listens_on, floating),
                 None => present.0.get(client.as_str()).cloned().unwrap_or_default(),
@@ -75,6 +99,26 @@ impl AccessList {
         );
         list.0.retain(|_, networks| !networks.is_empty());
         list
+    }
+
+    /// The clients that any host of the service admits now, without the containers of that host.
+    pub(super) fn of_all_hosts(service: Service, inventory: &Inventory, facts: &Facts) -> Self {
+        let observed = service.hosts(inventory).iter().filter_map(|host| facts.host(host));
+        let lists = observed.filter_map(|observed| Self::present(service, observed));
+
+        let mut all = lists.fold(Self::default(), Self::and);
+        all.0.remove(CONTAINERS);
+        all
+    }
+
+    /// Adds the networks of `other` that this list does not admit.
+    pub(super) fn keep_admitting(&mut self, other: Self) {
+        for (name, mut networks) in other.0 {
+            networks.retain(|network| !self.covers(network));
+            if !networks.is_empty() {
+                self.add(&name, networks);
+            }
+        }
     }
 
     /// The current list on the host, `None` if kuboard-ha wrote none and everyone may connect.
@@ -133,7 +177,7 @@ impl AccessList {
         self.0.values().flatten().copied().collect()
     }
 
-    fn covers(&self, wanted: &Network) -> bool {
+    pub(super) fn covers(&self, wanted: &Network) -> bool {
         self.0.values().flatten().any(|network| network.contains(wanted))
     }
 

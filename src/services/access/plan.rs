@@ -10,33 +10,63 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::services::Service;
+use crate::services::common::earlier_plans;
 use crate::services::common::names::CONTAINER;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
 const UNCHECKED: &str = "unchecked";
 
-/// Adds the job that admits clients that are missing from the list on `host`. A stopped service gets the complete list. A running
-/// service without a list stays open until [`restrict`].
+/// Adds the job that admits clients that are missing from the list on `host`, and removes none. A running service without a list stays open
+/// until [`restrict`].
 pub fn admit(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -> JobId {
-    let wanted = AccessList::wanted(service, builder.inventory, builder.observed, host);
     let observed = builder.observed.host(host);
-    let present = observed.and_then(|observed| AccessList::present(service, observed));
     let runs = observed.is_some_and(|observed| service.is_running(observed));
-    let list = match present {
-        Some(present) if runs => (!present.admits_all_of(&wanted)).then(|| present.and(wanted)),
-        None if runs => None,
-        _ => Some(wanted),
-    };
+    let list = observed.and_then(|observed| widened(builder, service, host, observed));
+    let is_unread = observed.is_some_and(|observed| must_load(service, observed));
+
     let mut job = builder.job(&format!("{}.admit", service.section()), service.section(), host);
-    if let Some(list) = list {
-        write(&mut job, service, &list);
+    if let Some(list) = &list {
+        write(&mut job, service, list);
+    }
+    if list.is_some() || is_unread {
         job.reloaded_units(&service.unit());
         if !runs || observed.is_some_and(filter::is_active) {
             filter::load(&mut job);
         }
     }
     job.done()
+}
+
+/// Whether an earlier run has ended between writing the list and loading it. Without its file, a unit must not be reloaded.
+fn must_load(service: Service, observed: &HostFacts) -> bool {
+    let has_unit_file = observed.own_text(&format!("/etc/systemd/system/{}", service.unit())).is_some();
+    has_unit_file && service.has_unread_list(observed) && !earlier_plans::is_before_1_3(observed)
+}
+
+/// The list for the clients that run now and for those that will run; `None` if the running service admits them all.
+fn widened(
+    builder: &PlanBuilder<'_>,
+    service: Service,
+    host: &HostName,
+    observed: &HostFacts,
+) -> Option<AccessList> {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let is_earlier_plan = earlier_plans::is_before_1_3(observed);
+    let present = AccessList::present(service, observed);
+    let mut needed = if is_earlier_plan {
+        AccessList::wanted(service, inventory, facts, host)
+    } else {
+        AccessList::during_change(service, inventory, facts, host)
+    };
+
+    if service.is_running(observed) {
+        return present.filter(|present| !present.admits_all_of(&needed)).map(|present| present.and(needed));
+    }
+    if !is_earlier_plan {
+        needed.keep_admitting(present.unwrap_or_else(|| AccessList::of_all_hosts(service, inventory, facts)));
+    }
+    Some(needed)
 }
 
 /// Adds the jobs that remove unneeded addresses from the lists and check that every client can still connect. If one cannot, the
@@ -110,7 +140,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     Some(job.done())
 }
 
-fn write(job: &mut JobBuilder<'_, '_>, service: Service, list: &AccessList) -> bool {
+pub(super) fn write(job: &mut JobBuilder<'_, '_>, service: Service, list: &AccessList) -> bool {
     match list.content(service) {
         Ok(content) => job.file(FileWanted::new(&service.access_file(), 0o644, content)),
         Err(error) => {

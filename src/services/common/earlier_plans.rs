@@ -12,11 +12,12 @@ use crate::plan::model::{Finding, Severity};
 const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
 const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 const CONTAINER_HOSTS: &str = "/etc/hosts";
-/// It stands for the changes that no single file shows.
+/// They stand for the changes that no single file shows.
 const RELEASE_1_2: &str = "1.2";
+const RELEASE_1_3: &str = "1.3";
 
 /// For each release, the files that it has changed. The cluster must also work with the earlier ones.
-const REVISIONS: [&[&str]; 3] = [
+const REVISIONS: [&[&str]; 4] = [
     // 1.0
     &[
         "/etc/keepalived/keepalived.conf",
@@ -60,6 +61,8 @@ const REVISIONS: [&[&str]; 3] = [
     ],
     // 1.2
     &[RELEASE_1_2, "/etc/keepalived/keepalived.conf", HAPROXY, JUDGE, units::KEEPALIVED.drop_in],
+    // 1.3
+    &[RELEASE_1_3],
 ];
 
 /// The revision of the plans that this version saves.
@@ -89,6 +92,11 @@ pub(crate) fn keeps_haproxy(observed: &HostFacts) -> bool {
 /// Before 1.2, access lists had all addresses of a host, and the files of the judge had no directory.
 pub(crate) fn is_before_1_2(observed: &HostFacts) -> bool {
     observed.keeps(RELEASE_1_2)
+}
+
+/// Before 1.3, a service started with its final access list, and a host that lost a role kept some of its files.
+pub(crate) fn is_before_1_3(observed: &HostFacts) -> bool {
+    observed.keeps(RELEASE_1_3)
 }
 
 /// Before 1.1, a replica got no names from `/etc/hosts`.

@@ -16,6 +16,8 @@ use crate::language::{choose, tr};
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
 use crate::secret::SecretId;
+use crate::services::access::leaving;
+use crate::services::common::earlier_plans;
 
 /// One change of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,13 +35,14 @@ impl EtcdPlanner<'_, '_> {
     pub(super) fn repair(&mut self, before: &[JobId]) -> Vec<JobId> {
         let mut last = before.to_vec();
         let mut done = Vec::new();
+        let mut are_admitted = false;
         loop {
             let assessment = assess(self.builder.inventory, &self.builder.facts);
             if assessment.verdict != ClusterState::Formed {
                 break;
             }
             let quorum = VotingMembers::new(&assessment, self);
-            let next = quorum.next(&assessment);
+            let next = quorum.next(&assessment).map(|next| self.or_removal(next, &assessment, &quorum));
             // Repeating a repair would never end.
             if next.is_some() && done.contains(&next) {
                 break;
@@ -55,6 +58,10 @@ impl EtcdPlanner<'_, '_> {
                 Some(Repair::Remove(member)) => last = vec![self.remove(&member, &quorum, &last)],
                 Some(Repair::Retire(host, state)) => last = vec![self.retire(&host, &state, &quorum, &last)],
                 Some(Repair::Join(host)) => {
+                    if !are_admitted && self.is_newcomer(&host) {
+                        last.extend(leaving::admit_new_members(self.builder));
+                        are_admitted = true;
+                    }
                     last = vec![self.join(&host, &quorum, &last)];
                     self.members.push(host);
                 }
@@ -67,6 +74,29 @@ impl EtcdPlanner<'_, '_> {
             }
         }
         last
+    }
+
+    /// Replaces the join of a new member by the removal of a leaving one whose access list this run cannot change. As the leader, that
+    /// member could send it no data, and any member can become the leader at any time.
+    fn or_removal(&self, next: Repair, assessment: &Assessment, quorum: &VotingMembers) -> Repair {
+        if self.builder.only_repairs || !matches!(&next, Repair::Join(host) if self.is_newcomer(host)) {
+            return next;
+        }
+
+        let (inventory, facts) = (self.builder.inventory, self.builder.observed);
+        let mut closed =
+            assessment.extras.iter().filter(|member| leaving::host_of(inventory, facts, member).is_none());
+        closed.find(|member| quorum.survives_without(member)).cloned().map_or(next, Repair::Remove)
+    }
+
+    /// Whether the lists of leaving members may lack this host. A saved plan of an earlier version ignores that.
+    fn is_newcomer(&self, host: &HostName) -> bool {
+        let is_earlier_plan = self.builder.observed.host(host).is_some_and(earlier_plans::is_before_1_3);
+        let is_listed_voter = self
+            .assessment
+            .entry(self.builder.inventory, host)
+            .is_some_and(|member| !member.learner && !member.name.is_empty());
+        !is_listed_voter && !is_earlier_plan
     }
 
     /// Whether healthy members stay as they are while empty ones join, as after a restore.
