@@ -8,8 +8,8 @@ use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;
 use crate::plan::model::Finding;
 use crate::resource::HostName;
+use crate::services::access::container_networks;
 use crate::services::access::networks::bridge_on;
-use crate::services::access::{AccessList, container_networks};
 use crate::services::network::{self, Connection, Origin, is_installed};
 use crate::services::{Service, kuboard};
 
@@ -80,10 +80,8 @@ fn client<'f>(
         Origin::Replica(_) | Origin::Users | Origin::Clients(_) => return None,
     };
 
-    // `up` admits new clients before they connect.
-    let list = AccessList::present(service, server).filter(|_| Service::RESTRICTED.contains(&service));
-    let is_admitted = client == host || list.is_none_or(|list| list.admits(inventory.address(client)));
     facts.host(client)?;
+    let is_admitted = network::is_admitted(inventory, facts, connection);
     (is_admitted && network::is_testable(inventory, facts, connection, client)).then_some(client)
 }
 

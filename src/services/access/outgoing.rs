@@ -16,10 +16,11 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
-use crate::plan::model::{Action, Reason, Risk, Severity, Step, UnitChange};
+use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, ResourceId};
 use crate::services::common::earlier_plans;
+use crate::services::common::jobs::{ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, proxy_network};
 use crate::services::common::units::OUTGOING;
 use crate::services::recovery;
@@ -163,6 +164,30 @@ pub(crate) fn strangers<'f>(
         .collect()
 }
 
+/// Whether the rules on a host drop the packets of the replica that it will get, because they were written for a host without one.
+pub(crate) fn stops_replica(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
+    let Some(observed) = facts.host(host).filter(|_| inventory.kuboard.hosts.contains(host)) else {
+        return false;
+    };
+    let Some(script) = observed.own_text(SCRIPT) else { return false };
+
+    // Before and after its move from the default bridge, a host with a replica admits the network of the proxy.
+    let is_ipv4 = inventory.address(host).is_ipv4();
+    let has_rules_for_replica = if is_ipv4 {
+        script.contains(&format!("saddr {} accept", proxy_network()))
+    } else {
+        let networks = networks::container_networks(inventory, observed);
+        let mut own = networks.iter().filter(|network| network.base().is_ipv6());
+        own.all(|network| script.contains(&format!("saddr {network} accept")))
+    };
+    !has_rules_for_replica
+}
+
+/// The job that a new replica on `host` must wait for, if the rules there would stop it.
+pub(crate) fn before_replica(builder: &PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
+    stops_replica(builder.inventory, builder.observed, host).then(|| JobId::new(OUTGOING_JOB, host))
+}
+
 /// Adds a job for each host. Call it after the replicas are planned.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
@@ -172,14 +197,19 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
         else {
             continue;
         };
-        let mut job = builder.job("access.outgoing", STAGE, host);
+        let is_awaited = before_replica(builder, host).is_some();
+        let mut job = builder.job(OUTGOING_JOB, STAGE, host);
         // The hosts of a new cluster are idle during its first election.
         job.after_milestone(Milestone::StoreStarting);
         if loopback_port(inventory, host).is_some() {
-            // The rule needs etcd's user.
-            job.after_milestone(Milestone::StoreReady);
+            // The rule needs etcd's user. A change of TLS makes etcd ready only after the replicas.
+            if is_awaited {
+                job.after([&JobId::new(ETCD_INSTALL_JOB, host)]);
+            } else {
+                job.after_milestone(Milestone::StoreReady);
+            }
         }
-        if networks::is_on_default_bridge(observed) || observed.has_written(SCRIPT) {
+        if !is_awaited && (networks::is_on_default_bridge(observed) || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
         }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::plan::model::{Job, JobId};
 use crate::plan::secrets::JOB_PREFIX;
 
+pub(crate) const ETCD_INSTALL_JOB: &str = "etcd.install";
 pub(crate) const AUTHORITY_JOB: &str = "etcd.ca";
 pub(crate) const FILES_JOB: &str = "etcd.certificate-files";
 pub(crate) const PROXY_INSTALL_JOB: &str = "etcd-proxy.install";
@@ -13,10 +14,12 @@ pub(crate) const RUN_JOB: &str = "kuboard.run";
 pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
+pub(crate) const OUTGOING_JOB: &str = "access.outgoing";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
 
 /// Others wait for these, although they are planned later or not at all.
-const OPTIONAL: [&str; 8] = [
+const OPTIONAL: [&str; 10] = [
+    ETCD_INSTALL_JOB,
     AUTHORITY_JOB,
     FILES_JOB,
     PROXY_INSTALL_JOB,
@@ -24,6 +27,7 @@ const OPTIONAL: [&str; 8] = [
     BALANCER_PACKAGES_JOB,
     HAPROXY_JOB,
     SCHEDULE_JOB,
+    OUTGOING_JOB,
     RECOVERY_JOB,
 ];
 

@@ -23,6 +23,7 @@ use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::jobs::ETCD_INSTALL_JOB;
 use crate::services::{Service, access};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -143,7 +144,7 @@ impl EtcdPlanner<'_, '_> {
             let staged = stage.done();
             let data_dir = self.builder.inventory.etcd.data_dir.clone();
             check_directory(self.builder, host);
-            let mut job = self.builder.installation("etcd.install", "etcd", host);
+            let mut job = self.builder.installation(ETCD_INSTALL_JOB, "etcd", host);
             job.after([&staged]);
             job.user(USER, &data_dir);
             job.directory(HOME, 0o755, "root:root");

@@ -159,17 +159,17 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
     builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-agent-key", message).hint(hint));
 }
 
-/// Reports ports of etcd and QuestDB that are open on their hosts but blocked for this Kuboard host.
+/// Reports ports of etcd and QuestDB that are open on their hosts and admit this Kuboard host, but are blocked for it.
 pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let inventory = builder.inventory;
     let Some(kuboard) = builder.observed.host(host).and_then(|observed| observed.kuboard.as_ref()) else {
         return;
     };
-    let listens = |there: &HostName, port: u16| {
-        builder
-            .observed
-            .host(there)
-            .is_some_and(|observed| observed.listeners.iter().any(|socket| socket.port == port))
+    let is_open = |service: Service, there: &HostName, port: u16| {
+        builder.observed.host(there).is_some_and(|observed| {
+            let listens = observed.listeners.iter().any(|socket| socket.port == port);
+            listens && service.admits_now(observed, &inventory.address(host).into())
+        })
     };
     // The port may belong to another program, which is reported elsewhere. So the member must answer on its own host.
     let answers = |member: &HostName| {
@@ -179,13 +179,15 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let mut blocked: Vec<String> = kuboard
         .etcd
         .iter()
-        .filter(|(member, open)| !**open && answers(member) && listens(member, inventory.etcd.client_port))
+        .filter(|(member, open)| {
+            !**open && answers(member) && is_open(Service::Etcd, member, inventory.etcd.client_port)
+        })
         .map(|(member, _)| {
             tr!("etcd on {member} ({})", "{member} 上的 etcd（{}）", inventory.etcd.client_port)
         })
         .collect();
     let questdb = inventory.audit_log().filter(|_| kuboard.questdb == Some(false));
-    if let Some(questdb) = questdb.filter(|questdb| listens(&questdb.host, QUESTDB_PORT)) {
+    if let Some(questdb) = questdb.filter(|questdb| is_open(Service::Questdb, &questdb.host, QUESTDB_PORT)) {
         blocked.push(tr!(
             "QuestDB on {} ({QUESTDB_PORT})",
             "{} 上的 QuestDB（{QUESTDB_PORT}）",

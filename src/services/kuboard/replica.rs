@@ -11,6 +11,7 @@ use crate::plan::model::{Action, ContainerChange, ContainerSpec, JobId, Reason, 
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
+use crate::services::access::outgoing;
 use crate::services::common::jobs::{PREPARE_JOB, RUN_JOB};
 use crate::services::common::names::is_importing;
 use crate::services::common::units;
@@ -91,8 +92,9 @@ pub fn deploy(
         Some(serving) => drop(job.after(serving)),
         None => drop(job.after_milestone(Milestone::StoreReady)),
     };
+    let admitted = outgoing::before_replica(builder, host);
     let mut job = builder.job(RUN_JOB, STAGE, host);
-    job.after(std::iter::once(&prepared).chain(started));
+    job.after(std::iter::once(&prepared).chain(started)).after(&admitted);
     if etcd_is_starting {
         job.after_milestone(Milestone::StoreStarting);
     } else {

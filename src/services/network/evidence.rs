@@ -10,10 +10,35 @@ use crate::facts::{Facts, HostFacts};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
 use crate::resource::HostName;
+use crate::services::access::{container_networks, outgoing};
 use crate::services::{etcd, etcd_proxy, kuboard, load_balancer, questdb};
 
-/// Whether the connection works; `None` if nothing has tried it, or its server does not listen.
+/// Whether the connection works; `None` if nothing has tried it, its server does not listen, or our own filters stop it.
 pub(super) fn works(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) -> Option<bool> {
+    outcome(inventory, facts, connection).filter(|works| *works || is_admitted(inventory, facts, connection))
+}
+
+/// Whether our own filters let the connection pass now. If not, its failure shows no firewall: `up` opens them before the client connects.
+pub(crate) fn is_admitted(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) -> bool {
+    let Some((service, host)) = connection.to.filter(|(service, _)| Service::RESTRICTED.contains(service))
+    else {
+        return true;
+    };
+    let Some(server) = facts.host(host) else { return true };
+
+    match connection.from {
+        Origin::Replica(client) if client == host => {
+            container_networks(inventory, server).iter().all(|network| service.admits_now(server, network))
+        }
+        Origin::Replica(client) if outgoing::stops_replica(inventory, facts, client) => false,
+        Origin::Host(client) | Origin::Replica(client) => {
+            client == host || service.admits_now(server, &inventory.address(client).into())
+        }
+        Origin::Users | Origin::Clients(_) => true,
+    }
+}
+
+fn outcome(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) -> Option<bool> {
     if let Some(test) = facts.connections.iter().find(|test| stands_for(test, connection)) {
         // The tests of a container, the floating address and VRRP send other packets than the services.
         let is_exact =
