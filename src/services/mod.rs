@@ -108,6 +108,7 @@ pub(crate) fn is_hindered(
         evidence.reach.iter().filter(|reached| matches!(reached.how, Reach::Silent | Reach::NoRoute));
     dropped.any(|reached| connected.contains(&reached.host))
         || cause.is_some_and(|cause| cause.code == kuboard::NO_ETCD)
+        || etcd::is_stalled(evidence)
         || diagnosis::port::has_final_answer(evidence)
 }
 

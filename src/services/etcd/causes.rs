@@ -1,6 +1,10 @@
 //! Why a member fails to start: causes that only etcd has.
 
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
 use super::client_url;
+use super::questions::STALLED;
 use super::recovery_commands;
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
@@ -14,6 +18,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .or_else(|| data(dir, evidence))
         .or_else(|| alarm(inventory, evidence))
         .or_else(|| settings(evidence))
+        .or_else(|| stalled_learner(inventory, evidence))
         .or_else(|| peers(inventory, evidence))
 }
 
@@ -272,10 +277,52 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
     ))
 }
 
+/// Whether the wait for a learner has found that it receives nothing.
+pub(crate) fn is_stalled(evidence: &Evidence) -> bool {
+    evidence.printed(&[STALLED]).is_some()
+}
+
+/// The leader may have left the inventory, so only the log of the learner can name it.
+fn stalled_learner(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
+    let drops_packets =
+        evidence.reach.iter().any(|reached| matches!(reached.how, Reach::Silent | Reach::NoRoute));
+    if !is_stalled(evidence) || has_exited(evidence) || drops_packets {
+        return None;
+    }
+
+    let silent: BTreeSet<SocketAddr> =
+        evidence.lines(&["i/o timeout", "no route to host"]).filter_map(dialled).collect();
+    let silent: Vec<String> = silent.iter().map(SocketAddr::to_string).collect();
+    let mut message = tr!(
+        "The new member receives no data from etcd's leader, so it stays a learner.",
+        "新成员没有从 etcd 的 leader 收到数据，所以它仍是 learner。"
+    );
+    if !silent.is_empty() {
+        message += &tr!(" Its log shows no answer from {}.", "它的日志显示 {} 没有响应。", silent.join(", "));
+    }
+    let hint = tr!(
+        "find the id of the leader and its address, on another member:\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\n\
+         check that no firewall drops TCP port {1} from the leader to this host, then run `kuboard-ha up`",
+        "在其他成员上查找 leader 的 ID 和地址：\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\n\
+         确认没有防火墙丢弃从 leader 到这台主机 TCP 端口 {1} 的数据包，再执行 `kuboard-ha up`",
+        inventory.etcd.client_port,
+        inventory.etcd.peer_port
+    );
+    Some(Cause::new("etcd.learner-stalled", message, hint).temporary())
+}
+
+/// The address in `dial tcp 10.99.16.13:2380: i/o timeout`.
+fn dialled(line: &str) -> Option<SocketAddr> {
+    line.split_once("dial tcp ")?.1.split_once(": ")?.0.parse().ok()
+}
+
+fn has_exited(evidence: &Evidence) -> bool {
+    evidence.units.iter().any(|unit| unit.sub == "auto-restart" || unit.active == "failed")
+}
+
 /// Which other members are unreachable. A member that has data waits for them, so they explain its exit only if its log says so.
 fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
-    let has_exited = evidence.units.iter().any(|unit| unit.sub == "auto-restart" || unit.active == "failed");
-    if has_exited && !evidence.says(&["cannot fetch cluster info from peer urls"]) {
+    if has_exited(evidence) && !evidence.says(&["cannot fetch cluster info from peer urls"]) {
         return None;
     }
     let port = inventory.etcd.peer_port;

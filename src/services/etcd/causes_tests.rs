@@ -1,6 +1,7 @@
 //! Output of etcd 3.5.6 after provoked failures, with the expected causes.
 
 use super::super::profile;
+use super::super::questions::STALLED;
 use crate::diagnosis::testing::{ended, printed, reached, whole};
 use crate::diagnosis::{Evidence, Reach};
 use crate::event::Cause;
@@ -168,6 +169,33 @@ fn member_that_exits_for_its_own_reason_does_not_blame_its_peers() {
     let found = whole(explain(&evidence)).unwrap();
     assert_eq!((found.code.as_str(), found.permanent), ("path.closed", true));
     assert!(found.hint.ends_with("chmod o+x '/data'"), "{}", found.hint);
+}
+
+#[test]
+fn learner_is_given_up_only_while_it_receives_nothing() {
+    let waiting = |output: &str, peers| {
+        let mut evidence = reach(peers);
+        evidence.output = vec![output.to_owned()];
+        evidence.units = vec![crate::diagnosis::UnitEvidence {
+            active: "activating".to_owned(),
+            log: vec![r#"{"msg":"prober detected unhealthy status","error":"dial tcp 10.99.16.9:2380: i/o timeout"}"#.to_owned()],
+            ..Default::default()
+        }];
+        let found = cause(&manual(), &evidence);
+        let is_hindered = crate::services::is_hindered(found.as_ref(), &evidence, &[].into());
+        (found, is_hindered)
+    };
+
+    assert_eq!(waiting("the member copies the data", [Reach::Open; 2]), (None, false));
+
+    // The second host has yet to join.
+    let (found, is_hindered) = waiting(STALLED, [Reach::Open, Reach::Refused]);
+    let found = whole(found).unwrap();
+    assert_eq!((found.code.as_str(), is_hindered), ("etcd.learner-stalled", true));
+    assert!(found.message.ends_with("no answer from 10.99.16.9:2380."), "{}", found.message);
+
+    let (found, is_hindered) = waiting(STALLED, [Reach::Open, Reach::Silent]);
+    assert_eq!((found.unwrap().code.as_str(), is_hindered), ("etcd.peers-unreachable", true));
 }
 
 #[test]

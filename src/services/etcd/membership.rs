@@ -5,7 +5,7 @@ use super::config::InitialState;
 use super::jobs::{EtcdPlanner, STAMP, addresses};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
-use super::questions::{self, LIST, decimal, member_states};
+use super::questions::{self, LIST, PROGRESS_AND_LIST, STALLED, decimal, member_states};
 use super::repair::{VotingMembers, display_name};
 use super::rolling_update::{healthy_guard, settle_steps};
 use super::tls::Listeners;
@@ -121,14 +121,16 @@ impl EtcdPlanner<'_, '_> {
         let survivors = self.survivors(quorum);
         let port = inventory.etcd.client_port.to_string();
         let url = Listeners::kept(inventory, &self.builder.facts, host).peer_url(inventory, host);
-        let ask = |name, reader, title: &str| {
+        let ask = |name, text, reader, title: &str| {
             let args = [
+                ("data_dir", inventory.etcd.data_dir.clone()),
+                ("stalled", STALLED.to_owned()),
                 ("survivors", survivors.clone()),
                 ("port", port.clone()),
                 ("url", url.clone()),
                 (TITLE, title.to_owned()),
             ];
-            Procedure::new(name, LIST, args).read_by(reader)
+            Procedure::new(name, text, args).read_by(reader)
         };
         let entry = quorum.entry(host);
         let is_running = MemberView::of(inventory, &self.builder.facts, host).process().is_some();
@@ -148,6 +150,7 @@ impl EtcdPlanner<'_, '_> {
         if entry.is_none() {
             let probe = ask(
                 ADDED,
+                LIST,
                 questions::ADDED,
                 choose("the host is added to the cluster as a learner", "主机已作为 learner 加入集群"),
             );
@@ -167,6 +170,7 @@ impl EtcdPlanner<'_, '_> {
         announce(&mut job);
         let probe = ask(
             PROMOTED,
+            PROGRESS_AND_LIST,
             questions::VOTES,
             choose("the member has copied all data and votes", "成员已复制全部数据并参与投票"),
         );
@@ -219,10 +223,12 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
     let (data_dir, port) = (etcd.data_dir.clone(), etcd.client_port.to_string());
     let args = [
         ("data_dir", data_dir),
+        ("stalled", STALLED.to_owned()),
         ("port", port.clone()),
         (TITLE, tr!("the member has copied the data", "成员已复制数据")),
     ];
-    let received = Procedure::new("etcd.received", include_str!("sh/received.sh"), args);
+    let text = concat!(include_str!("sh/progress.sh"), include_str!("sh/received.sh"));
+    let received = Procedure::new("etcd.received", text, args);
     let member = || ResourceId::new("etcd", "member");
     let reason = || {
         Reason::Needed(tr!(

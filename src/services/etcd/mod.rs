@@ -70,6 +70,7 @@ use member_view::MemberView;
 pub use adoption::{adopt, by_hand, install_beside};
 pub use assessment::{Assessment, ClusterState, MemberState};
 pub use causes::cause;
+pub(crate) use causes::is_stalled;
 pub use cluster_view::assess;
 pub use config::{InitialState, env, unit};
 pub use effects::effects;

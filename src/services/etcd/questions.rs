@@ -14,13 +14,20 @@ use crate::shell::{Condition, Procedure, Reader};
 /// Shell text that prints the member list of the first of `survivors` that answers.
 pub(super) const LIST: &str = include_str!("sh/list.sh");
 pub(super) const CHANGE: Option<&str> = Some(include_str!("sh/change.sh"));
+/// The line that the waits of a learner print while nothing arrives.
+pub(super) const STALLED: &str = "the member receives no data";
+/// Like [`LIST`], after the line [`STALLED`] if it applies to the member on this host.
+pub(super) const PROGRESS_AND_LIST: &str =
+    concat!(include_str!("sh/progress.sh"), "report_stall\n", include_str!("sh/list.sh"));
+const PROGRESS_AND_CHANGE: &str =
+    concat!(include_str!("sh/progress.sh"), "report_stall\n", include_str!("sh/change.sh"));
 
 /// All members are as `expected` describes them, see [`member_states`]. Runs [`LIST`].
 pub(super) const AS_EXPECTED: Reader = Reader { read: as_expected, change: None };
 /// The member at `url` is listed. If not, it is added as a learner. Runs [`LIST`].
 pub(super) const ADDED: Reader = Reader { read: added, change: CHANGE };
-/// The member at `url` votes. A learner that has started is promoted. Runs [`LIST`].
-pub(super) const VOTES: Reader = Reader { read: votes, change: CHANGE };
+/// The member at `url` votes. A learner that has started is promoted. Runs [`PROGRESS_AND_LIST`].
+pub(super) const VOTES: Reader = Reader { read: votes, change: Some(PROGRESS_AND_CHANGE) };
 /// No member with data lists `name` as a member that has served clients.
 pub(super) const UNPUBLISHED: Reader = Reader { read: unpublished, change: None };
 /// The members `names` have taken part in a quorum, and this one is healthy.
@@ -64,6 +71,16 @@ fn added(asked: &Procedure, output: &str) -> Condition {
 }
 
 fn votes(asked: &Procedure, output: &str) -> Condition {
+    let Some(list) = output.strip_prefix(STALLED) else { return promotion(asked, output) };
+
+    // A learner of an idle cluster receives nothing either, but its promotion succeeds.
+    match promotion(asked, list.trim_start()) {
+        Condition::Differs(why) => Condition::Differs(format!("{why}; {STALLED}")),
+        condition => condition,
+    }
+}
+
+fn promotion(asked: &Procedure, output: &str) -> Condition {
     let url = argument(asked, "url");
     let list = match members(&answer(output)) {
         Observed::Known(list) => list,
@@ -210,6 +227,24 @@ mod tests {
         let refused = "HTTP/1.0 503 Service Unavailable\n\n{ \"code\" : 14, \"message\" : \"etcdserver: unhealthy cluster\" }";
         let expected = Condition::Differs("not added yet: etcdserver: unhealthy cluster".to_owned());
         assert_eq!(added(&asked(&[("url", "http://10.99.16.14:2380")]), refused), expected);
+    }
+
+    #[test]
+    fn stall_is_reported_only_for_a_learner_that_cannot_be_promoted() {
+        let stalled = |last: u8, answer: &str| {
+            votes(
+                &asked(&[("url", &format!("http://10.99.16.{last}:2380"))]),
+                &format!("{STALLED}\n{answer}"),
+            )
+        };
+        let behind = "HTTP/1.0 400 Bad Request\n\n{\"code\":9,\"message\":\"not in sync\"}";
+
+        assert_eq!(stalled(11, &given(LISTS[0])), Condition::Holds);
+        assert!(matches!(stalled(12, &given(LISTS[0])), Condition::Needs(_)));
+        assert_eq!(
+            stalled(12, behind),
+            Condition::Differs(format!("not promoted yet: not in sync; {STALLED}"))
+        );
     }
 
     const PEERS: [&str; 2] = [

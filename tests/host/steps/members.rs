@@ -116,6 +116,24 @@ fn removing_a_removed_member_succeeds() {
 }
 
 #[test]
+fn learner_is_stalled_only_if_it_neither_writes_nor_flushes_a_snapshot() {
+    let text = include_str!("../../../src/services/etcd/sh/progress.sh");
+    in_every_shell(|scratch| {
+        let is_stalled = |file: &str, age: &str| {
+            let data =
+                format!("rm -rf member; mkdir -p member/snap member/wal; touch -d '{age}' member/{file}");
+            scratch.run(&format!("{data}\ndata_dir=. stalled=yes\n{text}report_stall")).unwrap() == "yes\n"
+        };
+        assert!(is_stalled("wal/0.wal", "1 minute ago"));
+        // The future, so that a slow test still finds it new.
+        assert!(!is_stalled("wal/0.wal", "5 minutes"));
+        assert!(!is_stalled("snap/tmp4711", "1 minute ago"));
+        assert!(!is_stalled("snap/00ff.snap.db", "1 minute ago"));
+        assert!(is_stalled("snap/tmp4711", "1 hour ago"), "a crash has left it");
+    });
+}
+
+#[test]
 fn lost_data_is_detected_between_restarts() {
     let text = include_str!("../../../src/services/etcd/sh/probe_local.sh");
     // The current run of the unit has not logged anything yet.
