@@ -14,6 +14,7 @@ fi
 for file in $files; do
 	if [ -n "$(recorded "file $file")" ]; then remove_file "$file"; fi
 done
+case $files in */etc/systemd/system/*) systemctl daemon-reload ;; esac
 for secret in $secrets; do rm -f "$STATE/secrets/$secret"; done
 # Last, so that the next run repeats this step if it is interrupted.
 if [ -n "$entry" ]; then forget "$entry"; fi

@@ -23,8 +23,8 @@ use crate::plan::order::order;
 use crate::resource::HostName;
 use crate::services::common::jobs::misspelt;
 use crate::services::{
-    Service, access, adoption, backup, clusters, down, etcd, health, monitoring, moving, questdb, recovery,
-    system, tls_change,
+    Service, access, adoption, backup, clusters, down, etcd, former_roles, health, monitoring, moving,
+    questdb, recovery, system, tls_change,
 };
 
 pub(crate) use prepare::is_conflict;
@@ -201,6 +201,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     access::filter::retire(builder);
     access::restrict(builder);
     recovery::plan(builder);
+    former_roles::plan(builder);
     clear_stages(builder);
     for finding in preflight::preflight(builder.inventory, builder.observed, &builder.busy()) {
         builder.find(finding);

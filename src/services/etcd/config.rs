@@ -101,7 +101,7 @@ fn unit_with(inventory: &Inventory, assertion: Value) -> Result<Content, RenderE
 }
 
 /// The file that allows a member to start without data.
-pub(super) fn first_start_file(inventory: &Inventory) -> String {
+pub(crate) fn first_start_file(inventory: &Inventory) -> String {
     format!("{}/etcd-first-start", manual::state(inventory))
 }
 

@@ -72,6 +72,7 @@ pub use assessment::{Assessment, ClusterState, MemberState};
 pub use causes::cause;
 pub(crate) use causes::is_stalled;
 pub use cluster_view::assess;
+pub(crate) use config::first_start_file;
 pub use config::{InitialState, env, unit};
 pub use effects::effects;
 pub(crate) use former_members::remember_members;

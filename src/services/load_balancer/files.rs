@@ -45,6 +45,8 @@ pub(super) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serv
 /// The first lines of both scripts. They need `$timeout`, as in `keepalived.conf`.
 pub(super) const OVERDUE: &str = include_str!("overdue.sh");
 pub(super) const SYSCTL: &str = "/etc/sysctl.d/90-kuboard-ha-balancer.conf";
+/// The files of a balancer besides the configurations of HAProxy and Keepalived.
+pub(crate) const FURTHER_FILES: [&str; 4] = [CERTIFICATE, SYSCTL, SCRIPT, MACHINE_SCRIPT];
 
 /// The kernel setting that allows HAProxy to bind the floating address while another host holds it.
 pub(super) fn nonlocal_bind(address: IpAddr) -> &'static str {

@@ -68,6 +68,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     builder.retire(&role, &hosts, |host, observed| {
         let password = SecretId::new(SecretId::QUESTDB_PASSWORD);
         let is_left = observed.secrets.contains_key(&password) && !inventory.kuboard.hosts.contains(host);
-        observed.manifest.contains_key(SERVED).then(|| is_left.then_some(password).into_iter().collect())
+        let is_set_up = observed.manifest.contains_key(SERVED) || observed.has_written(ENV_FILE);
+        is_set_up.then(|| is_left.then_some(password).into_iter().collect())
     });
 }
