@@ -66,6 +66,8 @@ pub struct Cluster {
     pub members: Vec<Member>,
     pub leader: Option<HostName>,
     pub(super) published: BTreeSet<HostName>,
+    /// The running members that no leader reaches.
+    cut_off: BTreeSet<HostName>,
     /// The index of the last acknowledged write.
     pub(super) index: u64,
     /// Whether a Kuboard replica has written its first keys.
@@ -244,6 +246,15 @@ impl World {
         if voting.len() <= cluster.voters().count() / 2 {
             return;
         }
+        let Some((leader, reached)) = self.leader_with_quorum(&cluster, &voting, &up) else {
+            cluster.cut_off = up;
+            self.clusters.insert(id.to_owned(), cluster);
+            return;
+        };
+        cluster.leader = Some(leader);
+        cluster.cut_off = &up - &reached;
+        let up = reached;
+
         let remembered = voting.iter().filter_map(|host| Some(self.etcd[host].log.as_ref()?.index)).max();
         if remembered < Some(cluster.index) {
             self.violations.push(format!("{id} lost acknowledged writes"));
@@ -251,9 +262,6 @@ impl World {
         cluster.index += 1;
         self.decide_format(&mut cluster, &up);
         cluster.published.extend(up.iter().cloned());
-        if cluster.leader.as_ref().is_none_or(|leader| !voting.contains(leader)) {
-            cluster.leader = voting.first().cloned();
-        }
         for host in &up {
             let url = self.url(host);
             for entry in cluster.members.iter_mut().filter(|entry| entry.is_at(&url)) {
@@ -285,6 +293,29 @@ impl World {
         }
     }
 
+    /// The present leader or else the first voter that reaches a majority, with the members that it reaches.
+    ///
+    /// One direction is enough between voters: the member that can connect sends through a pipeline, and reads from a stream. A learner needs
+    /// a snapshot, for which only the leader connects (etcd's `server/etcdserver/api/rafthttp/peer.go`).
+    fn leader_with_quorum(
+        &self,
+        cluster: &Cluster,
+        voting: &[HostName],
+        up: &BTreeSet<HostName>,
+    ) -> Option<(HostName, BTreeSet<HostName>)> {
+        let present = cluster.leader.iter().filter(|leader| voting.contains(leader));
+        present.chain(voting).find_map(|leader| {
+            let follows = |host: &&HostName| {
+                *host == leader
+                    || self.dials(leader, host)
+                    || voting.contains(host) && self.dials(host, leader)
+            };
+            let reached: BTreeSet<HostName> = up.iter().filter(follows).cloned().collect();
+            let votes = voting.iter().filter(|host| reached.contains(*host)).count();
+            (votes > cluster.voters().count() / 2).then(|| (leader.clone(), reached))
+        })
+    }
+
     /// Whether the host runs a voter that is part of a quorum.
     pub fn has_quorum(&self, host: &HostName) -> bool {
         let Some(etcd) = self.etcd.get(host) else { return false };
@@ -297,7 +328,8 @@ impl World {
             etcd.process.is_some()
                 && etcd.log.as_ref().is_some_and(|own| own.cluster == log.cluster && votes(host, own))
         });
-        process.had_quorum && votes(host, log) && voting.count() > cluster.voters().count() / 2
+        let is_reached = process.had_quorum && !cluster.cut_off.contains(host);
+        is_reached && votes(host, log) && voting.count() > cluster.voters().count() / 2
     }
 
     /// The cluster of the first `survivors` host that has quorum.
@@ -372,6 +404,7 @@ impl World {
         let url = procedure.args.get("url").cloned().unwrap_or_default();
         let in_sync = self
             .host_at(&url)
+            .filter(|host| !self.clusters[&id].cut_off.contains(host))
             .and_then(|host| self.etcd.get(&host)?.process.clone())
             .is_some_and(|process| process.had_quorum);
         let Some(cluster) = self.clusters.get_mut(&id) else { return Err("no such cluster".to_owned()) };

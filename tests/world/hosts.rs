@@ -18,6 +18,7 @@ use kuboard_ha::shell::Procedure;
 
 use super::cache::Cache;
 pub use super::etcd::{Cluster, EtcdState, Log, member};
+use super::filters::{Client, Filters};
 
 pub const ETCD: &str = "etcd.service";
 pub(super) const METRICS_PROXY: &str = "kuboard-ha-metrics.service";
@@ -36,6 +37,7 @@ pub struct World {
     pub clusters: BTreeMap<String, Cluster>,
     /// Hosts that do not answer, with the reason.
     pub unreachable: BTreeMap<HostName, String>,
+    pub filters: Filters,
     /// Peer URLs of the members, including hosts that have left the inventory.
     pub(super) urls: BTreeMap<HostName, String>,
     /// The cluster that the records on the hosts belong to.
@@ -53,6 +55,7 @@ impl World {
             etcd: inventory.etcd.hosts.iter().map(|host| (host.clone(), EtcdState::default())).collect(),
             clusters: BTreeMap::new(),
             unreachable: BTreeMap::new(),
+            filters: Filters::default(),
             urls: urls(inventory),
             name: inventory.cluster.clone(),
             secrets_generated: 0,
@@ -181,6 +184,7 @@ impl World {
             return Err(format!("{host} does not answer"));
         }
         self.check_places(host, step)?;
+        self.track_filters(host, step);
         if let Action::Await(probe) = &step.action {
             self.pass_time();
             match probe.name {
@@ -356,6 +360,7 @@ impl World {
                 (facts.has_data, facts.data_owner) = (true, Some("questdb:questdb".to_owned()));
             }
         }
+        self.load_port_filter(host);
         if units.iter().any(|unit| unit == ETCD) {
             self.start(host);
         }
@@ -383,8 +388,17 @@ impl World {
                 self.has_quorum(host) && self.etcd[host].log.as_ref().is_some_and(known)
             }
             "etcd.member-healthy" => self.has_quorum(host),
-            "etcd.received" => self.etcd[host].process.is_some(),
-            "etcd.peers" => self.holders(probe).iter().all(|holder| self.etcd[holder].process.is_some()),
+            "etcd.received" => self.etcd[host].process.as_ref().is_some_and(|process| process.had_quorum),
+            "etcd.peers" => self.holders(probe).iter().all(|holder| {
+                self.etcd[holder].process.is_some()
+                    && self.passes(Client::Process, host, holder, inventory.etcd.peer_port)
+            }),
+            "access.accepted" => {
+                let mut targets = probe.args["targets"].split_whitespace().filter_map(|target| {
+                    Some((HostName::new(target.split_once('=')?.0), target.rsplit_once('=')?.1.parse().ok()?))
+                });
+                targets.all(|(server, port)| self.passes(Client::Process, host, &server, port))
+            }
             "kuboard.ready" => {
                 let observed = self.facts.host(host);
                 let runs = observed.is_some_and(|observed| {
@@ -393,6 +407,7 @@ impl World {
                 let quorum = inventory.external_etcd.is_some()
                     || inventory.etcd.hosts.iter().any(|member| self.has_quorum(member));
                 runs && quorum
+                    && self.refusals(host).is_empty()
                     && self
                         .audit()
                         .filter(|_| !probe.args["questdb"].is_empty())

@@ -10,6 +10,7 @@ pub mod cpu;
 pub mod danger;
 pub mod etcd;
 pub mod events;
+pub mod filters;
 pub mod hosts;
 mod observe;
 pub mod places;

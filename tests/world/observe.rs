@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use kuboard_ha::facts::model::{Active, Address, Docker, Facts, HostFacts, HostState, Listener, Observed};
 use kuboard_ha::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, PeerView};
 use kuboard_ha::resource::HostName;
+use kuboard_ha::services;
 
+use super::filters::{Client, QUESTDB, QUESTDB_PORT};
 use super::hosts::{
     ETCD, EtcdState, METRICS_PROXY, World, active, balancer_configured, container, engine, set_stopped,
 };
@@ -27,7 +29,7 @@ impl World {
             } else if observed.etcd.take().is_some() {
                 observed.leftovers.etcd = self.etcd_facts(host).data;
             }
-            self.kuboard_connections(observed);
+            self.kuboard_connections(host, observed);
             if let Observed::Known(Some(docker)) = &mut observed.docker
                 && docker.version.is_none()
             {
@@ -45,6 +47,20 @@ impl World {
                 observed.addresses.push(Address { interface, ip: balancer.address, prefix: 24 });
             }
         }
+        facts
+    }
+
+    /// Observes as `up` does: it reads only the files and units that the roles of a host ask for, and tests the connections of new services.
+    pub fn observe_and_test(&self) -> Facts {
+        let mut facts = self.observe();
+        for host in self.inventory.hosts.keys() {
+            let Some(observed) = facts.host_mut(host) else { continue };
+            let requests = services::requests(&self.inventory, host);
+            observed.files.retain(|path, _| requests.files.contains_key(path));
+            observed.units.retain(|unit, _| requests.units.contains_key(unit));
+        }
+
+        facts.connections = self.test_connections(&facts);
         facts
     }
 
@@ -122,7 +138,10 @@ impl World {
         let answers = |url: &String| {
             let mut running =
                 self.etcd.iter().filter(|(_, etcd)| etcd.process.is_some() && etcd.log.is_some());
-            running.any(|(host, _)| self.url(host) == url.replace("https:", "http:"))
+            running.any(|(other, _)| {
+                self.url(other) == url.replace("https:", "http:")
+                    && self.passes(Client::Process, host, other, self.inventory.etcd.peer_port)
+            })
         };
         facts.answering = others.map(|url| (url.clone(), answers(url))).collect();
         facts.members = Observed::Known(cluster.members);
@@ -145,19 +164,22 @@ impl World {
         }
     }
 
-    fn kuboard_connections(&self, observed: &mut HostFacts) {
+    fn kuboard_connections(&self, client: &HostName, observed: &mut HostFacts) {
         let Some(kuboard) = &mut observed.kuboard else { return };
         // The client port accepts connections without quorum, but does not answer requests.
         let open = |host: &HostName| {
             let live = self.etcd.get(host).is_some_and(|etcd| etcd.process.is_some());
-            !self.unreachable.contains_key(host) && live
+            let passes = self.passes(Client::Process, client, host, self.inventory.etcd.client_port);
+            !self.unreachable.contains_key(host) && live && passes
         };
         kuboard.etcd = self.inventory.etcd.hosts.iter().map(|host| (host.clone(), open(host))).collect();
         let is_by_hand = |host: &HostName| {
             self.facts.host(host).and_then(|host| host.questdb.as_ref()?.by_hand.as_ref()).is_some()
         };
-        kuboard.questdb =
-            self.audit().map(|host| self.is_active(host, "questdb.service") || is_by_hand(host));
+        kuboard.questdb = self.audit().map(|host| {
+            let runs = self.is_active(host, QUESTDB) || is_by_hand(host);
+            runs && self.passes(Client::Process, client, host, QUESTDB_PORT)
+        });
     }
 
     fn listeners(&self, host: &HostName, observed: &HostFacts) -> Vec<Listener> {

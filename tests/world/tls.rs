@@ -5,6 +5,7 @@ use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::SecretId;
 use kuboard_ha::shell::Procedure;
 
+use super::filters::Client;
 use super::hosts::{World, active, container};
 
 const FILES: [&str; 2] = ["/etc/etcd-tls/member.pem", "/etc/etcd-tls/ca.crt"];
@@ -26,7 +27,11 @@ impl World {
     }
 
     /// Whether the member on `from` can open a connection to the listed URL of that on `to`.
-    fn dials(&self, from: &HostName, to: &HostName) -> bool {
+    pub(super) fn dials(&self, from: &HostName, to: &HostName) -> bool {
+        self.shakes_hands(from, to) && self.passes(Client::Member, from, to, self.inventory.etcd.peer_port)
+    }
+
+    fn shakes_hands(&self, from: &HostName, to: &HostName) -> bool {
         let cluster = self.etcd[to].log.as_ref().and_then(|log| self.clusters.get(&log.cluster));
         let Some(entry) = cluster.and_then(|cluster| cluster.entry(&self.url(to))) else { return true };
         let is_https = entry.peer_urls[0].starts_with("https:");
@@ -52,7 +57,7 @@ impl World {
         has_proxy && (needs_tls || tries_plain)
     }
 
-    /// Records a violation for each pair that TLS has cut off.
+    /// Records a violation for each pair that TLS or a filter has cut off.
     pub(super) fn check_connections(&mut self) {
         let cluster = |host: &HostName| self.etcd[host].log.as_ref().map(|log| &log.cluster);
         let members: Vec<&HostName> = self
@@ -83,6 +88,7 @@ impl World {
                 }
             }
         }
+        found.extend(self.inventory.hosts.keys().flat_map(|host| self.refusals(host)));
         self.violations.extend(found);
     }
 
