@@ -37,7 +37,7 @@ pub(crate) fn host_of<'i>(inventory: &'i Inventory, facts: &Facts, member: &Memb
     facts.host(host)?.has_written(units::ETCD.file).then_some(host)
 }
 
-fn address(member: &Member) -> Option<IpAddr> {
+pub(crate) fn address(member: &Member) -> Option<IpAddr> {
     let (_, socket) = member.peer_urls.first()?.split_once("://")?;
     Some(socket.parse::<SocketAddr>().ok()?.ip())
 }

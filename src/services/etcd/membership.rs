@@ -18,6 +18,7 @@ use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::access::leaving;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -193,8 +194,12 @@ impl EtcdPlanner<'_, '_> {
     }
 
     fn removal(&self, member: &Member, quorum: &VotingMembers) -> Procedure {
+        let staying = quorum.healthy.iter().filter_map(|host| quorum.entry(host));
+        let successors: Vec<String> = staying.map(|member| decimal(&member.id)).collect();
         let args = [
             ("survivors", self.survivors(quorum)),
+            ("successors", successors.join(" ")),
+            ("address", leaving::address(member).map(|address| address.to_string()).unwrap_or_default()),
             ("port", self.builder.inventory.etcd.client_port.to_string()),
             ("url", member.peer_urls.first().cloned().unwrap_or_default()),
             ("id", decimal(&member.id)),

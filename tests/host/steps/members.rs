@@ -103,7 +103,7 @@ fn removing_a_removed_member_succeeds() {
     let text = include_str!("../../../src/services/etcd/sh/remove_member.sh");
     in_every_shell(|scratch| {
         let run = |status: &str, reply: &str| {
-            let given = "http_post() { printf '%s\\n' \"$4\" >>asked; http_get; }\nsleep() { :; }\nsurvivors='a b' port=1 id=17 url=u\n";
+            let given = "http_post() { printf '%s\\n' \"$4\" >>asked; http_get; }\nsleep() { :; }\nsurvivors='a b' successors= port=1 id=17 url=u\n";
             scratch.run(&format!("{MEMBER}{given}status='{status}' reply='{reply}'\n{text}"))
         };
         run("200 OK", "{}").unwrap();
@@ -112,6 +112,28 @@ fn removing_a_removed_member_succeeds() {
         let why =
             run("503 Service Unavailable", r#"{"message":"etcdserver: unhealthy cluster"}"#).unwrap_err();
         assert!(why.contains("u could not be removed"), "{why}");
+    });
+}
+
+#[test]
+fn leader_hands_over_before_it_is_removed() {
+    let text = include_str!("../../../src/services/etcd/sh/remove_member.sh");
+    in_every_shell(|scratch| {
+        let requests = |transfer: &str| {
+            let given = format!(
+                "http_post() {{ echo \"$1 $4\" >>asked; case $3 in *leadership) {transfer} ;; *) echo 'HTTP/1.0 200 OK' ;; esac; }}
+                : >asked; survivors=a successors='1 2' address=leaving port=1 id=17 url=u"
+            );
+            scratch.run(&format!("{given}\n{text}")).unwrap();
+            fs::read_to_string(scratch.path("asked")).unwrap()
+        };
+        let (first, second) = ("leaving {\"targetID\":\"1\"}\n", "leaving {\"targetID\":\"2\"}\n");
+        let removal = "a {\"ID\":\"17\"}\n";
+
+        for transfer in ["echo 'HTTP/1.0 200 OK'", "echo 'etcdserver: not leader'", "return 7"] {
+            assert_eq!(requests(transfer), [first, removal].concat(), "{transfer}");
+        }
+        assert_eq!(requests("echo 'etcdserver: bad leader transferee'"), [first, second, removal].concat());
     });
 }
 

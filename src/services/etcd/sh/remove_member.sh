@@ -1,6 +1,14 @@
 # Removes a member by its id, because a new member may have the same address. A request without an answer may still have worked;
 # then etcd no longer finds the id.
 http_limit=4
+
+# Without its leader, the cluster would take no writes until the election timeout. Only the leader accepts a transfer, and any member may
+# have become the leader since the plan was made. If the transfer fails, the election still follows.
+for successor in $successors; do
+	answer=$(http_post "$address" "$port" /v3/maintenance/transfer-leadership "{\"targetID\":\"$successor\"}") || break
+	case $answer in "HTTP/1."?" 200 "* | *'not leader'*) break ;; esac
+done
+
 turns=8
 while :; do
 	for asked in $survivors; do
