@@ -169,6 +169,8 @@ begin_file() {
 	new="${1%/*}/.${1##*/}.kuboard-ha.new"
 	parents_of "$1"
 	if [ -e "$new" ] || [ -L "$new" ]; then rm -f "$new"; fi
+	# A check may reject the content, which can have secrets.
+	trap '[ ! -e "$new" ] || rm -f "$new"' EXIT
 	: >"$new"
 	# The directory may pass on its group (setgid) and its mode (a default ACL).
 	# shellcheck disable=SC3066  # dash, bash and busybox have -G
