@@ -132,6 +132,12 @@ impl SecretId {
         !self.is_only_for_etcd_hosts() && self.as_str() != Self::ETCD_CERTIFICATE
     }
 
+    /// Whether it can only come from the user's machine.
+    pub(crate) fn is_never_generated(&self) -> bool {
+        let names = [Self::REGISTRY_PASSWORD, Self::TLS_KEY, Self::ETCD_CLIENT_KEY, Self::RCLONE_CONFIG];
+        names.contains(&self.as_str()) || self.0.starts_with("env.")
+    }
+
     /// The secret of which this is a copy, or itself.
     #[must_use]
     pub fn original(&self) -> Self {

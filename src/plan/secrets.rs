@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::facts::Facts;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
@@ -252,7 +253,7 @@ impl<'a> PlanBuilder<'a> {
             groups.join(choose("; another on ", "；另一种在 "))
         );
         let used: Vec<&Fingerprint> =
-            values.iter().copied().filter(|fingerprint| self.is_used(fingerprint)).collect();
+            values.iter().copied().filter(|fingerprint| is_used(self.observed, fingerprint)).collect();
         let path = format!("{}/secrets/{id}", manual::state(self.inventory));
         let keep = |chosen: &Fingerprint| {
             let others = names(present, |fingerprint| fingerprint != chosen);
@@ -290,17 +291,17 @@ impl<'a> PlanBuilder<'a> {
         };
         self.find(Finding::cluster(Severity::Blocked, "secret.two-generations", message).hint(hint));
     }
+}
 
-    /// Whether a file that kuboard-ha wrote on any host contains this value.
-    fn is_used(&self, fingerprint: &Fingerprint) -> bool {
-        let hosts = self.observed.hosts.keys().filter_map(|host| self.observed.host(host));
-        let mut records =
-            hosts.flat_map(|observed| &observed.manifest).filter(|(entry, _)| entry.starts_with("file "));
-        records.any(|(_, value)| {
-            let key = value.split(' ').next().unwrap_or_default();
-            key.split('.').skip(1).any(|part| part == fingerprint.as_str())
-        })
-    }
+/// Whether a file that kuboard-ha wrote on any host contains this value.
+pub(crate) fn is_used(facts: &Facts, fingerprint: &Fingerprint) -> bool {
+    let hosts = facts.hosts.keys().filter_map(|host| facts.host(host));
+    let mut records =
+        hosts.flat_map(|observed| &observed.manifest).filter(|(entry, _)| entry.starts_with("file "));
+    records.any(|(_, value)| {
+        let key = value.split(' ').next().unwrap_or_default();
+        key.split('.').skip(1).any(|part| part == fingerprint.as_str())
+    })
 }
 
 /// The hosts with a matching value, as `a and b`.
@@ -313,7 +314,6 @@ fn names(present: &[(HostName, Fingerprint)], fits: impl Fn(&Fingerprint) -> boo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::Facts;
     use crate::facts::model::HostState;
     use crate::inventory::sample::manual;
     use crate::services::load_balancer::tests::{bare, name};

@@ -24,7 +24,7 @@ use crate::resource::HostName;
 use crate::services::common::jobs::misspelt;
 use crate::services::{
     Service, access, adoption, backup, clusters, down, etcd, former_roles, health, monitoring, moving,
-    questdb, recovery, system, tls_change,
+    questdb, recovery, system, tls_change, unused_secrets,
 };
 
 pub(crate) use prepare::is_conflict;
@@ -202,6 +202,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     access::restrict(builder);
     recovery::plan(builder);
     former_roles::plan(builder);
+    unused_secrets::plan(builder);
     clear_stages(builder);
     for finding in preflight::preflight(builder.inventory, builder.observed, &builder.busy()) {
         builder.find(finding);

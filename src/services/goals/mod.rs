@@ -6,3 +6,4 @@ pub(crate) mod exec;
 pub(crate) mod former_roles;
 pub mod moving;
 pub(crate) mod tls_change;
+pub(crate) mod unused_secrets;
