@@ -12,7 +12,8 @@ pub const FORMAT_2: Format = Format("tests/released/fixtures");
 pub const FORMAT_3: Format = Format("tests/released/fixtures/format-3");
 pub const FORMAT_4: Format = Format("tests/released/fixtures/format-4");
 pub const FORMAT_5: Format = Format("tests/released/fixtures/format-5");
-pub const FORMATS: [Format; 4] = [FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5];
+pub const FORMAT_6: Format = Format("tests/released/fixtures/format-6");
+pub const FORMATS: [Format; 5] = [FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6];
 
 impl Format {
     pub fn path(self, name: &str) -> String {
@@ -34,6 +35,8 @@ pub fn assert_keeps_fields(path: &str, released: &Value, today: &Value) {
     match (released, today) {
         // Its keys are the probes that ran on this host.
         (Value::Object(_), Value::Object(_)) if path == "host-gathered.parts" => {}
+        // It is null after a failure.
+        (Value::Object(_), Value::Null) if path == "outcome.first_password" => {}
         (Value::Object(old), Value::Object(new)) => {
             assert_eq!(old.get("schema"), new.get("schema"), "{path}");
             for (name, value) in old {
