@@ -17,6 +17,7 @@ use kuboard_ha::inventory::{Advice, Context, Loaded, Problem, SCHEMA, load, mask
 use kuboard_ha::resource::{Arch, HostName};
 use proptest::prelude::*;
 use serde_json::Value;
+use world::schema::{described, keys_of};
 
 fn read(path: &Path) -> Result<String, String> {
     std::fs::read_to_string(path).map_err(|error| error.kind().to_string())
@@ -218,33 +219,9 @@ const BEYOND_SCHEMA: [(&str, &str); 26] = [
     ("vip-is-a-host", "compares two addresses"),
 ];
 
-/// Mappings with keys that the user chooses.
-const USERS_OWN: [&str; 3] = ["etcd.settings", "kuboard.env", "load_balancer.forward"];
-
-/// Mappings with names that the user chooses and the same keys below each.
-const NAMED: [&str; 2] = ["hosts", "clusters"];
-
 /// Reads YAML 1.2 as editors do: `off` and `yes` are text.
 fn document(text: &str) -> Result<Value, serde_saphyr::Error> {
     serde_saphyr::from_str_with_options(text, serde_saphyr::options! { strict_booleans: true })
-}
-
-fn join(prefix: &str, key: &str) -> String {
-    if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") }
-}
-
-/// Collects the keys of an inventory as `a.b.c`. `NAME` stands for the name of a host or cluster.
-fn collect_keys(prefix: &str, value: &Value, found: &mut BTreeSet<String>) {
-    let Value::Object(map) = value else { return };
-    let is_secret = map.len() == 1 && (map.contains_key("env") || map.contains_key("file"));
-    if is_secret || USERS_OWN.contains(&prefix) {
-        return;
-    }
-    for (key, below) in map {
-        let path = join(prefix, if NAMED.contains(&prefix) { "NAME" } else { key });
-        collect_keys(&path, below, found);
-        found.insert(path);
-    }
 }
 
 fn keys_of_every_key_case() -> BTreeSet<String> {
@@ -253,45 +230,9 @@ fn keys_of_every_key_case() -> BTreeSet<String> {
     for name in ["every-key", "external-etcd"] {
         let text =
             std::fs::read_to_string(root().join(format!("tests/inventory_cases/{name}.yaml"))).unwrap();
-        collect_keys("", &document(&text).unwrap(), &mut keys);
+        keys.extend(keys_of(&document(&text).unwrap()));
     }
     keys
-}
-
-/// A part of the schema with all parts that it refers to.
-fn parts<'s>(schema: &'s Value, part: &'s Value) -> Vec<&'s Value> {
-    let target = part["$ref"].as_str().map(|reference| schema.pointer(&reference[1..]).unwrap());
-    let others = target.into_iter().chain(part["anyOf"].as_array().into_iter().flatten());
-    std::iter::once(part).chain(others.flat_map(|other| parts(schema, other))).collect()
-}
-
-/// Collects the keys that the schema describes, with all parts that describe each.
-fn collect_described<'s>(
-    schema: &'s Value,
-    prefix: &str,
-    part: &'s Value,
-    found: &mut BTreeMap<String, Vec<&'s Value>>,
-) {
-    for part in parts(schema, part) {
-        if USERS_OWN.contains(&prefix) || *part == schema["$defs"]["secret"] {
-            continue;
-        }
-        let named = part["properties"].as_object().into_iter().flatten();
-        let hosts =
-            NAMED.contains(&prefix).then(|| &part["additionalProperties"]).filter(|below| below.is_object());
-        let all = named.map(|(key, below)| (key.as_str(), below)).chain(hosts.map(|below| ("NAME", below)));
-        for (key, below) in all {
-            let path = join(prefix, key);
-            collect_described(schema, &path, below, found);
-            found.insert(path, parts(schema, below));
-        }
-    }
-}
-
-fn described(schema: &Value) -> BTreeMap<String, Vec<&Value>> {
-    let mut found = BTreeMap::new();
-    collect_described(schema, "", schema, &mut found);
-    found
 }
 
 #[test]

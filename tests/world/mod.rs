@@ -17,6 +17,7 @@ pub mod places;
 pub mod released;
 pub mod repairs;
 pub mod sampling;
+pub mod schema;
 pub mod settings;
 mod tls;
 pub mod versions;
