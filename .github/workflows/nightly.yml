@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [code, commands, data, faults, hosts, network, released, demo, starved]
+        part: [code, commands, data, edits, faults, hosts, network, released, demo, starved]
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }

@@ -16,9 +16,13 @@ const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/later";
 
 /// The section of an inventory that encrypts for [`KEY_FILE`].
 pub fn encryption() -> String {
+    format!("backup:\n  encrypt_to: {}\n", recipient())
+}
+
+/// The public key of [`KEY_FILE`].
+pub fn recipient() -> String {
     let key = std::fs::read_to_string(KEY_FILE).unwrap();
-    let recipient = key.lines().find_map(|line| line.strip_prefix("# public key: ")).unwrap();
-    format!("backup:\n  encrypt_to: {recipient}\n")
+    key.lines().find_map(|line| line.strip_prefix("# public key: ")).unwrap().to_owned()
 }
 
 /// A timer can start a backup during any fault of a test, and systemd repeats it only after 5 or 15 min. This repeats it now.

@@ -9,6 +9,9 @@ use crate::lab::Lab;
 use crate::net;
 use crate::poll::LIMIT;
 
+/// The request with which a browser starts a login.
+pub const LOGIN: &str = "/sso/auth?client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code&scope=openid&state=%2F&connector_id=default";
+
 /// Whether the cluster is healthy and has no drift.
 pub fn is_healthy(status: &Value) -> bool {
     status["verdict"] == "healthy" && status["drift"].as_array().is_some_and(Vec::is_empty)
@@ -82,8 +85,7 @@ pub fn private_files<'a>(lab: &Lab, hosts: impl IntoIterator<Item = &'a String>,
 
 /// Starts a login, which writes to etcd. Returns the page that redirects to the form.
 pub fn login(address: &str, limit: Duration) -> Result<String, String> {
-    let path = "/sso/auth?client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code&scope=openid&state=%2F&connector_id=default";
-    let answer = net::get(address, 80, path, limit)?;
+    let answer = net::get(address, 80, LOGIN, limit)?;
     if answer.status == 302 { Ok(answer.body) } else { Err(format!("{address}: {answer:?}")) }
 }
 

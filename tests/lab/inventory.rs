@@ -42,6 +42,11 @@ impl InventoryFile {
         self.release("# for a rolling upgrade, ")
     }
 
+    /// The lab's release of etcd 3.6, and its digest.
+    pub fn etcd_3_6(&self) -> (String, String) {
+        self.release("# for an upgrade to 3.6, ")
+    }
+
     /// The version and the digest in a comment of the lab's inventory.
     fn release(&self, comment: &str) -> (String, String) {
         let text = self.text();
@@ -58,7 +63,7 @@ impl InventoryFile {
 
     /// Changes the inventory to the lab's release of etcd 3.6, and returns its version.
     pub fn use_etcd_3_6(&self) -> String {
-        let (version, digest) = self.release("# for an upgrade to 3.6, ");
+        let (version, digest) = self.etcd_3_6();
         self.set_etcd(&version, &digest);
         self.edit("  # upgrade_via: ", "  upgrade_via: ");
         version

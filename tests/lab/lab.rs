@@ -140,6 +140,14 @@ impl Lab {
         self.boot_all();
     }
 
+    /// Boots another host, whose address has this last number, and adds it to `hosts` in the inventory.
+    pub fn add_host(&mut self, name: &str, number: u8) {
+        let address = format!("{}.{number}", self.network);
+        self.inventory.edit("\nhosts:\n", &format!("\nhosts:\n  {name}: {address}\n"));
+        self.hosts.insert(name.to_owned(), address);
+        self.boot_all();
+    }
+
     pub fn remove_hosts(&self) {
         let mut arguments = vec!["rm"];
         arguments.extend(self.hosts.keys().map(String::as_str));
@@ -184,10 +192,14 @@ impl Lab {
 
     /// Like [`Lab::run`], with another version of the program.
     pub fn run_binary(&self, binary: &str, arguments: &[&str]) -> Outcome {
-        let all = [arguments, &[self.inventory.path().to_str().unwrap()]].concat();
-        let outcome = Running::start_binary(binary, &all, &self.variables).finish();
+        let outcome = self.start_binary(binary, arguments).finish();
         self.record(&outcome);
         outcome
+    }
+
+    pub fn start_binary(&self, binary: &str, arguments: &[&str]) -> Running {
+        let all = [arguments, &[self.inventory.path().to_str().unwrap()]].concat();
+        Running::start_binary(binary, &all, &self.variables)
     }
 
     /// Starts a command of the program on this lab's inventory.
@@ -196,6 +208,12 @@ impl Lab {
         let mut all = arguments.to_vec();
         all.insert(all.iter().position(|word| *word == "--").unwrap_or(all.len()), &inventory);
         Running::start(&all, &self.variables)
+    }
+
+    /// Like [`Lab::start`], on a terminal at which a user confirms each question.
+    pub fn start_confirmed(&self, arguments: &[&str]) -> Running {
+        let all = [arguments, &[self.inventory.path().to_str().unwrap()]].concat();
+        Running::start_confirmed(&all, &self.variables)
     }
 
     /// Like [`Lab::run`], with the network and among the processes of a host, so that its reboot ends the program. The files are those of

@@ -2,6 +2,9 @@
 
 use crate::checks::{built, converged, login_works};
 use crate::course::Course;
+use crate::edits::layout::Layout;
+use crate::edits::site::Site;
+use crate::edits::{self, catalogue};
 use crate::lab::{Image, Lab};
 use crate::load::{self, NODES};
 use crate::sequences::{self, MANAGED, replica_start};
@@ -10,7 +13,11 @@ use crate::{down, exec, failover, members, separate_hosts, turns};
 #[test]
 #[ignore = "needs root and Docker"]
 fn cluster_is_built_changed_repaired_and_removed() {
-    let lab = Lab::boot("lifecycle", "10.99.21", Image::Full, "three", |text| text);
+    let spare = "\nhosts:\n  node-4: 10.99.21.14\n";
+    let lab =
+        Lab::boot("lifecycle", "10.99.21", Image::Full, "three", |text| text.replace("\nhosts:\n", spare));
+    lab.inventory.edit(spare, "\nhosts:\n");
+
     let mut course = Course::new(&lab);
     course.must("up builds the cluster", built);
     course.step("a second up changes nothing", separate_hosts::again::up);
@@ -26,6 +33,9 @@ fn cluster_is_built_changed_repaired_and_removed() {
     course.step("lost data is restored", restore);
     course.step("exec --rolling restarts each replica", restart_replicas);
     course.step("down stops the cluster, and up starts it with its data", stop_and_start);
+    for name in ["a member loses its replica", "a new host replaces the leader"] {
+        course.step(&format!("{name}, and the edit is undone"), |lab| edit(lab, name));
+    }
     course.must("down --delete-data removes the cluster", delete);
     course.end();
 }
@@ -36,7 +46,7 @@ fn killed_run(lab: &Lab) {
 
     let has_setting =
         "grep -qxz ETCD_SNAPSHOT_COUNT=50000 /proc/$(systemctl show -p MainPID --value etcd)/environ";
-    lab.exec_all(lab.hosts.keys(), has_setting);
+    lab.exec_all(&NODES.map(str::to_owned), has_setting);
 }
 
 fn silent_host(lab: &Lab) {
@@ -76,6 +86,11 @@ fn stop_and_start(lab: &Lab) {
     built(lab);
     assert_eq!(MANAGED.users(lab), users);
     login_works(&lab.floating(), 80);
+}
+
+fn edit(lab: &Lab, name: &str) {
+    let moves = catalogue::moves(Layout::Together);
+    edits::there_and_back(&Site::of(lab), moves.iter().find(|edit| edit.name == name).unwrap());
 }
 
 fn delete(lab: &Lab) {

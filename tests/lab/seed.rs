@@ -5,6 +5,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// A stream of random numbers.
 pub struct Seed(u64);
 
+impl From<u64> for Seed {
+    fn from(number: u64) -> Self {
+        Self(number)
+    }
+}
+
 impl Seed {
     /// Takes the seed from `KUBOARD_HA_SEED` or else from the clock, and prints it.
     pub fn new(what: &str) -> Self {

@@ -53,14 +53,13 @@ impl Outcome {
     /// inventory's path.
     #[track_caller]
     pub fn says(&self, words: &str) {
+        assert!(self.has_said(words), "{} must print {words:?}\n{}", self.command, self.transcript());
+    }
+
+    pub fn has_said(&self, words: &str) -> bool {
         let printed = format!("{}\n{}", self.stdout, self.stderr);
         let flat: Vec<&str> = printed.split_whitespace().filter(|word| !matches!(*word, "│" | "|")).collect();
-        assert!(
-            flat.join(" ").contains(words),
-            "{} must print {words:?}\n{}",
-            self.command,
-            self.transcript()
-        );
+        flat.join(" ").contains(words)
     }
 
     /// Fails the test unless a hint names `up` with the inventory of this command, followed by these options.
@@ -155,6 +154,16 @@ impl Running {
             stdout: String::new(),
             stderr,
         }
+    }
+
+    /// Starts the program on a terminal at which a user confirms each question. The questions end up in `stderr`.
+    pub fn start_confirmed(arguments: &[&str], variables: &BTreeMap<String, String>) -> Self {
+        let words = [env!("CARGO_BIN_EXE_kuboard-ha")].into_iter().chain(arguments.iter().copied());
+        let line: String = words.map(|word| format!("'{}' ", word.replace('\'', r"'\''"))).collect();
+        let script = r#"exec script -qec "exec $0 >&3" /dev/null 3>&1 >&2 <<<$'y\ny\ny\ny\ny'"#;
+
+        let running = Self::start_binary("bash", &["-c", script, &line], variables);
+        Self { command: format!("kuboard-ha {}", arguments.join(" ")), ..running }
     }
 
     /// Sets another time limit.

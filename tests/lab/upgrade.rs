@@ -11,12 +11,13 @@ use crate::failover::holder::closed_public_port;
 use crate::lab::{Image, Lab};
 use crate::load::{kill_up, up_while_users_log_in};
 use crate::neighbours::{files, follow_hints, reach};
-use crate::poll::LIMIT;
+use crate::poll::{LIMIT, until};
 use crate::writer::{Watch, Writer};
 use crate::{client_certificate, cold, failover};
 
 pub const RELEASE_1_0: &str = "e818a058";
 const RELEASE_1_1: &str = "cafae383";
+const RELEASE_1_2: &str = "03641444";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -50,6 +51,13 @@ fn cluster_of_format_4_keeps_working() {
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_5_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_1);
+}
+
+/// Format 6 adds plans with the values of the inventory.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_6_keeps_working() {
+    continue_with_tls_and_a_bundle(RELEASE_1_2);
 }
 
 /// Debian 13 has a Keepalived that creates no tracked files at a reload. So the way through both releases leaves its judge off.
@@ -89,6 +97,36 @@ fn plan_and_stopped_cluster_of_format_4_are_continued() {
 #[ignore = "needs root, Docker and the git history"]
 fn plan_and_stopped_cluster_of_format_5_are_continued() {
     continue_plan_and_stopped_cluster(RELEASE_1_1);
+}
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn plan_and_stopped_cluster_of_format_6_are_continued() {
+    continue_plan_and_stopped_cluster(RELEASE_1_2);
+}
+
+/// Version 1.2 gives a new member an access list without the leader that it replaces, and then waits for its data.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn stuck_replacement_of_format_6_is_finished() {
+    let released = build_released(RELEASE_1_2);
+    let mut lab = boot();
+    lab.run_binary(&released, &["up"]).exits(0);
+    let objects = lab.exec("node-1", "etcdctl get --prefix /kind/");
+
+    lab.add_host("node-4", 14);
+    failover::lead_on(&lab, &NODES, "node-3");
+    lab.inventory
+        .edit("\netcd:\n  hosts: [node-1, node-2, node-3]", "\netcd:\n  hosts: [node-1, node-2, node-4]");
+    let mut stuck = lab.start_binary(&released, &["up", "--yes"]);
+    let lacks_the_leader =
+        format!("journalctl -u etcd -o cat | grep '{}:2380: i/o timeout'", lab.address("node-3"));
+    until("the learner cannot reach the leader", || lab.try_exec("node-4", &lacks_the_leader));
+    stuck.kill();
+
+    lab.run(&["up", "--yes", "--wait", "4m"]).exits(0);
+    converged(&lab);
+    assert_eq!(lab.exec("node-4", "etcdctl get --prefix /kind/"), objects);
 }
 
 fn continue_plan_and_stopped_cluster(commit: &str) {

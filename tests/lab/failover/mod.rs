@@ -193,7 +193,7 @@ pub fn lead_on_holder<'h>(lab: &Lab, nodes: &[&'h str]) -> &'h str {
     holder
 }
 
-fn lead_on(lab: &Lab, nodes: &[&str], host: &str) {
+pub fn lead_on(lab: &Lab, nodes: &[&str], host: &str) {
     let command = format!("etcdctl move-leader {}", member_status(lab, host, 1));
     until(&format!("{host} leads"), || lab.try_exec(leader(lab, nodes), &command));
 }

@@ -23,7 +23,8 @@ pub fn up(lab: &Lab) {
     for (host, before) in &counts_before {
         let after = &counts_after[host];
         let (logins, commands) = (after.0 - before.0, after.1 - before.1);
-        assert_eq!((logins, commands), (1, 1), "logins and commands on {host}");
+        let expected = u32::from(lab.inventory.text().contains(host));
+        assert_eq!((logins, commands), (expected, expected), "logins and commands on {host}");
     }
     let json = lab.run(&["up", "-o", "json"]).exits(0).last_event();
     assert_eq!((&json["result"], &json["changed"]), (&"unchanged".into(), &0.into()), "{json}");

@@ -1,0 +1,293 @@
+//! The edits, and what `up` must make of each.
+
+use serde_json::{Value, json};
+
+use super::layout::Layout;
+use crate::docker_archive::ARCH;
+
+/// The digest of no archive.
+const NO_DIGEST: &str = "00000000000000000000000000000000000000000000000000000000000000aa";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expected {
+    /// `up` changes the hosts.
+    Applied,
+    /// The edit concerns only the login or a new installation, so `up` changes nothing.
+    Unchanged,
+    /// `up` refuses with this finding, before any change.
+    Refused(&'static str),
+    /// The value is valid but cannot work. `up` fails, and users still log in.
+    Fails,
+}
+
+#[derive(Clone, Debug)]
+pub struct Edit {
+    pub name: &'static str,
+    /// A merge patch for the inventory.
+    pub patch: Value,
+    pub expected: Expected,
+}
+
+/// The values that only a running lab knows.
+#[derive(Default)]
+pub struct Values {
+    /// The first three octets of every address.
+    pub network: String,
+    pub etcd_3_5_6_digest: String,
+    pub etcd_3_5_digest: String,
+    pub etcd_3_6: (String, String),
+    pub questdb_without_java_digest: String,
+    pub next_image_digest: String,
+    pub recipient: String,
+}
+
+impl Values {
+    fn address(&self, number: u8) -> String {
+        format!("{}.{number}", self.network)
+    }
+
+    /// Moves a host to its second address, whose last number is higher by 100. SSH knows its key only at the first one.
+    fn moved(&self, host: &str, number: u8) -> Value {
+        json!({ "hosts": { host: { "address": self.address(number), "ssh": { "host": host } } } })
+    }
+}
+
+fn edits(expected: Expected, patches: Vec<(&'static str, Value)>) -> Vec<Edit> {
+    patches.into_iter().map(|(name, patch)| Edit { name, patch, expected }).collect()
+}
+
+/// Every edit for a layout. On separate hosts, these are the edits that concern the connections between hosts.
+pub fn all(layout: Layout, values: &Values) -> Vec<Edit> {
+    match layout {
+        Layout::Together => [
+            everyday(layout, values),
+            installations(values),
+            logins(values),
+            refusals(values),
+            wrong_values(values),
+        ]
+        .concat(),
+        Layout::Apart => [moves(layout), connections(values), addresses(values)].concat(),
+    }
+}
+
+/// The edits that random rounds combine.
+pub fn everyday(layout: Layout, values: &Values) -> Vec<Edit> {
+    [moves(layout), connections(values), settings(layout, values)].concat()
+}
+
+pub fn moves(layout: Layout) -> Vec<Edit> {
+    edits(Expected::Applied, layout.moves())
+}
+
+fn connections(values: &Values) -> Vec<Edit> {
+    let gateway = values.address(1);
+    let clients = json!([gateway, values.address(40)]);
+    let patches = vec![
+        ("TLS for all of etcd", json!({ "etcd": { "tls": "all" } })),
+        ("more clients", json!({ "etcd": { "clients": clients }, "questdb": { "clients": clients } })),
+        ("other ports of the replicas", json!({ "kuboard": { "http_port": 8080, "agent_port": 10082 } })),
+        ("another floating address", json!({ "load_balancer": { "address": values.address(30) } })),
+        ("no audit log", json!({ "kuboard": { "audit": "disabled" }, "questdb": null })),
+        ("only etcd", json!({ "kuboard": null, "questdb": null, "load_balancer": null })),
+    ];
+    edits(Expected::Applied, patches)
+}
+
+fn settings(layout: Layout, values: &Values) -> Vec<Edit> {
+    let (version, digest) = &values.etcd_3_6;
+    let archive = json!({ "url": "next-image.tar.gz", "sha256": { ARCH: values.next_image_digest } });
+    let copy_to = json!({ "rclone": "disk:/srv/copies", "config": { "file": "rclone.conf" } });
+    let patches = vec![
+        ("TLS between the members", json!({ "etcd": { "tls": "peers" } })),
+        ("etcd 3.6", json!({ "etcd": { "version": version, "download": { "sha256": { ARCH: digest } } } })),
+        (
+            "settings of etcd",
+            json!({ "etcd": {
+                "heartbeat_interval": "200ms",
+                "election_timeout": "4s",
+                "settings": { "ETCD_SNAPSHOT_COUNT": "50000" },
+            } }),
+        ),
+        ("settings of QuestDB", json!({ "questdb": { "heap": "320MiB", "retention": "180d" } })),
+        ("another password of QuestDB", json!({ "questdb": { "password": { "file": "questdb-password" } } })),
+        (
+            "another image",
+            json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.10", "image_archive": archive } }),
+        ),
+        (
+            "settings of the replicas",
+            json!({ "kuboard": {
+                "memory_limit": "2GiB",
+                "env": { "TZ": "Asia/Shanghai", "LDAP_BIND_PASSWORD": { "file": "ldap-password" } },
+                "admin_password": { "file": "admin-password" },
+            } }),
+        ),
+        ("another data directory of the replicas", json!({ "kuboard": { "data_dir": "/srv/kuboard" } })),
+        (
+            "other addresses for browsers and agents",
+            json!({
+                "kuboard": { "url": format!("http://{}", values.address(40)) },
+                "hosts": { layout.replicas()[1]: { "agent_address": values.address(41) } },
+            }),
+        ),
+        ("a strict audit log", json!({ "kuboard": { "audit": "strict" } })),
+        ("another port of the balancer", json!({ "load_balancer": { "port": 8000 } })),
+        (
+            "HTTPS",
+            json!({ "load_balancer": { "tls": { "certificate": "site.pem", "key": { "file": "site.key" } } } }),
+        ),
+        (
+            "a forwarded port",
+            json!({ "load_balancer": { "forward": { "8081": [format!("{}:80", values.address(2))] } } }),
+        ),
+        (
+            "settings of Keepalived",
+            json!({
+                "load_balancer": { "virtual_router_id": 77, "failover": "vrrp" },
+                "hosts": { layout.balancer(): { "interface": "eth0" } },
+            }),
+        ),
+        ("your own balancer", json!({ "load_balancer": { "hosts": null } })),
+        (
+            "another schedule of backups",
+            json!({ "backup": { "every": "12h", "keep": "8w", "audit_log": true } }),
+        ),
+        ("off-site copies", json!({ "backup": { "encrypt_to": values.recipient, "copy_to": copy_to } })),
+        ("metrics", json!({ "monitoring": { "from": [values.address(1)], "port": 9382 } })),
+    ];
+    edits(Expected::Applied, patches)
+}
+
+fn addresses(values: &Values) -> Vec<Edit> {
+    let patches = vec![
+        ("another address of a replica", values.moved("kuboard-1", 121)),
+        ("another address of QuestDB", values.moved("questdb", 116)),
+        ("another address of a balancer", values.moved("lb-1", 118)),
+    ];
+    edits(Expected::Applied, patches)
+}
+
+fn installations(values: &Values) -> Vec<Edit> {
+    let mirror = format!("http://{}", values.address(2));
+    let other_arch = if ARCH == "amd64" { "arm64" } else { "amd64" };
+    let without_java = json!({ "questdb": {
+        "flavour": "no-jre",
+        "download": {
+            "url": format!("{mirror}/questdb-{{version}}-no-jre-bin.tar.gz"),
+            "sha256": { "amd64": values.questdb_without_java_digest },
+        },
+    } });
+    let sources = json!({
+        "transfer": "pull",
+        "mirror": "cn",
+        "etcd": {
+            "download": {
+                "url": format!("{mirror}:80/etcd-v{{version}}-linux-{{arch}}.tar.gz"),
+                "sha256": { other_arch: NO_DIGEST },
+            },
+            "upgrade_via": {
+                "version": "3.5.33",
+                "url": format!("{mirror}/etcd-v{{version}}-linux-{{arch}}.tar.gz"),
+                "sha256": { ARCH: values.etcd_3_5_digest, other_arch: NO_DIGEST },
+            },
+        },
+        "questdb": { "download": { "sha256": { other_arch: NO_DIGEST } } },
+        "kuboard": {
+            "image_archive": {
+                "url": format!("{mirror}/kuboard-standin-v3.5.2.9.tar.gz?{{arch}}"),
+                "sha256": { other_arch: NO_DIGEST },
+            },
+            "docker_archive": {
+                "version": "28.5.2",
+                "url": format!("{mirror}/docker-{{version}}-{{arch}}.tgz"),
+                "sha256": { "amd64": NO_DIGEST, "arm64": NO_DIGEST },
+            },
+        },
+    });
+    let checks = json!({
+        "firewall": "off",
+        "accept": ["kuboard.licence"],
+        "kuboard": { "docker": "present" },
+        "load_balancer": { "packages": "present" },
+    });
+
+    let registry = json!({ "username": "puller", "password": { "file": "registry-password" } });
+    let applied = vec![
+        ("QuestDB with the host's Java", without_java),
+        ("a login for the registry", json!({ "kuboard": { "registry": registry } })),
+    ];
+
+    let mut all = edits(Expected::Unchanged, vec![("other sources", sources), ("other checks", checks)]);
+    all.extend(edits(Expected::Applied, applied));
+    all
+}
+
+/// Each sshd also listens on port 2222.
+fn logins(values: &Values) -> Vec<Edit> {
+    let with_sudo = json!({
+        "user": "opsp",
+        "sudo_password": { "file": "sudo-password" },
+        "port": 2222,
+        "identity_file": "id_ed25519",
+        "host_keys": "accept-new",
+        "proxy_jump": format!("root@{}", values.address(15)),
+        "config_file": "other_ssh_config",
+        "persist": "5s",
+    });
+    let with_password = json!({ "user": "pw", "password": { "file": "ssh-password" } });
+    let hosts = json!({
+        "node-1": { "ssh": with_sudo },
+        "node-2": { "ssh": with_password },
+        "node-3": { "ssh": { "host": "node-3" } },
+    });
+    let patches = vec![
+        ("a bastion and sudo", json!({ "ssh": with_sudo })),
+        ("a password", json!({ "ssh": with_password })),
+        ("another login for each host", json!({ "hosts": hosts })),
+    ];
+    edits(Expected::Unchanged, patches)
+}
+
+fn refusals(values: &Values) -> Vec<Edit> {
+    let refused = |name, code, patch| Edit { name, patch, expected: Expected::Refused(code) };
+    let older = json!({ "version": "3.5.6", "download": { "sha256": { ARCH: values.etcd_3_5_6_digest } } });
+
+    vec![
+        refused("another name of the cluster", "host.other-cluster", json!({ "cluster": "other" })),
+        refused("another address of a member", "etcd.fixed-setting", values.moved("node-2", 112)),
+        refused("another client port", "etcd.fixed-setting", json!({ "etcd": { "client_port": 12379 } })),
+        refused("another peer port", "etcd.fixed-setting", json!({ "etcd": { "peer_port": 12380 } })),
+        refused(
+            "another data directory of etcd",
+            "etcd.fixed-setting",
+            json!({ "etcd": { "data_dir": "/srv/etcd" } }),
+        ),
+        refused("an older etcd", "etcd.downgrade", json!({ "etcd": older })),
+        refused(
+            "another data directory of QuestDB",
+            "questdb.data-moved",
+            json!({ "questdb": { "data_dir": "/srv/questdb" } }),
+        ),
+    ]
+}
+
+fn wrong_values(values: &Values) -> Vec<Edit> {
+    let no_registry = format!("{}:5000/kuboard:v3.5.2.9", values.address(2));
+    let wrong_digest = json!({ "version": values.etcd_3_6.0, "download": { "sha256": { ARCH: NO_DIGEST } } });
+    let unknown_cipher = json!({ "ETCD_CIPHER_SUITES": "NO_SUCH_CIPHER", "ETCD_AUTH_TOKEN": "jwt" });
+    let patches = vec![
+        ("an image that the archive lacks", json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.11" } })),
+        ("a registry that is down", json!({ "kuboard": { "image": no_registry, "image_archive": null } })),
+        ("a taken port of the replicas", json!({ "kuboard": { "http_port": 2222 } })),
+        ("a taken port for agents", json!({ "kuboard": { "agent_port": 2222 } })),
+        ("a taken port of the balancer", json!({ "load_balancer": { "port": 2222 } })),
+        ("a taken floating address", json!({ "load_balancer": { "address": values.address(2) } })),
+        ("an interface that does not exist", json!({ "hosts": { "node-2": { "interface": "eth7" } } })),
+        ("a wrong digest of etcd", json!({ "etcd": wrong_digest })),
+        ("a setting that etcd rejects", json!({ "etcd": { "settings": unknown_cipher } })),
+        ("a heap that does not fit", json!({ "questdb": { "heap": "4096GiB" } })),
+        ("a data directory below a file", json!({ "kuboard": { "data_dir": "/var/log/lastlog/kuboard" } })),
+    ];
+    edits(Expected::Fails, patches)
+}
