@@ -345,7 +345,7 @@ pub(super) fn join(hosts: &[&HostName]) -> String {
         [one] => one.to_string(),
         [most @ .., last] => {
             let most: Vec<&str> = most.iter().map(|host| host.as_str()).collect();
-            tr!("{} and {last}", "{}、{last}", most.join(", "))
+            tr!("{} and {last}", "{}、{last}", most.join(choose(", ", "、")))
         }
     }
 }

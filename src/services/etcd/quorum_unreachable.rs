@@ -48,7 +48,7 @@ impl FindingContext<'_> {
         let able = if able.is_empty() {
             tr!("none", "没有成员")
         } else {
-            tr!("only {}", "只有 {} 个", join(&able))
+            tr!("only {}", "只有 {} 上的成员", join(&able))
         };
         let message = tr!(
             "etcd cannot get quorum: it needs {needed} of {} members, and {able} can start. {}.",
