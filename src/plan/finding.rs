@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::codes::LIFTED_BLOCK;
 use crate::event::Cause;
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::render::RenderError;
 use crate::resource::HostName;
 
@@ -58,6 +59,21 @@ impl Finding {
     /// Whether it forbids the plan.
     pub fn blocks(&self) -> bool {
         self.severity <= Severity::Unknown
+    }
+
+    /// The warning that `accept` has lifted this block. It has its own code, which `accept` cannot hide.
+    pub(crate) fn lifted(&self) -> Self {
+        let Self { code, host, message, .. } = self;
+        let message = tr!(
+            "{message} `accept: [{code}]` keeps this from blocking `up`.",
+            "{message}由于 `accept: [{code}]`，这个问题不会阻止 `up`。"
+        );
+        let hint = tr!(
+            "if this is not intended, remove {code} from `accept`",
+            "如果不是有意如此，请从 `accept` 中删除 {code}"
+        );
+        let code = LIFTED_BLOCK.to_owned();
+        Self { severity: Severity::Warning, code, host: host.clone(), message, hint: Some(hint) }
     }
 
     /// Adds what to do next.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE, QUESTDB_DELETES};
+use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE, LIFTED_BLOCK, QUESTDB_DELETES};
 use crate::facts::Facts;
 use crate::language::{choose, tr};
 use crate::limits;
@@ -67,14 +67,15 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
     planning.plan.jobs.push(job);
 }
 
-/// Whether every run shows this warning completely, because strangers can use the key, it decides about data, or it is a
-/// measurement.
+/// Whether every run shows this warning completely, because strangers can use the key, it decides about data, it is a
+/// measurement, or it would block without `accept`.
 pub fn is_always_shown(finding: &Finding) -> bool {
     [
         "kuboard.public-agent-key",
         BACKUP_RESTORE,
         QUESTDB_DELETES,
         EXAMPLE_RECIPIENT,
+        LIFTED_BLOCK,
         "backup.restored-before",
         "etcd.data-lost",
         "etcd.certificate-expires",

@@ -140,7 +140,9 @@ fn removed_from_inventory(lab: &Lab) {
     before.assert_unchanged(lab);
     lab.exec("lb-2", "systemctl disable --now keepalived");
     lab.inventory.edit("\nhosts:", "\naccept: [balancer.gone]\nhosts:");
-    lab.run(&["plan", "-o", "plain"]).exits(0).says("10.99.33.22 is connected to");
+    let plan = lab.run(&["plan", "-o", "plain"]).exits(0);
+    plan.says("10.99.33.22 is connected to");
+    plan.says("[inventory.lifted-block]");
     lab.run(&["up", "-o", "plain"]).exits(5).says("--yes");
     let up = lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
     up.says("kuboard-2 (10.99.33.22) had a replica of Kuboard");

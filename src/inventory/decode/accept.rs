@@ -22,5 +22,11 @@ pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet
         );
         reading.report.problem(&path, format!("{}: unknown code `{code}`", title(&path)), hint);
     }
+
+    if let Some(index) = accepted.iter().position(|code| code == codes::LIFTED_BLOCK) {
+        let path = format!("{}/{index}", root.at("accept"));
+        let message = format!("{}: `{}` cannot be hidden", title(&path), codes::LIFTED_BLOCK);
+        reading.report.problem(&path, message, "remove it: a block that `accept` lifts is always printed");
+    }
     accepted.into_iter().collect()
 }

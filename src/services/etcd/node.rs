@@ -109,7 +109,7 @@ pub(super) fn report_reset(builder: &mut PlanBuilder<'_>) {
     let directory = &inventory.etcd.data_dir;
     let mut views = MemberView::all(inventory, builder.observed);
     views.retain(|view| view.reached.is_some_and(|observed| is_emptied(observed, directory)));
-    if views.is_empty() || inventory.accept.contains(RESET) {
+    if views.is_empty() {
         return;
     }
 
@@ -132,5 +132,10 @@ pub(super) fn report_reset(builder: &mut PlanBuilder<'_>) {
     let has_new_member = views.iter().any(|view| !view.is_ours() && !view.has_wal());
     let is_repair = exists && builder.only_repairs;
     let severity = if has_new_member && !is_repair { Severity::Blocked } else { Severity::Warning };
-    builder.find(Finding::cluster(severity, RESET, message).hint(hint));
+    let finding = Finding::cluster(severity, RESET, message).hint(hint);
+    if !inventory.accept.contains(RESET) {
+        builder.find(finding);
+    } else if finding.blocks() {
+        builder.find(finding.lifted());
+    }
 }

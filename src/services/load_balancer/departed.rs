@@ -60,11 +60,21 @@ pub(super) fn peers(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<F
             *found.entry(*peer).or_default() |= answers;
         }
     }
-    found.into_iter().map(|(peer, answers)| former_peer(builder.inventory, balancer, peer, answers)).collect()
+
+    let mut findings = Vec::new();
+    for (peer, answers) in found {
+        let mut finding = former_peer(balancer, peer, answers);
+        if finding.blocks() && builder.inventory.accept.contains(GONE) {
+            findings.push(finding.lifted());
+            finding.severity = Severity::Warning;
+        }
+        findings.push(finding);
+    }
+    findings
 }
 
 /// The finding for a former balancer. Another machine may have its address now, which only the user knows.
-fn former_peer(inventory: &Inventory, balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding {
+fn former_peer(balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding {
     let address = balancer.address;
     let history = tr!(
         "The machine at {peer} was a balancer and is no longer in the inventory",
@@ -91,8 +101,7 @@ fn former_peer(inventory: &Inventory, balancer: &LoadBalancer, peer: IpAddr, ans
          write `accept: [{GONE}]` in the inventory",
         "请把它加回 `hosts`，但不分配角色，`kuboard-ha up` 会停止它的负载均衡\n如果这个地址已属于另一台机器，请在清单中写上 `accept: [{GONE}]`"
     );
-    let severity = if inventory.accept.contains(GONE) { Severity::Warning } else { Severity::Blocked };
-    Finding::cluster(severity, GONE, message).hint(hint)
+    Finding::cluster(Severity::Blocked, GONE, message).hint(hint)
 }
 
 /// Replicas in the configuration of our HAProxy that are no longer in the inventory.

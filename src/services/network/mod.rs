@@ -187,6 +187,9 @@ pub(crate) fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
         match harm {
             Harm::FailsUp => findings.push(Finding::of(Some(&host), Severity::Blocked, cause)),
             Harm::Optional => findings.push(Finding::of(Some(&host), Severity::Warning, cause)),
+            Harm::Fails if inventory.accept.contains(&cause.code) => {
+                findings.push(Finding::of(Some(&host), Severity::Blocked, cause).lifted());
+            }
             Harm::Latent | Harm::Fails => {}
         }
     }
