@@ -45,6 +45,9 @@ pub(super) const FORMAT_2_RESTORE: &str = "backup restore";
 pub(super) const FORMAT_2_ROTATION: &str = "rotation ";
 pub(super) const FORMAT_2_ADOPTION: &str = "adoption begun";
 
+/// In place of the content key and the digest of a file whose record was lost. `up` writes such a file again.
+pub(crate) const UNKNOWN: &str = "unknown";
+
 /// The key of a file that kuboard-ha wrote.
 pub(crate) fn file_entry(path: &str) -> String {
     format!("file {path}")

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::facts::manifest::UNKNOWN;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
 use crate::limits;
@@ -167,6 +168,9 @@ impl JobBuilder<'_, '_> {
                 )),
                 FileState::Ours { intact: true, .. } if host.keeps(&wanted.path) => {
                     return false;
+                }
+                FileState::Ours { recorded, .. } if recorded.as_str() == UNKNOWN => {
+                    Reason::Differs(tr!("its record was lost", "它的记录已丢失"))
                 }
                 FileState::Ours { recorded, intact } => {
                     match difference(observed, recorded == &key, *intact, &wanted) {

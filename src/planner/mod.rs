@@ -1,6 +1,7 @@
 //! Planning: a pure function from the inventory and the facts to a plan. No I/O, no clock, no random numbers, no values of
 //! secrets; the same input gives the same plan.
 
+mod empty_manifest;
 pub(crate) mod exec;
 mod hosts;
 pub(crate) mod late;
@@ -76,7 +77,10 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         builder.keep_installations();
         builder.end_part(Rest::CheckedLater);
     }
-    finish(builder)
+
+    let mut planning = finish(builder);
+    empty_manifest::explain(&mut planning.findings, inventory, facts);
+    planning
 }
 
 fn finish(builder: PlanBuilder<'_>) -> Planning {

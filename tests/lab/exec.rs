@@ -39,6 +39,7 @@ fn commands_run_on_the_hosts() {
     course.step("exec --rolling stops at the first failure", first_failure);
     course.step("the drain of a killed exec --rolling ends by itself", killed);
     course.step("a drain that ends on a full disk keeps the manifest", killed_with_a_full_disk);
+    course.step("the hint for an emptied manifest leads back to a healthy cluster", emptied_manifest);
     course.step("exec --rolling stops at a fault that its command has caused", new_fault);
     course.step("exec --rolling reboots all hosts while users work", reboots);
     course.step("exec --rolling reboots the host that runs it last", own_host);
@@ -118,6 +119,19 @@ fn killed_with_a_full_disk(lab: &Lab) {
     });
     lab.exec("node-1", &format!("cmp {STATE}/manifest /root/manifest && rm {STATE}/manifest.new"));
 
+    lab.run(&["up", "--yes"]).exits(0);
+    converged(lab);
+}
+
+fn emptied_manifest(lab: &Lab) {
+    lab.exec("node-1", &format!(": >{STATE}/manifest"));
+    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
+    let findings = check["findings"].as_array().unwrap();
+    let blockers: Vec<_> = findings.iter().filter(|finding| finding["severity"] == "blocked").collect();
+    assert!(blockers.len() == 1 && blockers[0]["code"] == "host.manifest-empty", "{check:#}");
+
+    let (_, command) = blockers[0]["hint"].as_str().unwrap().split_once('\n').unwrap();
+    lab.exec("node-1", command);
     lab.run(&["up", "--yes"]).exits(0);
     converged(lab);
 }

@@ -130,6 +130,8 @@ pub fn apply_event(world: &mut World, event: &str) {
         }
         // The cluster's folder in /var/lib/kuboard-ha is gone, so all files count as foreign.
         "forget" => hosts(0).iter().for_each(|host| forget(world, host)),
+        // The secrets and the history stay.
+        "empty-manifest" => hosts(0).iter().for_each(|host| empty_manifest(world, host)),
         // A user installed the services of these hosts as described in Kuboard's manual, and they work.
         "by-hand" => hosts(0).iter().for_each(|host| by_hand(world, host)),
         "lead" => {
@@ -290,10 +292,15 @@ fn stop(world: &mut World, name: &str, host: &HostName) {
 }
 
 fn forget(world: &mut World, host: &HostName) {
+    empty_manifest(world, host);
     let observed = world.host_mut(host);
-    observed.manifest.clear();
     observed.secrets.clear();
     observed.clusters.clear();
+}
+
+fn empty_manifest(world: &mut World, host: &HostName) {
+    let observed = world.host_mut(host);
+    observed.manifest.clear();
     for (path, file) in &mut observed.files {
         if let Observed::Known(Some(file)) = file {
             file.state = FileState::Foreign(Sha256Digest::of(path.as_bytes()));
