@@ -157,6 +157,7 @@ impl<'a> Hosts<'a> {
         if self.record.is_none()
             && let Some(command) = self.target.goal.command()
         {
+            let command = self.reviewed.as_ref().map_or(command, SavedPlan::command);
             let (sessions, target) = (&mut self.sessions, &self.target);
             self.record = Some(if self.is_first_run {
                 OpenRecord::start_after(sessions, target, command, String::new()).await

@@ -65,8 +65,14 @@ impl Pipeline {
         (output.status.code(), printed)
     }
 
+    /// Records a killed run of the saved plan.
     fn record_killed_run(&mut self) {
-        let record = json!({ "run": "1", "started": "2026-01-01T00:00:00Z", "started_by": "ci", "version": "1", "command": "up", "changes": [] });
+        let saved: Value = serde_json::from_slice(&fs::read(self.path("plan.json")).unwrap()).unwrap();
+        self.record_killed(&format!("up --plan {}", saved["id"].as_str().unwrap()));
+    }
+
+    fn record_killed(&mut self, command: &str) {
+        let record = json!({ "run": "1", "started": "2026-01-01T00:00:00Z", "started_by": "ci", "version": "1", "command": command, "changes": [] });
         self.world
             .host_mut(&HostName::new("node-1"))
             .history
@@ -164,6 +170,35 @@ fn new_change_is_refused_and_named() {
         refusal.contains("[plan.stale]") && refusal.contains("  node-1: start questdb.service"),
         "{refusal}"
     );
+}
+
+#[test]
+fn only_a_run_of_the_plan_itself_lets_other_steps_continue_it() {
+    let mut pipeline = Pipeline::new();
+    apply_event(&mut pipeline.world, "run");
+    apply_event(&mut pipeline.world, "stop etcd.service node-3");
+    pipeline.run(&SAVE, 0);
+    apply_event(&mut pipeline.world, "start etcd.service node-3");
+    let process = pipeline.world.etcd_mut(&HostName::new("node-3")).process.as_mut().unwrap();
+    process.running.environment.remove(SETTING);
+    let clear_history =
+        |pipeline: &mut Pipeline| pipeline.world.host_mut(&HostName::new("node-1")).history.runs.clear();
+
+    for command in ["up", "up --accept-data-loss", "up --plan 01234567"] {
+        pipeline.record_killed(command);
+        assert!(pipeline.run(&APPLY, 5).contains("node-3: restart etcd"), "{command}");
+        clear_history(&mut pipeline);
+    }
+    pipeline.record_killed_run();
+    pipeline.run(&APPLY, 0);
+    clear_history(&mut pipeline);
+
+    // Version 1.2 has saved no id, and has recorded its runs as a plain `up`.
+    let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
+    saved.as_object_mut().unwrap().remove("id");
+    fs::write(pipeline.path("plan.json"), saved.to_string()).unwrap();
+    pipeline.record_killed("up");
+    pipeline.run(&APPLY, 0);
 }
 
 #[test]

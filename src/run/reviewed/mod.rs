@@ -36,6 +36,8 @@ const LISTED: usize = 20;
 pub(crate) struct SavedPlan {
     schema: String,
     cluster: String,
+    /// A digest of the rest, by which the history names the runs of this plan. Formats 3 to 6 have none.
+    id: Option<String>,
     /// The digest of the inventory's text. It decides only without `values`.
     inventory: Sha256Digest,
     /// The values of the inventory, with secrets masked. Formats 3 to 5 have none.
@@ -97,9 +99,10 @@ impl SavedChange {
 impl SavedPlan {
     pub(crate) fn new(target: &Target<'_>, facts: &Facts) -> Self {
         let planning = in_english(|| target.plan_next(facts));
-        Self {
+        let saved = Self {
             schema: SCHEMA.to_owned(),
             cluster: target.inventory.cluster.clone(),
+            id: None,
             inventory: inventory_digest(target.text),
             values: Some(whole_values(target.text)),
             revision: earlier_plans::REVISION,
@@ -110,7 +113,15 @@ impl SavedPlan {
             start: Some(Start::new(facts, &planning)),
             tag: None,
             tag_now: None,
-        }
+        };
+
+        let digest = Sha256Digest::of(&serde_json::to_vec(&saved).unwrap_or_default());
+        Self { id: Some(digest.short().to_owned()), ..saved }
+    }
+
+    /// The command with which the history records a run of this plan.
+    pub(crate) fn command(&self) -> String {
+        self.id.as_ref().map_or_else(|| "up".to_owned(), |id| format!("up --plan {id}"))
     }
 
     /// Reads the text of a file; the error says why it is not a saved plan.
@@ -138,8 +149,8 @@ impl SavedPlan {
         let mut planning = target.plan_next(&as_reviewed);
 
         let english = in_english(|| target.plan_next(&as_reviewed));
-        let is_under_way =
-            has_begun || self.start.as_ref().is_some_and(|start| start.has_unfinished_run(facts));
+        let is_under_way = has_begun
+            || self.start.as_ref().is_some_and(|start| start.has_unfinished_run(facts, &self.command()));
         let (new_changes, unread) = self.new_changes(&english, &planning, is_under_way);
         if let Some(mut warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
             if !unread.is_empty() {
@@ -188,6 +199,7 @@ impl SavedPlan {
         let has_other_inventory =
             !lines.is_empty() || (self.values.is_none() && self.inventory != inventory_digest(target.text));
         if let Some(start) = self.start.as_ref().filter(|_| changes(planning).next().is_some()) {
+            let has_begun = has_begun || start.has_run(facts, &self.command());
             lines.extend(start.differences(target, facts, planning, has_begun));
         }
         lines.extend(self.moved_tag(&target.inventory.kuboard.image).filter(|_| pulls_tag(planning)));

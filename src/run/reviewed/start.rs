@@ -60,7 +60,6 @@ impl Start {
         planning: &Planning,
         has_begun: bool,
     ) -> Vec<String> {
-        let has_begun = has_begun || self.later_runs(facts).any(|record| record.command.starts_with("up"));
         let mut lines = BTreeSet::new();
         for (job, step) in changes(planning) {
             let (host, Some(observed)) = (&job.host, facts.host(&job.host)) else { continue };
@@ -88,10 +87,17 @@ impl Start {
         all
     }
 
-    /// Whether an `up` has begun since, and the last one has not succeeded.
-    pub(super) fn has_unfinished_run(&self, facts: &Facts) -> bool {
+    /// Whether a run with this command has begun since.
+    pub(super) fn has_run(&self, facts: &Facts, command: &str) -> bool {
+        self.later_runs(facts).any(|record| record.command == command)
+    }
+
+    /// Whether the last `up` since had this command, and has not succeeded.
+    pub(super) fn has_unfinished_run(&self, facts: &Facts, command: &str) -> bool {
         let last = self.later_runs(facts).find(|record| record.command.starts_with("up"));
-        last.is_some_and(|record| record.result.as_ref().is_none_or(|result| result.exit != 0))
+        last.is_some_and(|record| {
+            record.command == command && record.result.as_ref().is_none_or(|result| result.exit != 0)
+        })
     }
 
     /// The newest first.
