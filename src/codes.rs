@@ -14,6 +14,7 @@ pub(crate) const IMPORT_WAITS: &str = "kubernetes.import-waits";
 pub(crate) const ETCD_HARMFUL_SETTING: &str = "etcd.harmful-setting";
 pub(crate) const KUBOARD_NAME: &str = "kuboard.name";
 pub(crate) const ONLY_REPAIR: &str = "plan.only-repair";
+pub(crate) const REPAIR_REFUSED: &str = "plan.repair-refused";
 pub(crate) const LIFTED_BLOCK: &str = "inventory.lifted-block";
 pub(crate) const HOST_LATE: &str = "host.late";
 pub(crate) const HOST_UNREACHABLE: &str = "host.unreachable";

@@ -1,7 +1,7 @@
 //! Every folder in `plan_cases/` is a case: `case.json` says what machines are like and what is wanted of them,
 //! `plan.txt` is the expected plan. To add a case, add its folder with `case.json` and run with `UPDATE_EXPECT=1`. Every
 //! plan is linted as well, and must be the same and wholly translated in Chinese. `messages.txt` has the text of all findings, preconditions and reasons, so that a changed word
-//! changes one file. `questions.txt` has the last screens before a confirmation.
+//! changes one file. `questions.txt` has the last screens before a confirmation. The exit code of `check` must predict that of `up`.
 //!
 //! - `inventory`: a file of the case or a sample, `with` a merge patch on it: what is wanted.
 //! - `base`: `bare` machines, or ones that `up` left `running` with the inventory `was` (the same file unless said),
@@ -19,6 +19,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
+use std::process::Command;
 use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
@@ -34,6 +35,7 @@ use kuboard_ha::planner::{lint::lint, plan};
 use kuboard_ha::shell::{SUPPLIED, TITLE, UNLESS};
 use regex::Regex;
 use world::cache::Cache;
+use world::sampling;
 
 /// The inventory, the facts, the goal and the plan of a case.
 fn planned(path: &Path) -> Arc<(Inventory, Facts, Goal, Planning)> {
@@ -71,8 +73,76 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
             .flat_map(|finding| &finding.hint)
             .flat_map(|hint| world::danger::violations(hint)),
     );
+    if *goal == Goal::Converge {
+        breaches.extend(wrong_check(path, inventory, facts, planning)?);
+    }
     breaches.extend(UNUSED.get(inventory, || unused_arguments(inventory)));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+/// Whether `up --yes` ends blocked. The simulated hosts run its plans, unless the case has facts that only a patch gives.
+fn up_ends_blocked(path: &Path, inventory: &Inventory, facts: &Facts, first: &Planning) -> bool {
+    let mut world = world::cases::read(path)["patch"].is_null().then(|| world::cases::world(path));
+    let (mut facts, mut planning) = (facts.clone(), first.clone());
+    for _ in 0..5 {
+        if planning.is_blocked() || planning.plan.is_empty() {
+            break;
+        }
+        // Deleted records free the disk that a patch has filled.
+        if planning.findings.iter().any(|finding| finding.code == "questdb.deletes-records") {
+            return false;
+        }
+        facts = match &mut world {
+            Some(world) => {
+                if world.run(&planning, usize::MAX).is_err() {
+                    return false;
+                }
+                world.pass_time();
+                world.observe()
+            }
+            None => world::after(inventory, facts, &planning),
+        };
+        planning = plan(inventory, &facts, &Goal::Converge);
+    }
+    planning.is_blocked()
+}
+
+/// `check` ends with 5 if `up` would. Otherwise it does so only if a repair lifts the block.
+fn wrong_check(
+    path: &Path,
+    inventory: &Inventory,
+    facts: &Facts,
+    planning: &Planning,
+) -> datatest_stable::Result<Option<String>> {
+    let is_blocked = up_ends_blocked(path, inventory, facts, planning);
+    // The program takes long to start. The sample leaves out only cases whose first plan shows how `up` ends.
+    let is_obvious = is_blocked == planning.is_blocked() && !planning.is_first_part;
+    if is_obvious
+        && !sampling::seed_for(path).is_multiple_of(sampling::count("KUBOARD_HA_CHECK_EVERY", 40, 1))
+    {
+        return Ok(None);
+    }
+
+    let folder = tempfile::tempdir()?;
+    let (file, saved) = (folder.path().join("inventory.yaml"), folder.path().join("facts.json"));
+    world::cases::save_inventory(path, &file);
+    std::fs::write(&saved, serde_json::to_vec(facts)?)?;
+    let output = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"))
+        .arg("check")
+        .arg(file)
+        .arg("--facts")
+        .arg(saved)
+        .output()?;
+
+    let repairs = planning.findings.iter().any(|finding| finding.code == "plan.only-repair");
+    let expected = match (facts.has_unreachable_host(), is_blocked || repairs) {
+        (true, _) => 4,
+        (false, true) => 5,
+        (false, false) => 0,
+    };
+    let printed = String::from_utf8([output.stdout, output.stderr].concat())?;
+    Ok((output.status.code() != Some(expected))
+        .then(|| format!("check must end with {expected}, not with {}:\n{printed}", output.status)))
 }
 
 /// Probes run without `set -u`, so a misspelt argument would be empty without an error.

@@ -62,7 +62,7 @@ fn other_etcd(
 }
 
 /// `etcd.download.url`, if it can name any version.
-pub(super) fn any_etcd_address(etcd: &Etcd) -> Option<&str> {
+pub(crate) fn any_etcd_address(etcd: &Etcd) -> Option<&str> {
     etcd.download.as_ref()?.url.as_deref().filter(|url| url.contains("{version}"))
 }
 

@@ -34,7 +34,8 @@ impl Planning {
         self.findings.iter().any(Finding::blocks)
     }
 
-    /// Whether it is only the urgent part of a plan that findings block.
+    /// Whether it is only the urgent part of a plan that findings block. A released type cannot carry the planner's decision,
+    /// so code behind the trait `Cluster` reads it from the finding that announces it.
     pub(crate) fn only_repairs(&self) -> bool {
         self.findings.iter().any(|finding| finding.code == crate::codes::ONLY_REPAIR)
     }

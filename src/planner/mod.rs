@@ -32,7 +32,7 @@ pub(crate) use prepare::is_conflict;
 
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
-    urgent::part_of(plan_whole(inventory, facts, goal), inventory, facts, goal)
+    urgent::decide(plan_whole(inventory, facts, goal), inventory, facts, goal).into_next()
 }
 
 /// Like [`plan`], but a blocked plan keeps all its jobs, also if some of them are urgent.

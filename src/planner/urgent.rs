@@ -1,82 +1,100 @@
 //! A restore and the repair of etcd go ahead although findings block the whole plan.
 //!
-//! They are planned again by themselves. So only a finding of their own can refuse them, and no job of another service runs. The next
-//! plan is blocked as before, and ends the run.
+//! They are planned again by themselves. So only a finding of their own can refuse them, and no job of another service runs. They
+//! restore what was, so pending edits of the inventory wait. The next plan is blocked as before, and ends the run.
 
 use std::collections::BTreeSet;
 
 use super::{check_rest, finish, hosts, late, new_builder, preflight};
-use crate::codes::{HOST_LATE, HOST_UNREACHABLE, ONLY_REPAIR};
+use crate::codes::{BACKUP_RESTORE, HOST_LATE, HOST_UNREACHABLE, ONLY_REPAIR, REPAIR_REFUSED};
 use crate::facts::Facts;
 use crate::facts::operations::Journal;
 use crate::facts::shutdown::Shutdown;
-use crate::inventory::Inventory;
+use crate::inventory::{EtcdTls, Inventory};
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::{Goal, RestoreSource};
-use crate::plan::model::{Finding, Job, Planning, Severity};
+use crate::plan::model::{Finding, Job, Plan, Planning, Severity};
+use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
-use crate::services::kuboard::pause;
+use crate::services::etcd::Urgency;
+use crate::services::kuboard::{self, pause};
 use crate::services::network::{self, Harm, Stake};
 use crate::services::{adoption, backup, down, etcd, system};
 
-/// What cannot wait.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Urgency {
-    /// It stops the replicas, so it needs their hosts too.
-    Restore,
-    Repair,
+/// What `up` does next.
+pub(crate) struct Decision {
+    /// The plan with all drift and all findings.
+    pub whole: Planning,
+    /// The repair that runs in its place, because findings block it.
+    pub urgent: Option<Planning>,
 }
 
-impl Urgency {
-    fn of(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Self> {
-        let request = goal.restore();
-        if request.is_none() && *goal != Goal::Converge {
-            return None;
-        }
-
-        if let Some(request) = request.filter(|request| !backup::has_begun(facts, &request.id)) {
-            // Until a migration has begun, the old Kuboard serves.
-            return (!matches!(request.source, RestoreSource::Kuboard { .. })).then_some(Self::Restore);
-        }
-        if Journal::of(inventory, facts).unfinished().is_some() {
-            return Some(Self::Restore);
-        }
-        let has_paused_replica = inventory.kuboard.hosts.iter().any(|host| pause::is_paused(facts, host));
-        let is_broken = has_paused_replica || etcd::needs_repair(inventory, facts);
-        (is_broken && Shutdown::of(facts).is_none()).then_some(Self::Repair)
-    }
-
-    fn needs(self, inventory: &Inventory, host: &HostName) -> bool {
-        inventory.etcd.hosts.contains(host) || self == Self::Restore && inventory.kuboard.hosts.contains(host)
+impl Decision {
+    /// The plan that `up` applies, or whose findings end it.
+    pub(crate) fn into_next(self) -> Planning {
+        self.urgent.unwrap_or(self.whole)
     }
 }
 
-/// The urgent part of a blocked plan, if it has one that may run. Otherwise `whole`.
-pub(crate) fn part_of(mut whole: Planning, inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
-    let Some(mut repair) = whole.is_blocked().then(|| plan(inventory, facts, goal)).flatten() else {
-        return whole;
+/// Decides whether a part of the `whole` plan may run although findings block it.
+pub(crate) fn decide(mut whole: Planning, inventory: &Inventory, facts: &Facts, goal: &Goal) -> Decision {
+    let repair = if whole.is_blocked() { plan(inventory, facts, goal) } else { None };
+    let urgent = match repair {
+        Some(repair) if repair.is_blocked() => {
+            explain_refusal(&mut whole, &repair, inventory, facts, goal);
+            None
+        }
+        Some(repair) if has_work(&repair.plan) => Some(with_findings_of(&whole, repair)),
+        _ => None,
     };
-    if repair.is_blocked() {
-        offer_to_leave_out(&mut whole, &repair, inventory, facts, goal);
-        return whole;
-    }
-    if repair.plan.only_waits() && repair.plan.steps().all(|(job, _)| job.stage.0 != backup::RESTORE_STAGE) {
-        return whole;
+    Decision { whole, urgent }
+}
+
+fn has_work(plan: &Plan) -> bool {
+    !plan.only_waits() || plan.steps().any(|(job, _)| job.stage.0 == backup::RESTORE_STAGE)
+}
+
+/// Gives a repair all findings of the whole plan. They do not block it.
+fn with_findings_of(whole: &Planning, mut repair: Planning) -> Planning {
+    repair.findings.push(only_repair(whole));
+    // The repair announces its own restore.
+    for finding in whole.findings.iter().filter(|finding| finding.code != BACKUP_RESTORE) {
+        let severity = if finding.blocks() { Severity::Warning } else { finding.severity };
+        repair.findings.push(Finding { severity, ..finding.clone() });
     }
 
-    let blockers: Vec<Finding> = whole.findings.into_iter().filter(Finding::blocks).collect();
-    repair.findings.push(only_repair(&blockers));
-    repair
-        .findings
-        .extend(blockers.into_iter().map(|finding| Finding { severity: Severity::Warning, ..finding }));
     repair.findings.sort();
     repair.findings.dedup();
     Planning { is_first_part: true, ..repair }
 }
 
+fn urgency(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Urgency> {
+    let request = goal.restore();
+    if request.is_none() && *goal != Goal::Converge {
+        return None;
+    }
+
+    if let Some(request) = request.filter(|request| !backup::has_begun(facts, &request.id)) {
+        // Until a migration has begun, the old Kuboard serves.
+        return (!matches!(request.source, RestoreSource::Kuboard { .. })).then_some(Urgency::Restore);
+    }
+    if Journal::of(inventory, facts).unfinished().is_some() {
+        return Some(Urgency::Restore);
+    }
+    let has_paused_replica = inventory.kuboard.hosts.iter().any(|host| pause::is_paused(facts, host));
+    let is_broken = has_paused_replica || etcd::needs_repair(inventory, facts);
+    (is_broken && Shutdown::of(facts).is_none()).then_some(Urgency::Repair)
+}
+
+fn is_needed(inventory: &Inventory, urgency: Urgency, host: &HostName) -> bool {
+    inventory.etcd.hosts.contains(host)
+        || urgency == Urgency::Restore && inventory.kuboard.hosts.contains(host)
+}
+
 fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Planning> {
-    let urgency = Urgency::of(inventory, facts, goal)?;
+    let urgency = urgency(inventory, facts, goal)?;
+    let inventory = &without_pending_edits(inventory, facts, urgency);
     let mut planning = late::plan(inventory, facts, goal, |known| {
         let mut builder = new_builder(inventory, known, goal).with_safeguard(backup::before_change);
         builder.only_repairs = true;
@@ -87,16 +105,46 @@ fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Planning> {
         finish(builder)
     });
 
-    let is_needed =
-        |finding: &Finding| finding.host.as_ref().is_none_or(|host| urgency.needs(inventory, host));
-    planning.findings.retain(|finding| finding.code != HOST_LATE || is_needed(finding));
+    planning.findings.retain(|finding| {
+        finding.code != HOST_LATE
+            || finding.host.as_ref().is_none_or(|host| is_needed(inventory, urgency, host))
+    });
     Some(planning)
+}
+
+fn without_pending_edits(inventory: &Inventory, facts: &Facts, urgency: Urgency) -> Inventory {
+    let mut installed = etcd::as_installed(inventory, facts, urgency);
+
+    // If all members are on new machines, only the replicas show the TLS mode.
+    if inventory.etcd.is_present() && etcd::installed_tls(inventory, facts).is_none() {
+        installed.etcd.tls = match kuboard::uses_client_tls(inventory, facts) {
+            Some(true) => EtcdTls::All,
+            Some(false) => inventory.etcd.tls.min(EtcdTls::Peers),
+            None => inventory.etcd.tls,
+        };
+    }
+    installed
+}
+
+/// The finding about an edit that a restore would have to apply. The replicas start again unchanged, so they could not follow it.
+fn edit_in_restore(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
+    if !inventory.etcd.is_present() {
+        return None;
+    }
+    etcd::edit_in_restore(inventory, facts).or_else(|| {
+        let replica = kuboard::replica_without_members(inventory, facts)?;
+        let why = tr!(
+            "the replica on {replica} knows no member of the inventory",
+            "{replica} 上的副本不知道清单中任何成员的地址"
+        );
+        Some(etcd::repair_refused(&why, &WayOut::PutBack("etcd")))
+    })
 }
 
 /// Adds the findings about the hosts, the connections and the replicas that it needs.
 fn check_needs(builder: &mut PlanBuilder<'_>, urgency: Urgency) {
     let (inventory, facts) = (builder.inventory, builder.observed);
-    let needed = facts.hosts.iter().filter(|(host, _)| urgency.needs(inventory, host));
+    let needed = facts.hosts.iter().filter(|(host, _)| is_needed(inventory, urgency, host));
     for finding in needed.filter_map(|(host, state)| hosts::find(inventory, facts, host, state)) {
         builder.find(finding);
     }
@@ -109,6 +157,9 @@ fn check_needs(builder: &mut PlanBuilder<'_>, urgency: Urgency) {
     }
     if urgency == Urgency::Restore {
         pause::check(builder);
+        if let Some(finding) = edit_in_restore(inventory, facts) {
+            builder.find(finding);
+        }
     }
 }
 
@@ -133,8 +184,8 @@ fn repair(builder: &mut PlanBuilder<'_>) {
     }
 }
 
-/// Names `--without` in the findings that refuse a repair, if the repair could run without their hosts.
-fn offer_to_leave_out(
+/// Says how a refused repair could run: after undoing an edit, or without the hosts whose findings refuse it.
+fn explain_refusal(
     whole: &mut Planning,
     refused: &Planning,
     inventory: &Inventory,
@@ -142,6 +193,10 @@ fn offer_to_leave_out(
     goal: &Goal,
 ) {
     let refusals: Vec<&Finding> = refused.findings.iter().filter(|finding| finding.blocks()).collect();
+    if refusals.iter().all(|finding| finding.code == REPAIR_REFUSED) {
+        whole.findings.extend(refusals.into_iter().cloned());
+        return whole.findings.sort();
+    }
     // A question about the data needs an answer, and an unreachable host has this hint already.
     if refusals.iter().any(|finding| finding.code.starts_with("etcd.") || finding.code == HOST_UNREACHABLE) {
         return;
@@ -164,8 +219,9 @@ fn offer_to_leave_out(
     }
 }
 
-fn only_repair(blockers: &[Finding]) -> Finding {
-    let codes: BTreeSet<&str> = blockers.iter().map(|finding| finding.code.as_str()).collect();
+fn only_repair(whole: &Planning) -> Finding {
+    let blockers = whole.findings.iter().filter(|finding| finding.blocks());
+    let codes: BTreeSet<&str> = blockers.map(|finding| finding.code.as_str()).collect();
     let message = tr!(
         "This run only restores or repairs etcd. All other changes are blocked by {}.",
         "本次执行只恢复或修复 etcd。其余变更都被 {} 阻止。",

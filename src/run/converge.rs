@@ -10,7 +10,7 @@ use crate::plan::model::{Plan, Planning, Risk};
 use crate::planner::urgent;
 
 /// How many plans a run applies before it gives up.
-const ROUNDS: u32 = 5;
+pub(super) const ROUNDS: u32 = 5;
 
 /// The hosts of a run.
 #[expect(async_fn_in_trait, reason = "used as a bound only, on one thread's stack")]

@@ -38,22 +38,24 @@ impl OpenRecord {
         command: String,
     ) -> Self {
         let before = last_inventory(sessions).await;
-        Self::start_after(sessions, target, command, before).await
+        let applies_inventory = target.goal.applies_inventory();
+        Self::start_after(sessions, target, command, before, applies_inventory).await
     }
 
-    /// The same if the inventory of the last run is known.
+    /// The same if the inventory of the last run is known. It stays the current one unless this run applies its own.
     pub(super) async fn start_after(
         sessions: &mut BTreeMap<HostName, Session>,
         target: &Target<'_>,
         command: String,
         before: String,
+        applies_inventory: bool,
     ) -> Self {
         let (run, now) = sessions
             .values()
             .next()
             .map(|session| (session.run().to_owned(), session.time()))
             .unwrap_or_default();
-        let applied = if target.goal.applies_inventory() { target.text } else { &before };
+        let applied = if applies_inventory { target.text } else { &before };
         let record = RunRecord {
             run,
             started: format!("{}Z", utc(Duration::from_secs(now))),
@@ -63,11 +65,18 @@ impl OpenRecord {
             changes: changes(&before, applied),
             result: None,
         };
-        // If this fails, the record is written at the end of the run.
-        let text = format!("set -eu\n{}", script(&record, applied));
-        join_all(sessions.values_mut().map(|session| session.run_ahead(&text, limits::CHECK))).await;
-        let earlier_inventory = (!target.goal.applies_inventory()).then_some(before);
+        write_ahead(sessions, &record, applied).await;
+
+        let earlier_inventory = (!applies_inventory).then_some(before);
         Self { record, earlier_inventory, start: Instant::now() }
+    }
+
+    /// Records that a run which began with a repair now applies its inventory.
+    pub(super) async fn apply_inventory(&mut self, sessions: &mut BTreeMap<HostName, Session>, text: &str) {
+        if let Some(before) = self.earlier_inventory.take() {
+            self.record.changes = changes(&before, text);
+            write_ahead(sessions, &self.record, text).await;
+        }
     }
 
     /// Records the result. Returns the hosts without a complete record, and why.
@@ -84,7 +93,7 @@ impl OpenRecord {
 }
 
 /// The inventory that the last run applied; empty if there is none. Hosts that were down may have an older one.
-async fn last_inventory(sessions: &mut BTreeMap<HostName, Session>) -> String {
+pub(super) async fn last_inventory(sessions: &mut BTreeMap<HostName, Session>) -> String {
     let reading = sessions.values_mut().map(|session| session.gather(LAST_INVENTORY, limits::CHECK));
     let answers = join_all(reading).await.into_iter().flatten();
     let inventories = answers.filter_map(|answer| {
@@ -101,6 +110,12 @@ fn script(record: &RunRecord, inventory: &str) -> String {
         ("inventory", inventory.to_owned()),
     ];
     Procedure::new("history.record", include_str!("record.sh"), args).script()
+}
+
+/// If this fails, the record is written at the end of the run.
+async fn write_ahead(sessions: &mut BTreeMap<HostName, Session>, record: &RunRecord, inventory: &str) {
+    let text = format!("set -eu\n{}", script(record, inventory));
+    join_all(sessions.values_mut().map(|session| session.run_ahead(&text, limits::CHECK))).await;
 }
 
 /// Returns the hosts on which this failed, and why.

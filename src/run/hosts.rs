@@ -10,6 +10,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io::IsTerminal as _;
 use std::process::Command;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::io::AsyncWrite;
@@ -21,7 +22,7 @@ use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::disk_speed::DiskSpeed;
 use super::given_up::GivenUp;
-use super::history::OpenRecord;
+use super::history::{OpenRecord, last_inventory};
 use super::host_options::HostOptions;
 use super::outcome::{RunError, RunErrorKind};
 use super::reviewed::SavedPlan;
@@ -41,6 +42,7 @@ use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
 use crate::resource::HostName;
 use crate::services::exec::command_hosts;
+use crate::services::health;
 use crate::shell::RUNTIME;
 
 /// The maximum number of parallel uploads. More would only share the same line.
@@ -59,6 +61,8 @@ pub struct Hosts<'a> {
     has_waited: bool,
     /// The record of this run, from its first change on.
     record: Option<OpenRecord>,
+    /// Whether the last plan is an urgent repair.
+    is_urgent: AtomicBool,
     /// Whether the last run applied another inventory.
     is_new_inventory: bool,
     /// Whether no host has a manifest or a record, so none has an inventory either.
@@ -120,6 +124,7 @@ impl<'a> Hosts<'a> {
             reconnects: matches!(target.goal, Goal::Converge | Goal::Exec(_)),
             has_waited: false,
             record: None,
+            is_urgent: AtomicBool::new(false),
             is_new_inventory: false,
             is_first_run: false,
             undone: Vec::new(),
@@ -142,7 +147,7 @@ impl<'a> Hosts<'a> {
     /// and why. An interrupted run has no result, because its connections can only be closed.
     pub async fn record_result(&mut self, exit: u8, changed: usize) -> BTreeMap<HostName, String> {
         if exit == 0 && self.is_new_inventory {
-            self.start_record().await;
+            self.start_record(false).await;
         }
         // The history is deleted with the data.
         match self.record.take().filter(|_| self.target.goal.down() != Some(DownExtent::DeleteData)) {
@@ -153,18 +158,22 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    async fn start_record(&mut self) {
-        if self.record.is_none()
-            && let Some(command) = self.target.goal.command()
-        {
-            let command = self.reviewed.as_ref().map_or(command, SavedPlan::command);
-            let (sessions, target) = (&mut self.sessions, &self.target);
-            self.record = Some(if self.is_first_run {
-                OpenRecord::start_after(sessions, target, command, String::new()).await
-            } else {
-                OpenRecord::start(sessions, target, command).await
-            });
+    /// A repair leaves the earlier inventory in the history, so that the next run still warns about changes that it would undo.
+    async fn start_record(&mut self, is_repair: bool) {
+        let (sessions, target) = (&mut self.sessions, &self.target);
+        let applies_inventory = target.goal.applies_inventory() && !is_repair;
+        if let Some(record) = &mut self.record {
+            if applies_inventory {
+                record.apply_inventory(sessions, target.text).await;
+            }
+            return;
         }
+
+        let Some(command) = target.goal.command() else { return };
+        let command = self.reviewed.as_ref().map_or(command, SavedPlan::command);
+        let before = if self.is_first_run { String::new() } else { last_inventory(sessions).await };
+        self.record =
+            Some(OpenRecord::start_after(sessions, target, command, before, applies_inventory).await);
     }
 
     /// Writes a folder of a host to `into`, as a tar archive.
@@ -272,6 +281,8 @@ impl Cluster for Hosts<'_> {
             None if self.options.observe.is_some() => self.target.plan_whole(facts),
             None => self.target.plan_next(facts),
         };
+        self.is_urgent.store(planning.only_repairs(), Ordering::Relaxed);
+
         if self.record.is_some() {
             planning.findings.extend(self.undone.iter().cloned());
             planning.findings.sort();
@@ -317,7 +328,8 @@ impl Hosts<'_> {
             }
         }
         if !plan.only_waits() {
-            self.start_record().await;
+            let only_heals = plan.jobs.iter().all(|job| job.stage.0 == health::STAGE);
+            self.start_record(only_heals || self.is_urgent.load(Ordering::Relaxed)).await;
         }
         let context = ApplyContext {
             fleet: &self.fleet,

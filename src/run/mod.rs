@@ -10,6 +10,7 @@ mod converge;
 mod disk_speed;
 mod entrance;
 pub mod files;
+mod forecast;
 mod given_up;
 mod history;
 mod host_options;
@@ -35,7 +36,7 @@ use crate::plan::model::{Finding, Planning};
 use crate::planner::late::continue_frozen;
 use crate::planner::shown::record_findings;
 use crate::planner::undone::undone_changes;
-use crate::planner::urgent;
+use crate::planner::urgent::{self, Decision};
 use crate::resource::HostName;
 use crate::secret::{Fingerprint, Secret, SecretId};
 use crate::services::clusters::expired_certificates;
@@ -101,11 +102,15 @@ impl Target<'_> {
     /// Plans from these facts, and adds the advice about the inventory, the check of the certificate and the record of the
     /// findings.
     pub fn plan(&self, facts: &Facts) -> Planning {
-        let mut planning = urgent::part_of(self.plan_whole(facts), self.inventory, facts, self.goal);
-        if planning.only_repairs() {
-            bundle::report_missing(self.inventory, facts, self.goal, &mut planning);
+        self.decide(facts).into_next()
+    }
+
+    fn decide(&self, facts: &Facts) -> Decision {
+        let mut decision = urgent::decide(self.plan_whole(facts), self.inventory, facts, self.goal);
+        if let Some(repair) = &mut decision.urgent {
+            bundle::report_missing(self.inventory, facts, self.goal, repair);
         }
-        planning
+        decision
     }
 
     /// Like [`Self::plan`], with all drift and all blocks, also if an urgent repair could go ahead.
@@ -144,8 +149,11 @@ impl Target<'_> {
 
     /// The plan to apply next. Frozen processes continue first, because they hide the state of their service.
     pub(crate) fn plan_next(&self, facts: &Facts) -> Planning {
-        let first = self.goal.applies_inventory().then(|| continue_frozen(self.inventory, facts, self.goal));
-        first.flatten().unwrap_or_else(|| self.plan(facts))
+        self.continue_frozen(facts).unwrap_or_else(|| self.plan(facts))
+    }
+
+    fn continue_frozen(&self, facts: &Facts) -> Option<Planning> {
+        if self.goal.applies_inventory() { continue_frozen(self.inventory, facts, self.goal) } else { None }
     }
 
     /// Warnings about changes of other people that this inventory undoes.

@@ -9,6 +9,8 @@ sync "$folder/new.record" "$folder/new.inventory" 2>/dev/null || sync
 # The name of the record says that this is the inventory. A run that applies none may not know the last one.
 [ -z "$inventory" ] || mv -f "$folder/new.inventory" "$STATE/inventory.yaml"
 mv -f "$folder/new.record" "$folder/$name"
+# A run that began with a repair has a record with the name of the earlier inventory.
+for old in "$folder/${name%-*}"-*.json; do [ "$old" = "$folder/$name" ] || rm -f "$old"; done
 [ -z "$inventory" ] || trap - EXIT
 set -- "$folder"/*.json
 [ "$#" -gt 100 ] || exit 0

@@ -19,6 +19,7 @@ mod no_host;
 mod one_screen;
 mod readme;
 mod released;
+mod repairs;
 mod reviewed_plans;
 mod saved_facts;
 mod user_files;

@@ -1,11 +1,13 @@
 //! The upgrade from etcd 3.5 to 3.6 and the rollback are interrupted after each step, and something else happens before the next `up`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use kuboard_ha::inventory::Inventory;
 use kuboard_ha::plan::goal::Goal;
-use kuboard_ha::plan::model::Action;
+use kuboard_ha::plan::model::{Action, BEFORE_CHANGE};
 use kuboard_ha::planner::plan;
+use kuboard_ha::resource::HostName;
 use serde_json::json;
 use world::events::apply_event;
 use world::hosts::World;
@@ -109,6 +111,55 @@ fn interrupted_upgrade_is_finished_or_given_up() {
 #[test]
 fn interrupted_rollback_is_finished_or_given_up() {
     interrupt(NEXT, RECENT, NEXT);
+}
+
+#[test]
+fn no_member_changes_its_version_before_the_backup() {
+    let accidents: [&[&str]; 6] = [
+        &[],
+        &["stop etcd.service b"],
+        &["stop etcd.service all"],
+        &["crash wrong-architecture b"],
+        &["crash wrong-architecture all"],
+        &["stop etcd.service all", "wipe c"],
+    ];
+    for (from, to) in [(OLD, RECENT), (OLD, NEXT), (NEXT, RECENT)] {
+        for events in accidents {
+            let mut world = World::running(&inventory(from));
+            let hosts = world.inventory.etcd.hosts.clone();
+            let before = world.running_release(&hosts[0]);
+            world.set_inventory(&inventory(to));
+            events.iter().for_each(|event| apply_event(&mut world, event));
+
+            let planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
+            let case = format!("{from} -> {to} after {events:?}:\n{}", world::listing(&planning));
+            let backup = planning.plan.jobs.iter().find(|job| job.id.as_str().starts_with(BEFORE_CHANGE));
+            let mut after_backup = BTreeSet::from([&backup.expect(&case).id]);
+            for job in &planning.plan.jobs {
+                if job.after.iter().any(|id| after_backup.contains(id)) {
+                    after_backup.insert(&job.id);
+                }
+                for step in &job.steps {
+                    assert_eq!(world.step(&job.host, step), Ok(()), "{case}");
+                }
+                let changes = job.steps.iter().any(|step| matches!(step.action, Action::Unit { .. }))
+                    && world.running_release(&job.host).is_some_and(|release| Some(release) != before);
+                let is_member = job.stage.0 == "etcd";
+                assert!(!(changes && is_member) || after_backup.contains(&job.id), "{}: {case}", job.id);
+            }
+            assert!(hosts.iter().all(|host| world.running_release(host) != before), "{case}");
+        }
+    }
+}
+
+#[test]
+fn member_that_keeps_exiting_gets_the_new_release_at_its_start() {
+    let mut world = World::running(&inventory(OLD));
+    world.set_inventory(&inventory(RECENT));
+    apply_event(&mut world, "crash wrong-architecture b");
+    apply_event(&mut world, "run-killed-before etcd.form@b await etcd:member");
+
+    assert_eq!(world.running_release(&HostName::new("b")), Some((5, 33)));
 }
 
 #[test]

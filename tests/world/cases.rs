@@ -34,11 +34,7 @@ pub fn read(path: &Path) -> Value {
 /// The world of a case, before its `patch` is applied to the facts.
 pub fn world(path: &Path) -> World {
     let case = read(path);
-    let named = |key: &str| -> Option<PathBuf> {
-        let name = case[key].as_str()?;
-        let own = path.with_file_name(name);
-        Some(if own.exists() { own } else { Path::new("inventories").join(name) })
-    };
+    let named = |key: &str| Some(inventory_file(path, case[key].as_str()?));
     let file = named("inventory").unwrap_or_else(|| panic!("{} lacks \"inventory\"", path.display()));
     let inventory = changed_inventory(&file, &case["with"]);
     let mut world = match case["base"].as_str() {
@@ -55,6 +51,37 @@ pub fn world(path: &Path) -> World {
         apply_event(&mut world, event.as_str().unwrap_or_else(|| panic!("{event} is not a string")));
     }
     world
+}
+
+fn inventory_file(case: &Path, name: &str) -> PathBuf {
+    let own = case.with_file_name(name);
+    if own.exists() { own } else { Path::new("inventories").join(name) }
+}
+
+/// Writes the last inventory of a case to `target`, with absolute paths of the files that it names.
+pub fn save_inventory(path: &Path, target: &Path) {
+    let case = read(path);
+    let events = case["events"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let edit = events.filter_map(|event| event.strip_prefix("inventory ")?.split_once(' ')).next_back();
+    let (name, patch) = match edit {
+        Some((name, patch)) => (name, serde_json::from_str(patch).expect("the patch is JSON")),
+        None => (case["inventory"].as_str().expect("a case has an inventory"), case["with"].clone()),
+    };
+
+    let file = inventory_file(path, name);
+    let mut tree = super::changed_tree(&file, &if patch.is_null() { serde_json::json!({}) } else { patch });
+    make_paths_absolute(&mut tree, file.parent().expect("a file is in a folder"));
+    std::fs::write(target, tree.to_string()).expect("the folder is writable");
+}
+
+fn make_paths_absolute(tree: &mut Value, folder: &Path) {
+    match tree {
+        Value::String(text) if folder.join(&text).is_file() => {
+            *text = std::path::absolute(folder.join(&text)).expect("it is not empty").display().to_string();
+        }
+        Value::Object(keys) => keys.values_mut().for_each(|value| make_paths_absolute(value, folder)),
+        _ => {}
+    }
 }
 
 /// What the plan of a case is for: `"goal": "rotate-secrets"`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`,

@@ -183,7 +183,7 @@ enum Inspection {
     Status,
     /// The state, and the connections and packages that `up` needs.
     Network(WaitArg),
-    /// Also whether the sources of archives and of the image answer.
+    /// Also whether the sources of archives and of the image answer, and whether a later plan of `up` would be blocked.
     Sources(WaitArg),
 }
 
@@ -215,6 +215,7 @@ async fn inspect(
         facts.leave_out(&without);
         let planning = match inspection {
             Inspection::Status => site.target().plan_whole(&facts),
+            Inspection::Sources(_) => site.target().forecast(&facts),
             _ => site.target().plan(&facts),
         };
         return Ok(PlannedSite { site, facts, planning, contact: Contact::None });
@@ -261,7 +262,10 @@ async fn inspect(
     if let Some(path) = &saved.save_facts {
         save_facts(path, &facts)?;
     }
-    let mut planning = hosts.plan(&facts);
+    let mut planning = match inspection {
+        Inspection::Sources(_) => site.target().forecast(&facts),
+        _ => hosts.plan(&facts),
+    };
     planning.findings.extend(findings);
     planning.findings.sort();
     let contact = match inspection {

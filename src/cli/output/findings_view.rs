@@ -51,9 +51,13 @@ impl Notices {
         // Before something is replaced, the user must see all warnings.
         let folds = detail == Detail::Normal && planning.plan.risk() < Risk::Replace;
         let known = if folds { known_codes(&planning.findings, facts) } else { BTreeSet::new() };
+        // An urgent repair has the findings that block as warnings.
+        let hides_accepted = !planning.only_repairs();
+
         let mut notices = Self::default();
         for finding in &observed_only(&planning.findings, facts) {
-            let is_hidden = detail == Detail::Quiet || inventory.accept.contains(&finding.code);
+            let is_hidden =
+                detail == Detail::Quiet || hides_accepted && inventory.accept.contains(&finding.code);
             if !finding.blocks() && is_hidden {
                 continue;
             }

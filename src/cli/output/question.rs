@@ -39,6 +39,9 @@ const DECISIVE: [&str; 18] = [
     "host.unknown-caller",
 ];
 
+/// Those that a restore itself can have.
+const OF_RESTORE: [&str; 4] = [BACKUP_RESTORE, "etcd.data-lost", "etcd.exchanged", "backup.secrets"];
+
 /// The text that ends with the question. It has at most 24 lines.
 pub fn question(
     inventory: &Inventory,
@@ -113,8 +116,11 @@ fn losses(plan: &Plan, canvas: &Canvas) -> Vec<String> {
 
 fn warnings(planning: &Planning, canvas: &Canvas) -> Vec<String> {
     let of_code = |code| planning.findings.iter().filter(move |finding| finding.code == code);
-    let mut paragraphs: Vec<String> = DECISIVE
-        .into_iter()
+    // An urgent repair also has the findings about the changes that wait.
+    let codes = if planning.only_repairs() { &OF_RESTORE[..] } else { &DECISIVE };
+    let mut paragraphs: Vec<String> = codes
+        .iter()
+        .copied()
         .flat_map(of_code)
         .map(|finding| canvas.wrapped(&clean_line(&finding.message)))
         .collect();

@@ -1,10 +1,14 @@
+use std::fs;
+
 use super::*;
 use crate::event::Silent;
 use crate::facts::HostState;
+use crate::facts::history::RunRecord;
 use crate::host::HostErrorKind;
 use crate::host::cancel::Cancel;
 use crate::host::fake::{Act, Fake};
 use crate::host::fleet::ConnectLimits;
+use crate::host::local::Local;
 use crate::inventory::sample::manual;
 use crate::plan::exec::ExecRequest;
 use crate::planner;
@@ -173,6 +177,51 @@ async fn host_of_a_command_is_awaited() {
         hosts.observe().await;
         assert_eq!(cluster.attempts(), attempts);
     }
+}
+
+/// Records runs on a real shell, and returns the inventory that the host then has, with the changes of each record.
+async fn history_after(runs: &[(&str, &[bool])]) -> (String, Vec<usize>) {
+    let root = tempfile::tempdir().unwrap();
+    let cluster = OneHost::new(Goal::Converge, Vec::new());
+    for (number, (text, are_repairs)) in runs.iter().enumerate() {
+        let options = SessionOptions {
+            state_root: root.path().join("state").display().to_string(),
+            run_root: root.path().join("run").display().to_string(),
+            ..SessionOptions::new("kuboard", &format!("r{number}"), RUNTIME)
+        };
+        let mut session = Session::open(&Local::new("etcd3"), options).await.unwrap();
+        session.lease().await.unwrap();
+        let mut hosts = cluster.hosts();
+        hosts.target.text = text;
+        hosts.sessions.insert(etcd3(), session);
+
+        for is_repair in *are_repairs {
+            hosts.start_record(*is_repair).await;
+        }
+        assert!(hosts.record_result(5, 1).await.is_empty());
+        hosts.sessions.remove(&etcd3()).unwrap().close().await.unwrap();
+    }
+
+    let state = root.path().join("state/kuboard");
+    let mut files: Vec<_> =
+        fs::read_dir(state.join("history")).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    let records =
+        files.iter().map(|file| serde_json::from_slice::<RunRecord>(&fs::read(file).unwrap()).unwrap());
+    (
+        fs::read_to_string(state.join("inventory.yaml")).unwrap(),
+        records.map(|record| record.changes.len()).collect(),
+    )
+}
+
+#[tokio::test]
+async fn repair_records_the_inventory_only_if_the_run_applies_it_afterwards() {
+    let (old, new) = ("etcd: { version: 3.5.6 }", "etcd: { version: 3.5.33 }");
+
+    let (inventory, changes) = history_after(&[(old, &[false]), (new, &[true])]).await;
+    assert_eq!((inventory.as_str(), &changes[1..]), (old, &[0][..]));
+    let (inventory, changes) = history_after(&[(old, &[false]), (new, &[true, false])]).await;
+    assert_eq!((inventory.as_str(), &changes[1..]), (new, &[1][..]));
 }
 
 fn error(host: &str, kind: HostErrorKind) -> LeaseError {

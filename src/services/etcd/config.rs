@@ -27,12 +27,16 @@ const DEFAULTS: [(&str, &str); 6] = [
     ("ETCD_SNAPSHOT_COUNT", "10000"),
 ];
 
+pub(super) const ELECTION: &str = "ETCD_ELECTION_TIMEOUT";
+pub(super) const HEARTBEAT: &str = "ETCD_HEARTBEAT_INTERVAL";
+pub(super) const METRICS: &str = "ETCD_LISTEN_METRICS_URLS";
+
 /// etcd uses this quota in place of 0.
 const ETCD_DEFAULT_QUOTA: u64 = 2 << 30;
 
 /// Whether the Kuboard manual has this setting.
 pub(super) fn is_from_manual(name: &str, value: &str) -> bool {
-    let times = [("ETCD_ELECTION_TIMEOUT", "5000"), ("ETCD_HEARTBEAT_INTERVAL", "250")];
+    let times = [(ELECTION, "5000"), (HEARTBEAT, "250")];
     DEFAULTS.contains(&(name, value)) || times.contains(&(name, value))
 }
 
@@ -119,16 +123,33 @@ pub(super) fn environment(
         ("ETCD_DATA_DIR", etcd.data_dir.clone()),
         ("ETCD_ADVERTISE_CLIENT_URLS", client),
         ("ETCD_LISTEN_CLIENT_URLS", listen),
-        ("ETCD_ELECTION_TIMEOUT", millis(etcd.election_timeout)),
-        ("ETCD_HEARTBEAT_INTERVAL", millis(etcd.heartbeat_interval)),
+        (ELECTION, millis(etcd.election_timeout)),
+        (HEARTBEAT, millis(etcd.heartbeat_interval)),
         ("ETCD_LISTEN_PEER_URLS", listeners.peer_url(inventory, host)),
         ("ETCD_NAME", host.to_string()),
     ] {
         all.insert(name.to_owned(), value);
     }
     all.extend(listeners.settings().into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
-    all.extend(metrics_url(inventory, host).map(|url| ("ETCD_LISTEN_METRICS_URLS".to_owned(), url)));
+    all.extend(metrics_url(inventory, host).map(|url| (METRICS.to_owned(), url)));
     all
+}
+
+/// The settings of an environment that all members share, except those of TLS.
+pub(super) fn without_identity(mut environment: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let own = [
+        "ETCD_DATA_DIR",
+        "ETCD_ADVERTISE_CLIENT_URLS",
+        "ETCD_LISTEN_CLIENT_URLS",
+        "ETCD_LISTEN_PEER_URLS",
+        "ETCD_NAME",
+    ];
+    let tls = Listeners { peer_certificates: true, peer_tls: true, client_tls: true }.settings();
+
+    environment.retain(|name, _| {
+        !is_initial(name) && !own.contains(&name.as_str()) && tls.iter().all(|(setting, _)| setting != name)
+    });
+    environment
 }
 
 /// Whether only a first start reads this setting.

@@ -9,6 +9,7 @@ use super::former_members::{peer_address, peers};
 use super::member_view::MemberView;
 use super::upgrade::UNINSTALLED;
 use super::{config, member_to_save, recovery_commands};
+use crate::facts::Facts;
 use crate::facts::manifest::Setting;
 use crate::inventory::Inventory;
 use crate::language::tr;
@@ -116,17 +117,35 @@ impl Changed<'_> {
     }
 }
 
-/// Adds a finding for each member with a change of these settings; returns whether there is one.
-pub(crate) fn report_changes(builder: &mut PlanBuilder<'_>, fixed: Fixed) -> bool {
-    let views = MemberView::all(builder.inventory, builder.observed).into_iter();
-    let all: Vec<Changed<'_>> = views
+fn changed_members<'a>(inventory: &'a Inventory, facts: &'a Facts, fixed: Fixed) -> Vec<Changed<'a>> {
+    MemberView::all(inventory, facts)
+        .into_iter()
         .filter_map(|view| {
-            let new = MemberSettings::wanted(builder.inventory, view.host);
+            let new = MemberSettings::wanted(inventory, view.host);
             Some(Changed { view, old: MemberSettings::required(&view, &new, fixed)?, new })
         })
         .filter(|member| member.old != member.new)
-        .collect();
+        .collect()
+}
 
+/// The edit that undoes the changes of these settings, if the inventory has any.
+pub(super) fn earlier_values(inventory: &Inventory, facts: &Facts) -> Option<WayOut> {
+    let all = changed_members(inventory, facts, Fixed::All);
+    Some(undo(all.first()?, &all))
+}
+
+fn undo(member: &Changed<'_>, all: &[Changed<'_>]) -> WayOut {
+    if member.old.name != member.new.name {
+        return WayOut::Rename(member.view.host.clone(), member.old.name.clone());
+    }
+    let old: BTreeMap<String, String> =
+        all.iter().flat_map(Changed::values).map(|(key, old, _)| (key, old)).collect();
+    WayOut::Set(old.into_iter().collect())
+}
+
+/// Adds a finding for each member with a change of these settings; returns whether there is one.
+pub(crate) fn report_changes(builder: &mut PlanBuilder<'_>, fixed: Fixed) -> bool {
+    let all = changed_members(builder.inventory, builder.observed, fixed);
     for member in &all {
         let Changed { view, old, new } = member;
         let name = (old.name != new.name).then(|| tr!("name {} -> {}", "名称 {} -> {}", old.name, new.name));
@@ -145,14 +164,12 @@ pub(crate) fn report_changes(builder: &mut PlanBuilder<'_>, fixed: Fixed) -> boo
 fn hint(builder: &PlanBuilder<'_>, member: &Changed<'_>, all: &[Changed<'_>]) -> String {
     let (inventory, host) = (builder.inventory, member.view.host);
     let restore = WayOut::Restore(member_to_save(builder).map_or(host, |(source, _)| source).clone());
+    let put_back = undo(member, all);
     if member.old.name != member.new.name {
-        return WayOut::Rename(host.clone(), member.old.name.clone()).to_string();
+        return put_back.to_string();
     }
 
     if !member.has_lost_address() {
-        let old: BTreeMap<String, String> =
-            all.iter().flat_map(Changed::values).map(|(key, old, _)| (key, old)).collect();
-        let put_back = WayOut::Set(old.into_iter().collect());
         let only_moves = MemberSettings { peer: member.new.peer, ..member.old.clone() } == member.new;
         return if only_moves {
             tr!(

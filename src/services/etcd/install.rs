@@ -2,17 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use super::HOME;
 use super::cluster_view::assess;
+use super::installed::repair_refused;
 use super::jobs::EtcdPlanner;
+use super::member_view::MemberView;
+use super::upgrade::{linked_directory, linked_version};
+use super::{HOME, PROGRAMS, USER};
+use crate::catalog::EtcdVersion;
 use crate::facts::service::EtcdFacts;
 use crate::inventory::Service;
 use crate::inventory::release::{self, NoDigest};
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
+use crate::plan::way_out::WayOut;
 use crate::resource::{Artifact, HostName};
 use crate::services::common::directories::DataDirectory;
+use crate::services::common::jobs::ETCD_INSTALL_JOB;
 
 /// The versioned directory that a release is unpacked into.
 pub fn directory(artifact: &Artifact) -> String {
@@ -24,14 +30,44 @@ pub(super) fn version_of(directory: &str) -> Option<&str> {
     Some(directory.strip_prefix(HOME)?.trim_start_matches('/').rsplit_once('-')?.0)
 }
 
-/// Adds the jobs that install etcd on a host without starting it. Returns its release and the jobs; `None` if it cannot be installed.
+/// Adds the jobs that install etcd on a host without starting it. Returns the jobs, and its release unless it keeps its programs.
+/// `None` if it cannot be installed.
+///
 /// The present version does not matter: a snapshot of 3.5 or 3.6 restores into both.
-pub(super) fn install(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<(Artifact, Vec<JobId>)> {
+pub(super) fn install(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+) -> Option<(Option<Artifact>, Vec<JobId>)> {
     with_releases(builder, host, |planner| {
         planner.select_releases().then_some(())?;
         planner.prepare();
-        Some((planner.artifacts.remove(host)?, planner.ready.remove(host)?))
+        Some((planner.artifacts.remove(host), planner.ready.remove(host)?))
     })
+}
+
+/// Adds the jobs that give a host the user, the directories and this release. Returns the last one.
+pub(super) fn install_programs(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+    release: Option<&Artifact>,
+) -> JobId {
+    let mut stage = builder.installation("etcd.stage", "etcd", host);
+    if let Some(artifact) = release.filter(|artifact| !stage.is_installed(&directory(artifact))) {
+        stage.stage_artifact(artifact);
+    }
+    let staged = stage.done();
+
+    check_directory(builder, host);
+    let data_dir = &builder.inventory.etcd.data_dir;
+    let mut job = builder.installation(ETCD_INSTALL_JOB, "etcd", host);
+    job.after([&staged]);
+    job.user(USER, data_dir);
+    job.directory(HOME, 0o755, "root:root");
+    job.directory(data_dir, 0o700, "etcd:etcd");
+    if let Some(artifact) = release {
+        job.install(artifact, &directory(artifact), &PROGRAMS, Some("etcd"));
+    }
+    job.done()
 }
 
 /// Adds the job that gives an uninstalled member the programs with which a backup reads its data.
@@ -49,7 +85,7 @@ pub(crate) fn provide_programs(builder: &mut PlanBuilder<'_>, host: &HostName) -
     job.directory(HOME, 0o755, "root:root");
     if !job.is_installed(&directory) {
         job.stage_artifact(&artifact);
-        job.install(&artifact, &directory, &super::PROGRAMS, Some("etcd"));
+        job.install(&artifact, &directory, &PROGRAMS, Some("etcd"));
     }
     job.link(super::CURRENT, &directory);
     Some(job.done())
@@ -92,6 +128,15 @@ impl EtcdPlanner<'_, '_> {
                 is_valid = false; // the preflight reports it
                 continue;
             };
+            if self.builder.only_repairs && keeps_programs(self.builder, host) {
+                continue;
+            }
+            if self.builder.only_repairs && !has_release_of_members(self.builder) {
+                self.builder.find(other_release(host, &wanted));
+                is_valid = false;
+                continue;
+            }
+
             match release::etcd_artifact(&self.builder.inventory.etcd, arch) {
                 Ok(artifact) => {
                     let mislabelled = reached.etcd.as_ref().and_then(|etcd| mislabelled(etcd, &artifact));
@@ -122,6 +167,41 @@ impl EtcdPlanner<'_, '_> {
     }
 }
 
+/// The directory of the inventory's release on a member's host.
+fn wanted_directory(builder: &PlanBuilder<'_>, view: &MemberView<'_>) -> Option<String> {
+    let artifact = release::etcd_artifact(&builder.inventory.etcd, view.reached?.system.arch?).ok()?;
+    Some(directory(&artifact))
+}
+
+/// Whether an urgent repair uses the linked programs of a host without a release: it has no source for them, or has not observed their files.
+fn keeps_programs(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
+    let view = MemberView::of(builder.inventory, builder.observed, host);
+    let (Some(observed), Some(linked)) = (view.reached, linked_directory(&view)) else { return false };
+
+    let versions = linked_version(&view).zip(EtcdVersion::parse(&builder.inventory.etcd.version));
+    let has_same_minor = versions.is_some_and(|(linked, wanted)| linked.minor == wanted.minor);
+    let can_install =
+        wanted_directory(builder, &view).as_deref() == Some(linked) && observed.installs.contains_key(linked);
+    has_same_minor && !can_install
+}
+
+/// Whether a member has the release of the inventory, or none has any.
+fn has_release_of_members(builder: &PlanBuilder<'_>) -> bool {
+    let mut views = MemberView::all(builder.inventory, builder.observed);
+    views.retain(|view| linked_directory(view).is_some());
+    views.is_empty()
+        || views.iter().any(|view| wanted_directory(builder, view).as_deref() == linked_directory(view))
+}
+
+fn other_release(host: &HostName, version: &str) -> Finding {
+    let why = tr!(
+        "{host} needs the release of etcd {version} that the other members have, but the inventory has no source for it",
+        "{host} 需要其他成员正在使用的 etcd {version}，但清单中没有它的下载来源"
+    );
+    let (download, version) = (WayOut::PutBack("etcd.download"), WayOut::set("etcd.version", version));
+    repair_refused(&why, &tr!("{download}, and {version}", "{download}，并{version}"))
+}
+
 /// The version of a member that runs the installed artifact, if the artifact has the wrong version.
 fn mislabelled<'e>(etcd: &'e EtcdFacts, artifact: &Artifact) -> Option<&'e str> {
     let running = etcd.running.known()?.as_ref()?;
@@ -136,7 +216,7 @@ pub(super) fn no_digest(host: &HostName, error: &NoDigest) -> Finding {
 }
 
 /// Reports a data directory that another program uses.
-pub(super) fn check_directory(builder: &mut PlanBuilder<'_>, host: &HostName) {
+fn check_directory(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let (service, path) = (Service::Etcd, &builder.inventory.etcd.data_dir);
     let is_in_use = builder.observed.host(host).is_some_and(|observed| {
         observed.runs(super::UNIT) && !observed.manifest.contains_key(&service.adopted())

@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 use super::adoption;
 use super::assessment::{Assessment, ClusterState, MemberState};
 use super::config::{self, InitialState};
-use super::install::check_directory;
-use super::install::directory;
+use super::install::install_programs;
 use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::questions;
 use super::repair::needs_replacement;
 use super::tls::{certificates, switch};
-use super::{BOOTSTRAP, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
+use super::{BOOTSTRAP, ENV_FILE, UNIT, UNIT_FILE, peer_url};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
@@ -23,7 +22,7 @@ use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::ETCD_INSTALL_JOB;
+use crate::services::access::AccessList;
 use crate::services::{Service, access};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -58,9 +57,7 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
         return;
     }
     let admitted = planner.prepare();
-    if !planner.builder.only_repairs {
-        planner.install_other_releases();
-    }
+    planner.install_other_releases();
     let started = planner.start();
     let formed = planner.form(&started);
     let formed = switch::correct_urls(planner.builder, &planner.members, &formed);
@@ -109,7 +106,7 @@ pub(super) struct EtcdPlanner<'d, 'a> {
     pub members: Vec<HostName>,
     /// Jobs that must end before the member of a host is configured: access, programs and token.
     pub ready: BTreeMap<HostName, Vec<JobId>>,
-    /// The release for each host.
+    /// The release for each host. In an urgent repair, a host that keeps its programs has none.
     pub artifacts: BTreeMap<HostName, Artifact>,
 }
 
@@ -132,32 +129,32 @@ impl EtcdPlanner<'_, '_> {
         let has_authority = certificates::distribute_authority(self.builder, &self.hosts, &[]);
         let mut all_admitted = Vec::new();
         for host in &self.hosts {
-            let admitted = access::admit(self.builder, Service::Etcd, host);
-            self.builder.provide(Milestone::StoreReady, admitted.clone());
-            all_admitted.push(admitted.clone());
-            let Some(artifact) = self.artifacts.get(host).cloned() else { continue };
-            let directory = directory(&artifact);
-            let mut stage = self.builder.installation("etcd.stage", "etcd", host);
-            if !stage.is_installed(&directory) {
-                stage.stage_artifact(&artifact);
+            let admitted =
+                (!self.keeps_access_list(host)).then(|| access::admit(self.builder, Service::Etcd, host));
+            if let Some(admitted) = &admitted {
+                self.builder.provide(Milestone::StoreReady, admitted.clone());
+                all_admitted.push(admitted.clone());
             }
-            let staged = stage.done();
-            let data_dir = self.builder.inventory.etcd.data_dir.clone();
-            check_directory(self.builder, host);
-            let mut job = self.builder.installation(ETCD_INSTALL_JOB, "etcd", host);
-            job.after([&staged]);
-            job.user(USER, &data_dir);
-            job.directory(HOME, 0o755, "root:root");
-            job.directory(&data_dir, 0o700, "etcd:etcd");
-            job.install(&artifact, &directory, &PROGRAMS, Some("etcd"));
-            let installed = job.done();
+
+            let installed = install_programs(self.builder, host, self.artifacts.get(host));
             let certified =
                 has_authority.then(|| certificates::install(self.builder, host, &installed)).flatten();
             all_admitted.extend(certified.clone());
-            let ready = [Some(admitted), Some(installed), tokens.get(host).cloned(), certified];
+            let ready = [admitted, Some(installed), tokens.get(host).cloned(), certified];
             self.ready.insert(host.clone(), ready.into_iter().flatten().collect());
         }
         all_admitted
+    }
+
+    /// Whether an urgent repair leaves the access list on a host as it is, because it admits all members.
+    fn keeps_access_list(&self, host: &HostName) -> bool {
+        let inventory = self.builder.inventory;
+        let observed = self.builder.observed.host(host);
+        let Some(list) = observed.and_then(|observed| AccessList::present(Service::Etcd, observed)) else {
+            return false;
+        };
+        self.builder.only_repairs
+            && inventory.etcd.hosts.iter().all(|member| list.admits(inventory.address(member)))
     }
 
     /// Configures and starts members that are down, and unhealthy members with another configuration. Returns the jobs that start
@@ -202,10 +199,15 @@ impl EtcdPlanner<'_, '_> {
         // The assessment knows if an earlier job has ended an alarm.
         let is_healthy =
             view.is_healthy() || self.assessment.members.get(host) == Some(&MemberState::Healthy);
-        let restarts = !is_healthy && (!runs || self.running_difference(host).is_some());
+        let restarts = !is_healthy && (!runs || self.difference_at_start(host).is_some());
         // If the unit file was deleted, systemd reports the unit as not loaded although etcd still runs.
         let serves = runs && is_healthy;
         (!view.is_started() && !serves) || !view.has_wal() || restarts
+    }
+
+    /// What a restart before the rolling update would change.
+    fn difference_at_start(&self, host: &HostName) -> Option<String> {
+        self.difference_from(host, self.release_at_start(host).as_ref())
     }
 
     /// Restarts a running member, starts any other.
@@ -229,7 +231,11 @@ impl EtcdPlanner<'_, '_> {
     fn configure(&mut self, host: &HostName) -> JobId {
         let state = self.starting_state();
         let artifact = self.release_at_start(host);
-        let ready = self.ready.get(host).cloned().unwrap_or_default();
+        let mut ready = self.ready.get(host).cloned().unwrap_or_default();
+        if self.starts_with_other_version(host) {
+            ready.extend(self.builder.before_risky_change(&[]));
+        }
+
         let inventory = self.builder.inventory;
         let is_first_start = state == InitialState::New && self.lacks_data(host);
         let mut job = self.builder.job("etcd.configure", "etcd", host);
@@ -309,7 +315,7 @@ impl EtcdPlanner<'_, '_> {
     fn start_with_data(&mut self, host: &HostName, configured: &[JobId]) -> JobId {
         let data_dir = self.builder.inventory.etcd.data_dir.clone();
         let change = self.start_or_restart(host);
-        let differs = self.running_difference(host);
+        let differs = self.difference_at_start(host);
         let args = [("port", self.builder.inventory.etcd.client_port.to_string())];
         let unhealthy = Procedure::new("etcd.unhealthy", with_health!("sh/guard_unhealthy.sh"), args);
         let mut job = self.builder.job("etcd.start", "etcd", host);

@@ -131,6 +131,12 @@ impl<'a> MemberView<'a> {
         })
     }
 
+    /// Whether the unit has failed, or waits for its next automatic restart.
+    pub fn keeps_exiting(&self) -> bool {
+        let has_failed = self.unit().is_some_and(|unit| unit.active == Active::Failed);
+        self.process().is_none() && (self.is_started() || has_failed)
+    }
+
     /// Whether the data directory has entries that kuboard-ha did not create.
     pub fn has_foreign_entries(&self) -> bool {
         let Some(etcd) = self.etcd else { return false };

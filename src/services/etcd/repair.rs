@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::assess;
 use super::assessment::{Assessment, ClusterState, MemberState};
+use super::installed::peer_urls_that;
 use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
 use super::{peer_url, tls};
@@ -314,10 +315,9 @@ impl VotingMembers {
 pub(crate) fn needs_repair(inventory: &Inventory, facts: &Facts) -> bool {
     let assessment = assess(inventory, facts);
     let views = MemberView::all(inventory, facts);
-    let answers = views.iter().filter_map(|view| view.etcd).flat_map(|etcd| &etcd.answering);
-    let silent: Vec<&String> = answers.filter(|(_, answers)| !**answers).map(|(url, _)| url).collect();
+    let silent = peer_urls_that(inventory, facts, false);
     let has_lost_member =
-        assessment.extras.iter().any(|member| member.peer_urls.iter().any(|url| silent.contains(&url)));
+        assessment.extras.iter().any(|member| member.peer_urls.iter().any(|url| silent.contains(url)));
     let is_just_restored = assessment.voters == 1 && Journal::of(inventory, facts).done().next().is_some();
 
     let token = SecretId::new(SecretId::ETCD_TOKEN);

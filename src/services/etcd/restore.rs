@@ -37,12 +37,14 @@ pub fn unpack(
         after.map_or(&[], std::slice::from_ref),
     );
     let (artifact, installed) = install(builder, source)?;
+    let programs = artifact.as_ref().map_or_else(|| CURRENT.to_owned(), directory);
+
     let mut job = builder.job("etcd.unpack", "etcd", source);
     job.after(&installed).after(after);
     let args = [
         ("snapshot", snapshot.to_owned()),
         ("data_dir", data_dir.clone()),
-        ("etcdutl", format!("{}/etcdutl", directory(&artifact))),
+        ("etcdutl", format!("{programs}/etcdutl")),
         ("member", source.to_string()),
         ("url", Listeners::wanted(inventory).peer_url(inventory, source)),
         (TITLE, tr!("unpack the backup beside the present data", "在现有数据旁边解开备份")),
@@ -58,8 +60,8 @@ pub fn unpack(
 
 /// A snapshot beside the present data.
 pub struct Unpacked {
-    /// The release of etcd that will start with it.
-    artifact: Artifact,
+    /// The release of etcd that will start with it; `None` if the host keeps its programs.
+    artifact: Option<Artifact>,
     /// The job that unpacks it.
     pub job: JobId,
 }
@@ -79,7 +81,9 @@ pub fn restore(
     job.after(&stopped);
     set_aside(&mut job);
     // Before the data, so that a reboot starts it with the release that unpacked it.
-    links(&mut job, &unpacked.artifact);
+    if let Some(artifact) = &unpacked.artifact {
+        links(&mut job, artifact);
+    }
     let args =
         [("data_dir", data_dir.clone()), (TITLE, tr!("put the unpacked backup in place", "换上解开的备份"))];
     let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);

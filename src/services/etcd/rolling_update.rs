@@ -11,6 +11,7 @@ use super::jobs::{EtcdPlanner, STAMP, addresses, formed_probe};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::quota;
+use super::upgrade::linked_directory;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
@@ -18,7 +19,7 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
-use crate::resource::{HostName, ResourceId};
+use crate::resource::{Artifact, HostName, ResourceId};
 use crate::services::Service;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -107,17 +108,29 @@ impl EtcdPlanner<'_, '_> {
 
     /// How the running process differs from the inventory: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`.
     pub(super) fn running_difference(&self, host: &HostName) -> Option<String> {
-        let observed = self.builder.facts.host(host)?.etcd.as_ref()?.running.known()?.as_ref()?;
+        match self.artifacts.get(host) {
+            None if !self.builder.only_repairs => None,
+            release => self.difference_from(host, release),
+        }
+    }
+
+    /// How the running process differs from one with this release, or else with the linked one.
+    pub(super) fn difference_from(&self, host: &HostName, release: Option<&Artifact>) -> Option<String> {
+        let view = MemberView::of(self.builder.inventory, &self.builder.facts, host);
+        let programs = release.map(directory).or_else(|| linked_directory(&view).map(str::to_owned))?;
         let listeners = super::tls::Listeners::kept(self.builder.inventory, &self.builder.facts, host);
         let wanted = config::environment(self.builder.inventory, host, listeners);
-        let executable = self.artifacts.get(host).map(|artifact| format!("{}/etcd", directory(artifact)))?;
-        let changes = changes(observed, &executable, &wanted);
+
+        let changes = changes(view.process()?, &format!("{programs}/etcd"), &wanted);
         (!changes.is_empty()).then(|| changes.join(", "))
     }
 
     fn changes_version(&self, host: &HostName) -> bool {
-        let view = MemberView::of(self.builder.inventory, self.builder.observed, host);
-        view.status().is_some_and(|status| status.version != self.builder.inventory.etcd.version)
+        let inventory = self.builder.inventory;
+        // A member that this plan starts has only a predicted status.
+        let observed = MemberView::of(inventory, self.builder.observed, host).status();
+        let status = observed.or_else(|| MemberView::of(inventory, &self.builder.facts, host).status());
+        status.is_some_and(|status| status.version != inventory.etcd.version)
     }
 
     fn settle_one(&mut self, host: &HostName, formed: &[JobId]) -> JobId {

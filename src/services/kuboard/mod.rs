@@ -55,7 +55,9 @@ pub(crate) use shutdown::{
 };
 pub use state::serves_on_other_ports;
 pub(crate) use state::{runs, state};
-pub(crate) use store::{STORE, has_moved, needs_former_proxy, other_store};
+pub(crate) use store::{
+    STORE, has_moved, needs_former_proxy, other_store, replica_without_members, uses_client_tls,
+};
 
 pub use crate::services::common::names::removal_command;
 pub use crate::services::common::usage::{changes_login_type, login_type};

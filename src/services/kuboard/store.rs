@@ -1,10 +1,13 @@
 //! Which etcd the replicas use now.
 
+use std::net::SocketAddr;
+
 use crate::facts::Facts;
 use crate::facts::manifest::Setting;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::plan::effects::recorded_key;
+use crate::resource::HostName;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
 
@@ -28,6 +31,29 @@ pub(crate) fn other_store(inventory: &Inventory, facts: &Facts) -> Option<String
     let replicas = inventory.kuboard.hosts.iter().filter_map(|host| facts.host(host));
     let used = replicas.filter_map(|observed| Some(other_store_of(inventory, &STORE.of(observed)?)));
     used.collect::<Option<Vec<String>>>()?.pop()
+}
+
+/// A replica that knows the address of no member of the inventory.
+pub(crate) fn replica_without_members<'a>(inventory: &'a Inventory, facts: &Facts) -> Option<&'a HostName> {
+    let etcd = &inventory.etcd;
+    let members: Vec<String> = etcd
+        .hosts
+        .iter()
+        .map(|host| SocketAddr::new(inventory.address(host), etcd.client_port).to_string())
+        .collect();
+
+    inventory.kuboard.hosts.iter().find(|host| {
+        let store = facts.host(host).and_then(STORE.read);
+        store.is_some_and(|store| {
+            !store.split([' ', ',']).any(|used| members.iter().any(|member| member == used))
+        })
+    })
+}
+
+/// Whether the replicas reach the managed etcd through a proxy with TLS; `None` if no replica is set up.
+pub(crate) fn uses_client_tls(inventory: &Inventory, facts: &Facts) -> Option<bool> {
+    let mut replicas = inventory.kuboard.hosts.iter().filter_map(|host| facts.host(host));
+    Some(replicas.find_map(endpoints)? == etcd_proxy::endpoint())
 }
 
 /// Whether the container on a host uses the proxy to etcd if the inventory has one, and only then. True without a container.

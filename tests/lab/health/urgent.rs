@@ -1,5 +1,7 @@
 //! Repairs beside findings that block.
 
+use serde_json::json;
+
 use super::{NODES, PATIENCE};
 use crate::checks::{built, healthy, holders, leader_and_follower, login};
 use crate::etcd::Etcd;
@@ -9,6 +11,9 @@ use crate::members;
 use crate::poll::until;
 use crate::sequences::{self, MANAGED};
 use crate::tool::Outcome;
+
+/// The value of a setting that no repair may apply.
+const PENDING: &str = "43210";
 
 pub fn member_behind_a_firewall(lab: &Lab) {
     let host = leader_and_follower(lab, &NODES).1;
@@ -58,6 +63,9 @@ pub fn closed_standby(lab: &Lab) {
 pub fn missing_audit_log(lab: &Lab) {
     lab.exec(NODES[0], "systemctl stop questdb && mv /var/lib/questdb/db /root/db");
     members::wipe(lab, NODES[2]);
+    let applied = lab.inventory.text();
+    lab.inventory.change(&json!({ "etcd": { "settings": { "ETCD_SNAPSHOT_COUNT": PENDING } } }));
+    lab.run(&["check"]).exits(5);
     kill_up(lab, "etcd.join", 1);
     let repair = lab.run(&["up", "--yes"]).exits(5);
     eprintln!("{}", repair.transcript());
@@ -70,6 +78,11 @@ pub fn missing_audit_log(lab: &Lab) {
     outcome.says("restored the data");
     lab.revive();
     lab.run(&["up", "--yes"]).exits(5).says("repaired etcd on node-3");
+    lab.exec_all(
+        lab.hosts.keys(),
+        &format!("! grep -s {PENDING} /etc/etcd.env /var/lib/kuboard-ha/*/inventory.yaml | grep ."),
+    );
+    lab.inventory.write(&applied);
 
     lab.exec(
         NODES[0],

@@ -9,6 +9,7 @@
 
 mod down;
 mod exec;
+mod pending_edits;
 mod platform;
 mod rules;
 mod sequences;

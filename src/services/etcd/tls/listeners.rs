@@ -55,7 +55,7 @@ impl Listeners {
     }
 
     /// Those of a member with data.
-    pub(super) fn present(view: &MemberView<'_>) -> Option<Self> {
+    pub(in super::super) fn present(view: &MemberView<'_>) -> Option<Self> {
         let observed = view.reached.filter(|_| view.has_wal())?;
         let running = view.process().map(|process| Self::of_environment(&process.environment));
         let on_disk = || config::on_disk(observed).map(|environment| Self::of_environment(&environment));
@@ -79,7 +79,7 @@ impl Listeners {
         }
     }
 
-    pub(super) fn mode(self) -> EtcdTls {
+    pub(crate) fn mode(self) -> EtcdTls {
         match (self.peer_tls, self.client_tls) {
             (true, true) => EtcdTls::All,
             (true, false) => EtcdTls::Peers,

@@ -39,6 +39,18 @@ pub(crate) fn remember_version(job: &mut JobBuilder<'_, '_>) {
     }
 }
 
+/// The newest version of the members, if none has that of the inventory. Hosts without data count only if no host has any.
+pub(super) fn other_version(inventory: &Inventory, facts: &Facts) -> Option<EtcdVersion> {
+    let mut views = MemberView::all(inventory, facts);
+    if views.iter().any(MemberView::has_wal) {
+        views.retain(MemberView::has_wal);
+    }
+
+    let versions: Vec<EtcdVersion> = views.iter().filter_map(version).collect();
+    let wanted = EtcdVersion::parse(&inventory.etcd.version)?;
+    if versions.contains(&wanted) { None } else { versions.into_iter().max() }
+}
+
 /// The versions in a cluster.
 struct Versions<'a> {
     wanted: EtcdVersion,
@@ -129,10 +141,10 @@ fn running_directory<'a>(view: &MemberView<'a>) -> Option<&'a str> {
     view.process()?.executable.strip_suffix("/etcd").filter(|directory| version_of(directory).is_some())
 }
 
-fn linked_directory<'a>(view: &MemberView<'a>) -> Option<&'a str> {
+pub(super) fn linked_directory<'a>(view: &MemberView<'a>) -> Option<&'a str> {
     view.reached?.links.get(CURRENT)?.as_deref()
 }
 
-fn linked_version(view: &MemberView<'_>) -> Option<EtcdVersion> {
+pub(super) fn linked_version(view: &MemberView<'_>) -> Option<EtcdVersion> {
     EtcdVersion::parse(version_of(linked_directory(view)?)?)
 }

@@ -1,4 +1,4 @@
-//! The releases that members need besides that of the inventory, while the minor version changes.
+//! The releases that members need besides that of the inventory, while the version changes.
 
 use super::super::PROGRAMS;
 use super::super::install::{directory, no_digest};
@@ -122,6 +122,35 @@ impl<'a> EtcdPlanner<'_, 'a> {
     }
 
     fn start_release(&self, host: &HostName) -> StartRelease {
+        match self.release_for_minor(host) {
+            StartRelease::Wanted if self.waits_for_backup(host) => StartRelease::Linked,
+            release => release,
+        }
+    }
+
+    /// Whether a member keeps its patch version until the rolling update, which follows a backup. A member that exits after each start may
+    /// need the new release, so it gets it if another member can take the backup first.
+    fn waits_for_backup(&self, host: &HostName) -> bool {
+        let Some(versions) = self.observed_versions() else { return false };
+        let Some((view, _)) = versions.members.iter().find(|(view, _)| view.host == host) else {
+            return false;
+        };
+
+        let wanted = versions.wanted;
+        let has_other_patch =
+            linked_version(view).is_some_and(|linked| linked != wanted && linked.minor == wanted.minor);
+        let can_back_up = versions.members.iter().any(|(other, _)| other.is_healthy());
+        has_other_patch && !(view.keeps_exiting() && can_back_up)
+    }
+
+    /// Whether the start of a member changes its version.
+    pub(in super::super) fn starts_with_other_version(&self, host: &HostName) -> bool {
+        let view = MemberView::of(self.builder.inventory, self.builder.observed, host);
+        let versions = linked_version(&view).zip(self.release_at_start(host));
+        view.has_wal() && versions.is_some_and(|(linked, release)| linked.to_string() != release.version)
+    }
+
+    fn release_for_minor(&self, host: &HostName) -> StartRelease {
         let Some(versions) = self.observed_versions().filter(Versions::changes_minor) else {
             return StartRelease::Wanted;
         };
