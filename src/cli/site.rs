@@ -18,6 +18,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::Canvas;
 use crate::cli::secrets::{ThisMachine, read_all};
+use crate::codes::LOAD_BALANCER_ROUTER_ID_DERIVED;
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
 use crate::language::counted;
@@ -273,7 +274,7 @@ fn refused(name: &str, problem: &Problem) -> Finding {
 fn finding(name: &str, advice: Advice) -> Finding {
     let Advice { line, code, message, hint } = advice;
     // `check` listens for other routers with this id, so most users have nothing to do.
-    let severity = if code == "load_balancer.router-id-derived" { Severity::Note } else { Severity::Warning };
+    let severity = if code == LOAD_BALANCER_ROUTER_ID_DERIVED { Severity::Note } else { Severity::Warning };
     Finding::cluster(severity, code, message)
         .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or(choose("see this line", "见这一行"))))
 }

@@ -3,13 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::Evidence;
+use crate::codes::PORT_TAKEN;
 use crate::event::Cause;
 use crate::language::{choose, tr};
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
     Cause::new(
-        "port.taken",
+        PORT_TAKEN,
         tr!(
             "Port {port} on {at} is already used by {by}, but {title} needs it.",
             "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
@@ -53,7 +54,7 @@ fn stranger(evidence: &Evidence) -> Option<Cause> {
         "set kuboard.http_port and load_balancer.port to a free port. `kuboard-ha check` names a NAT rule that takes this one",
         "请把 kuboard.http_port 和 load_balancer.port 改为空闲的端口。`kuboard-ha check` 会指出占用该端口的 NAT 规则",
     );
-    Some(Cause::new("port.taken", message, hint).temporary())
+    Some(Cause::new(PORT_TAKEN, message, hint).temporary())
 }
 
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
@@ -114,7 +115,7 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
 /// The cause for a port that Docker has reserved for another container.
 fn allocated(port: u16, at: &str) -> Cause {
     Cause::new(
-        "port.taken",
+        PORT_TAKEN,
         tr!(
             "Docker has reserved port {port} on {at} for another container, or for one that no longer exists.",
             "Docker 把 {at} 上的端口 {port} 留给了另一个容器，或者一个已不存在的容器。"

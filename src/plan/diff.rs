@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::codes::FILE_FOREIGN;
 use crate::facts::manifest::UNKNOWN;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
@@ -58,7 +59,7 @@ impl JobBuilder<'_, '_> {
                 "use {target} in the inventory, or replace the link with a bind mount that you also add to /etc/fstab",
                 "在清单中改用 {target}；或者用绑定挂载代替链接，并把它写入 /etc/fstab"
             );
-            self.find(Severity::Blocked, "file.foreign", message, hint);
+            self.find(Severity::Blocked, FILE_FOREIGN, message, hint);
             return false;
         }
         let observed = self.host().and_then(|host| host.directories.get(path)).cloned().flatten();
@@ -315,7 +316,7 @@ impl JobBuilder<'_, '_> {
             "if a program uses it, choose another host. Otherwise set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
             "如果有程序在使用它，请另选主机。否则请在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
         );
-        self.find(Severity::Blocked, "file.foreign", message, hint);
+        self.find(Severity::Blocked, FILE_FOREIGN, message, hint);
     }
 }
 

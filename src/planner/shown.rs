@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{BACKUP_RESTORE, EXAMPLE_RECIPIENT, HOST_LATE, LIFTED_BLOCK, QUESTDB_DELETES};
+use crate::codes::{
+    BACKUP_RESTORE, BACKUP_RESTORED_BEFORE, ETCD_CERTIFICATE_EXPIRES, ETCD_DATA_LOST, ETCD_SLOW_DISK,
+    EXAMPLE_RECIPIENT, HOST_LATE, KUBOARD_PUBLIC_AGENT_KEY, LIFTED_BLOCK, MOVING_DONE, QUESTDB_DELETES,
+    UNIT_FROZEN,
+};
 use crate::facts::Facts;
 use crate::language::{choose, tr};
 use crate::limits;
@@ -71,17 +75,17 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
 /// measurement, or it would block without `accept`.
 pub fn is_always_shown(finding: &Finding) -> bool {
     [
-        "kuboard.public-agent-key",
+        KUBOARD_PUBLIC_AGENT_KEY,
         BACKUP_RESTORE,
         QUESTDB_DELETES,
         EXAMPLE_RECIPIENT,
         LIFTED_BLOCK,
-        "backup.restored-before",
-        "etcd.data-lost",
-        "etcd.certificate-expires",
-        "etcd.slow-disk",
-        "moving.done",
-        "unit.frozen",
+        BACKUP_RESTORED_BEFORE,
+        ETCD_DATA_LOST,
+        ETCD_CERTIFICATE_EXPIRES,
+        ETCD_SLOW_DISK,
+        MOVING_DONE,
+        UNIT_FROZEN,
         HOST_LATE,
         super::late::SLOW,
     ]

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{check_rest, finish, hosts, late, new_builder, preflight};
-use crate::codes::{BACKUP_RESTORE, HOST_LATE, HOST_UNREACHABLE, ONLY_REPAIR, REPAIR_REFUSED};
+use crate::codes::{BACKUP_RESTORE, HOST_LATE, HOST_UNREACHABLE, ONLY_REPAIR, REPAIR_REFUSED, is_about_etcd};
 use crate::facts::Facts;
 use crate::facts::operations::Journal;
 use crate::facts::shutdown::Shutdown;
@@ -17,6 +17,7 @@ use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::{Finding, Job, Plan, Planning, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
+use crate::services::common::jobs::{ETCD_JOIN_JOB, ETCD_START_JOB, RESTORE_END_JOB};
 use crate::services::etcd::Urgency;
 use crate::services::kuboard::{self, pause};
 use crate::services::network::{self, Harm, Stake};
@@ -198,7 +199,7 @@ fn explain_refusal(
         return whole.findings.sort();
     }
     // A question about the data needs an answer, and an unreachable host has this hint already.
-    if refusals.iter().any(|finding| finding.code.starts_with("etcd.") || finding.code == HOST_UNREACHABLE) {
+    if refusals.iter().any(|finding| is_about_etcd(&finding.code) || finding.code == HOST_UNREACHABLE) {
         return;
     }
     let hosts: BTreeSet<HostName> = refusals.iter().filter_map(|finding| finding.host.clone()).collect();
@@ -242,8 +243,8 @@ pub(crate) fn report(jobs: &[Job]) -> Option<Finding> {
         (!hosts.is_empty()).then(|| Vec::from_iter(hosts).join(", "))
     };
     let parts = [
-        hosts(&["restore.end"]).map(|_| tr!("restored the data", "恢复了数据")),
-        hosts(&["etcd.join", "etcd.start"])
+        hosts(&[RESTORE_END_JOB]).map(|_| tr!("restored the data", "恢复了数据")),
+        hosts(&[ETCD_JOIN_JOB, ETCD_START_JOB])
             .map(|hosts| tr!("repaired etcd on {hosts}", "修复了 {hosts} 上的 etcd")),
         hosts(&[pause::RESUME]).map(|hosts| tr!("started the replica on {hosts}", "启动了 {hosts} 上的副本")),
     ];

@@ -8,6 +8,7 @@ use url::Url;
 use super::{Archives, Hosts, packages};
 use crate::artifact;
 use crate::catalog::image_registry;
+use crate::codes::{DOCKER_RATE_LIMIT, DOCKER_REGISTRY_DENIED};
 use crate::diagnosis::plain;
 use crate::facts::Facts;
 use crate::host::session::Session;
@@ -204,8 +205,7 @@ fn engine_finding(
     match pull_cause(inventory, std::slice::from_ref(&message)) {
         // The question has no login, and the registry has answered.
         Some(cause)
-            if has_login
-                && ["docker.registry-denied", "docker.rate-limit"].contains(&cause.code.as_str()) =>
+            if has_login && [DOCKER_REGISTRY_DENIED, DOCKER_RATE_LIMIT].contains(&cause.code.as_str()) =>
         {
             None
         }

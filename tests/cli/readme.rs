@@ -514,7 +514,7 @@ fn causes() -> BTreeSet<String> {
     codes
 }
 
-/// The codes of findings: those that the source passes as text, and those in the expected output of the plan cases.
+/// The codes of findings: those that the source passes as text or has as constants, and those in the expected output of the plan cases.
 fn findings() -> BTreeSet<String> {
     let mut codes = BTreeSet::new();
     for (_, text) in texts("src", ".rs").iter().filter(|(path, _)| !is_test(path)) {
@@ -528,6 +528,9 @@ fn findings() -> BTreeSet<String> {
             codes.extend(literals.map(str::to_owned));
         }
     }
+    let constants =
+        include_str!("../../src/codes.rs").lines().filter(|line| line.starts_with("pub(crate) const"));
+    codes.extend(constants.filter_map(|line| Some(line.split('"').nth(1)?.to_owned())));
     for (_, text) in texts("tests/plan_cases", "plan.txt") {
         for line in text.lines() {
             if let Some((severity, rest)) = line.split_once(' ')

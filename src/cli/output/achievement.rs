@@ -1,8 +1,14 @@
 //! What a job has achieved when it ends: `etcd 3.5.6 installed`.
 
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::plan::model::{Action, ContainerChange, Job, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
+use crate::services::common::jobs::{
+    BACKUP_INSTALL_JOB, BALANCER_ADDRESS_JOB, ETCD_CONFIGURE_JOB, ETCD_FORM_JOB, ETCD_SETTLE_JOB,
+    KUBOARD_AUDIT_TABLE_JOB, KUBOARD_KEYS_JOB, KUBOARD_NETWORK_JOB, OUTGOING_JOB, PREPARE_JOB,
+    QUESTDB_PREPARE_JOB, READY_JOB, RECOVERY_JOB, SCHEDULE_JOB, admit_job,
+};
 use crate::shell::TITLE;
 
 /// Empty if the job only keeps records.
@@ -17,22 +23,26 @@ pub(super) fn achievement(job: &Job) -> String {
 /// Jobs whose purpose no single step shows.
 fn by_name(job: &str) -> Option<&'static str> {
     Some(match job {
-        "etcd.admit" => choose("access list of etcd written", "已写入 etcd 的访问列表"),
-        "etcd.configure" => choose("etcd configured", "已配置 etcd"),
-        "etcd.form" => choose("etcd member is healthy", "etcd 成员已就绪"),
-        "etcd.settle" => choose("membership in etcd recorded", "已记录 etcd 的成员关系"),
-        "questdb.admit" => choose("access list of QuestDB written", "已写入 QuestDB 的访问列表"),
-        "questdb.prepare" => choose("host prepared for QuestDB", "已为 QuestDB 准备好主机"),
-        "kuboard.network" => choose("network of the replica prepared", "已准备副本的网络"),
-        "kuboard.prepare" => choose("replica configured", "已配置副本"),
-        "kuboard.keys" => choose("Kuboard has stored its keys", "Kuboard 已保存密钥"),
-        "kuboard.ready" => choose("replica works", "副本已就绪"),
-        "kuboard.audit-table" => choose("audit table checked", "已检查审计表"),
-        "balancer.address" => choose("floating address answers", "浮动地址已可访问"),
-        "backup.install" => choose("backups configured", "已配置备份"),
-        "backup.schedule" => choose("backups scheduled", "已启用定时备份"),
-        "access.outgoing" => choose("rules for local connections updated", "已更新本机连接的规则"),
-        "recovery.units" => choose("automatic restarts configured", "已配置自动重启"),
+        _ if job == admit_job(Service::Etcd) => {
+            choose("access list of etcd written", "已写入 etcd 的访问列表")
+        }
+        ETCD_CONFIGURE_JOB => choose("etcd configured", "已配置 etcd"),
+        ETCD_FORM_JOB => choose("etcd member is healthy", "etcd 成员已就绪"),
+        ETCD_SETTLE_JOB => choose("membership in etcd recorded", "已记录 etcd 的成员关系"),
+        _ if job == admit_job(Service::Questdb) => {
+            choose("access list of QuestDB written", "已写入 QuestDB 的访问列表")
+        }
+        QUESTDB_PREPARE_JOB => choose("host prepared for QuestDB", "已为 QuestDB 准备好主机"),
+        KUBOARD_NETWORK_JOB => choose("network of the replica prepared", "已准备副本的网络"),
+        PREPARE_JOB => choose("replica configured", "已配置副本"),
+        KUBOARD_KEYS_JOB => choose("Kuboard has stored its keys", "Kuboard 已保存密钥"),
+        READY_JOB => choose("replica works", "副本已就绪"),
+        KUBOARD_AUDIT_TABLE_JOB => choose("audit table checked", "已检查审计表"),
+        BALANCER_ADDRESS_JOB => choose("floating address answers", "浮动地址已可访问"),
+        BACKUP_INSTALL_JOB => choose("backups configured", "已配置备份"),
+        SCHEDULE_JOB => choose("backups scheduled", "已启用定时备份"),
+        OUTGOING_JOB => choose("rules for local connections updated", "已更新本机连接的规则"),
+        RECOVERY_JOB => choose("automatic restarts configured", "已配置自动重启"),
         _ => return None,
     })
 }

@@ -4,7 +4,12 @@ use crate::cli::output::down_view::consequence;
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::plan_view::{restarts, service_title};
 use crate::cli::output::text::{Canvas, Tone, clean_line, names};
-use crate::codes::{BACKUP_RESTORE, QUESTDB_BEGINS_EMPTY, QUESTDB_DELETES};
+use crate::codes::{
+    BACKUP_RESTORE, BACKUP_SECRETS, DOWN_DELETES_DATA, DOWN_FORWARDED_PORTS, DOWN_NO_BACKUP, ETCD_ADOPTION,
+    ETCD_DATA_LOST, ETCD_EXCHANGED, ETCD_NO_MARGIN, HOST_UNKNOWN_CALLER, KUBERNETES_AGENTS,
+    KUBOARD_URL_CHANGED, MOVING_PLAN, QUESTDB_BEGINS_EMPTY, QUESTDB_DELETES, QUESTDB_UPGRADE,
+    SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
+};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::{spaced, tr};
@@ -20,27 +25,27 @@ const ROWS: usize = 24;
 /// The findings that say what a run replaces or loses, the most important first.
 const DECISIVE: [&str; 18] = [
     BACKUP_RESTORE,
-    "moving.plan",
-    "down.deletes-data",
-    "etcd.data-lost",
-    "etcd.exchanged",
-    "etcd.adoption",
+    MOVING_PLAN,
+    DOWN_DELETES_DATA,
+    ETCD_DATA_LOST,
+    ETCD_EXCHANGED,
+    ETCD_ADOPTION,
     QUESTDB_DELETES,
     QUESTDB_BEGINS_EMPTY,
-    "backup.secrets",
-    "secret.agent-key-rotation",
-    "secret.rotation",
-    "etcd.no-margin",
-    "down.no-backup",
-    "down.forwarded-ports",
-    "questdb.upgrade",
-    "kuboard.url-changed",
-    "kubernetes.agents",
-    "host.unknown-caller",
+    BACKUP_SECRETS,
+    SECRET_AGENT_KEY_ROTATION,
+    SECRET_ROTATION,
+    ETCD_NO_MARGIN,
+    DOWN_NO_BACKUP,
+    DOWN_FORWARDED_PORTS,
+    QUESTDB_UPGRADE,
+    KUBOARD_URL_CHANGED,
+    KUBERNETES_AGENTS,
+    HOST_UNKNOWN_CALLER,
 ];
 
 /// Those that a restore itself can have.
-const OF_RESTORE: [&str; 4] = [BACKUP_RESTORE, "etcd.data-lost", "etcd.exchanged", "backup.secrets"];
+const OF_RESTORE: [&str; 4] = [BACKUP_RESTORE, ETCD_DATA_LOST, ETCD_EXCHANGED, BACKUP_SECRETS];
 
 /// The text that ends with the question. It has at most 24 lines.
 pub fn question(

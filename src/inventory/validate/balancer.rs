@@ -1,6 +1,7 @@
 //! The balancer in front of the replicas.
 
 use super::forward;
+use crate::codes::LOAD_BALANCER_ROUTER_ID_DERIVED;
 use crate::inventory::model::Inventory;
 use crate::inventory::problem::Report;
 use crate::language::{choose, tr};
@@ -119,7 +120,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if managed && !report.is_set("load_balancer/virtual_router_id") {
         report.advise(
             path,
-            "load_balancer.router-id-derived",
+            LOAD_BALANCER_ROUTER_ID_DERIVED,
             tr!("virtual_router_id {} was chosen from the address", "virtual_router_id {} 是根据地址推算的", balancer.virtual_router_id),
             choose("write `virtual_router_id`, and check that no other VRRP router in this network uses the same number", "请填写 `virtual_router_id`，并确认本网段没有其他 VRRP 路由器使用同一编号"),
         );

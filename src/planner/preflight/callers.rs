@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use crate::codes::HOST_UNKNOWN_CALLER;
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -41,7 +42,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
                 "{name} 已连接到 {place}，但清单没有把它列为客户端。{consequence}。"
             );
             findings.push(
-                Finding::cluster(Severity::Warning, "host.unknown-caller", message).hint(hint(service, ip)),
+                Finding::cluster(Severity::Warning, HOST_UNKNOWN_CALLER, message).hint(hint(service, ip)),
             );
         }
     }
@@ -73,7 +74,7 @@ fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Fi
             },
             |service| hint(service, ip),
         );
-        Finding::on(host, Severity::Warning, "host.unknown-caller", message).hint(hint)
+        Finding::on(host, Severity::Warning, HOST_UNKNOWN_CALLER, message).hint(hint)
     };
     local.chain(forwarded).map(finding).collect()
 }

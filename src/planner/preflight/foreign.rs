@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::codes::{
+    ETCD_FOREIGN_DATA, FILE_FOREIGN, KUBOARD_FOREIGN_AGENT_KEY, PORT_TAKEN, QUESTDB_FOREIGN_DATA,
+    UNIT_FOREIGN,
+};
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::tr;
@@ -40,7 +44,7 @@ pub(super) fn find(
             "choose another host. If nothing needs that service, remove its package instead. To see what it does:\n  systemctl status {unit}",
             "请另选主机。如果那个服务已无人使用，也可以删除它的软件包。查看它的状态：\n  systemctl status {unit}"
         );
-        findings.push(Finding::on(host, Severity::Blocked, "unit.foreign", message).hint(hint));
+        findings.push(Finding::on(host, Severity::Blocked, UNIT_FOREIGN, message).hint(hint));
     }
     findings.extend(other_cluster(inventory, host, observed));
 }
@@ -96,12 +100,12 @@ fn has_foreign_data(observed: &HostFacts, service: Service) -> bool {
 /// files and data of another cluster one by one. A firewall explains the connections that fail.
 pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
     const EXPLAINED: [&str; 6] = [
-        "file.foreign",
-        "port.taken",
-        "unit.foreign",
-        "etcd.foreign-data",
-        "questdb.foreign-data",
-        "kuboard.foreign-agent-key",
+        FILE_FOREIGN,
+        PORT_TAKEN,
+        UNIT_FOREIGN,
+        ETCD_FOREIGN_DATA,
+        QUESTDB_FOREIGN_DATA,
+        KUBOARD_FOREIGN_AGENT_KEY,
     ];
     let is_other_cluster =
         |finding: &Finding| finding.code == OTHER_CLUSTER && finding.severity == Severity::Blocked;

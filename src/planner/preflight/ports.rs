@@ -1,5 +1,6 @@
 //! Ports that another process already uses.
 
+use crate::codes::PORT_TAKEN;
 use crate::diagnosis::port::{taken as taken_by, unknown_process};
 use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::ports::Port;
@@ -56,7 +57,7 @@ fn container(host: &HostName, observed: &HostFacts, port: &Port) -> Option<Findi
         port.service.title()
     );
     let hint = tr!("choose another port in the inventory, or another host", "请在清单中另选端口或主机");
-    Some(Finding::on(host, Severity::Blocked, "port.taken", message).hint(hint))
+    Some(Finding::on(host, Severity::Blocked, PORT_TAKEN, message).hint(hint))
 }
 
 /// Whether Docker uses the port for a container with the name of a replica. Kuboard's own findings say who

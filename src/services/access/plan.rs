@@ -11,6 +11,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::common::earlier_plans;
+use crate::services::common::jobs::admit_job;
 use crate::services::common::names::CONTAINER;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -25,7 +26,7 @@ pub fn admit(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -
     let list = observed.and_then(|observed| widened(builder, service, host, observed));
     let is_unread = observed.is_some_and(|observed| must_load(service, observed));
 
-    let mut job = builder.job(&format!("{}.admit", service.section()), service.section(), host);
+    let mut job = builder.job(&admit_job(service), service.section(), host);
     if let Some(list) = &list {
         write(&mut job, service, list);
     }

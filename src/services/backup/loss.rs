@@ -1,6 +1,6 @@
 //! Data that changes without a restore: it was deleted, or the replicas get another etcd. That stays visible until the user decides.
 
-use crate::codes::ETCD_EMPTIED;
+use crate::codes::{ETCD_DATA_LOST, ETCD_EMPTIED, ETCD_EXCHANGED};
 use crate::facts::lineage::DataHistory;
 use crate::facts::operations::{Journal, OperationKind, OperationRecord, OperationState};
 use crate::language::{choose, tr};
@@ -14,7 +14,7 @@ use crate::services::etcd::{self, ClusterState};
 use crate::services::{clusters, kuboard};
 
 /// The code of the finding about lost data.
-pub(crate) const DATA_LOST: &str = "etcd.data-lost";
+pub(crate) const DATA_LOST: &str = ETCD_DATA_LOST;
 
 /// Adds the findings about lost data, or the jobs that accept the loss.
 pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
@@ -83,7 +83,7 @@ pub(crate) fn refuse_other_store(builder: &mut PlanBuilder<'_>) -> bool {
         "清单指定的 etcd 不是存有 Kuboard 数据的那一个（{used}）。"
     );
     builder.find(
-        Finding::cluster(Severity::Blocked, "etcd.exchanged", message)
+        Finding::cluster(Severity::Blocked, ETCD_EXCHANGED, message)
             .hint(WayOut::PutBack("etcd").to_string()),
     );
     true
@@ -163,5 +163,5 @@ fn exchanged(used: &str) -> Finding {
         "要保留它们，{}，或者先复制数据：\n  kuboard-ha explain etcd.exchanged",
         WayOut::PutBack("etcd")
     );
-    Finding::cluster(Severity::Warning, "etcd.exchanged", message).hint(hint)
+    Finding::cluster(Severity::Warning, ETCD_EXCHANGED, message).hint(hint)
 }

@@ -30,7 +30,7 @@ use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::SCHEDULE_JOB;
+use crate::services::common::jobs::{BACKUP_INSTALL_JOB, SCHEDULE_JOB};
 use crate::services::common::timers::{install, script_file, start};
 use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
@@ -239,7 +239,7 @@ fn schedule(
     identity: &identity::DataIdentity,
 ) {
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty();
-    let mut job = builder.job("backup.install", STAGE, host);
+    let mut job = builder.job(BACKUP_INSTALL_JOB, STAGE, host);
     if is_new {
         // The hosts of a new cluster are idle during its first election.
         job.after_milestone(Milestone::StoreStarting);

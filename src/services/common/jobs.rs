@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::inventory::Service;
 use crate::plan::model::{Job, JobId};
 use crate::plan::secrets::JOB_PREFIX;
 
@@ -16,6 +17,24 @@ pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
 pub(crate) const OUTGOING_JOB: &str = "access.outgoing";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
+pub(crate) const ETCD_CONFIGURE_JOB: &str = "etcd.configure";
+pub(crate) const ETCD_FORM_JOB: &str = "etcd.form";
+pub(crate) const ETCD_SETTLE_JOB: &str = "etcd.settle";
+pub(crate) const ETCD_JOIN_JOB: &str = "etcd.join";
+pub(crate) const ETCD_START_JOB: &str = "etcd.start";
+pub(crate) const QUESTDB_PREPARE_JOB: &str = "questdb.prepare";
+pub(crate) const KUBOARD_NETWORK_JOB: &str = "kuboard.network";
+pub(crate) const KUBOARD_KEYS_JOB: &str = "kuboard.keys";
+pub(crate) const READY_JOB: &str = "kuboard.ready";
+pub(crate) const KUBOARD_AUDIT_TABLE_JOB: &str = "kuboard.audit-table";
+pub(crate) const BALANCER_ADDRESS_JOB: &str = "balancer.address";
+pub(crate) const BACKUP_INSTALL_JOB: &str = "backup.install";
+pub(crate) const RESTORE_END_JOB: &str = "restore.end";
+
+/// The job that adds clients to the access list of a service.
+pub(crate) fn admit_job(service: Service) -> String {
+    format!("{}.admit", service.section())
+}
 
 /// Others wait for these, although they are planned later or not at all.
 const OPTIONAL: [&str; 10] = [

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use super::client_url;
 use super::questions::STALLED;
 use super::recovery_commands;
+use crate::codes::{ETCD_DATA_MISSING, ETCD_FOREIGN_DATA, ETCD_PEERS_UNREACHABLE};
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
@@ -152,7 +153,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
     }
     if evidence.says(&["both member and proxy directories exist"]) {
         return Some(Cause::new(
-            "etcd.foreign-data",
+            ETCD_FOREIGN_DATA,
             tr!(
                 "{dir} contains old data of an etcd proxy, and etcd refuses to start with it.",
                 "{dir} 中有 etcd proxy 的旧数据，etcd 因此拒绝启动。"
@@ -165,7 +166,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
     }
     if evidence.says(&["asserts failed", "assertion failed on job", "assertion failed for"]) {
         return Some(Cause::new(
-            "etcd.data-missing",
+            ETCD_DATA_MISSING,
             tr!(
                 "{dir} has no data, but this member has served a cluster. Its unit refuses to start without data.",
                 "这个成员曾在集群中服务，但 {dir} 中没有数据。它的单元拒绝在没有数据时启动。"
@@ -362,7 +363,7 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     Some(Cause {
         waits_for: unreachable.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(
-            "etcd.peers-unreachable",
+            ETCD_PEERS_UNREACHABLE,
             tr!(
                 "Other members are unreachable from this host: {}.",
                 "从这台主机无法连接其他成员：{}。",

@@ -10,7 +10,7 @@ use super::drop_in;
 use super::member_view::MemberView;
 use super::quota::{NO_SPACE, nearly_full, too_small};
 use super::recovery_commands;
-use crate::codes::ETCD_EMPTIED;
+use crate::codes::{ETCD_DATA_MISSING, ETCD_EMPTIED, ETCD_LOST_QUORUM};
 use crate::facts::service::Backup;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -121,7 +121,7 @@ impl<'a> FindingContext<'a> {
             "etcd 失去了 quorum：{with} 上还有数据，{without} 上没有。用空成员启动会掩盖 Kuboard 已存的数据。"
         );
         let hint = self.recovery_without_disks(&without);
-        Finding::cluster(Severity::Blocked, "etcd.lost-quorum", message).hint(hint)
+        Finding::cluster(Severity::Blocked, ETCD_LOST_QUORUM, message).hint(hint)
     }
 
     fn split(&self) -> Finding {
@@ -212,7 +212,7 @@ impl<'a> FindingContext<'a> {
                      kuboard-ha up --restore newest", "挂载它的磁盘：\n  {}\n然后再次执行 `up`。如果所有成员都丢失了数据，请恢复最新的备份：\n  kuboard-ha up --restore newest",
                     recovery_commands::mount_disk(dir)
                 );
-                Finding::on(view.host, Severity::Blocked, "etcd.data-missing", message).hint(hint)
+                Finding::on(view.host, Severity::Blocked, ETCD_DATA_MISSING, message).hint(hint)
             })
             .collect()
     }

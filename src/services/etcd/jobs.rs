@@ -23,6 +23,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::AccessList;
+use crate::services::common::jobs::{ETCD_CONFIGURE_JOB, ETCD_FORM_JOB, ETCD_START_JOB};
 use crate::services::{Service, access};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -238,7 +239,7 @@ impl EtcdPlanner<'_, '_> {
 
         let inventory = self.builder.inventory;
         let is_first_start = state == InitialState::New && self.lacks_data(host);
-        let mut job = self.builder.job("etcd.configure", "etcd", host);
+        let mut job = self.builder.job(ETCD_CONFIGURE_JOB, "etcd", host);
         job.after(&ready);
         // A reboot also starts an enabled unit. The record shows that its data comes from kuboard-ha.
         if is_first_start && job.record(BOOTSTRAP, &config::initial_cluster(inventory)) {
@@ -291,7 +292,7 @@ impl EtcdPlanner<'_, '_> {
             wait.wait(ResourceId::new("etcd", "peers"), probe, reason, limits::START);
             before.push(wait.done());
         }
-        let mut job = self.builder.job("etcd.start", "etcd", host);
+        let mut job = self.builder.job(ETCD_START_JOB, "etcd", host);
         job.after(configured).after(&before);
         no_wal_guard(&mut job, &etcd.data_dir);
         if !holders.is_empty() {
@@ -318,7 +319,7 @@ impl EtcdPlanner<'_, '_> {
         let differs = self.difference_at_start(host);
         let args = [("port", self.builder.inventory.etcd.client_port.to_string())];
         let unhealthy = Procedure::new("etcd.unhealthy", with_health!("sh/guard_unhealthy.sh"), args);
-        let mut job = self.builder.job("etcd.start", "etcd", host);
+        let mut job = self.builder.job(ETCD_START_JOB, "etcd", host);
         job.after(configured);
         let has_data =
             Procedure::new("etcd.wal", with_wal!("sh/guard_wal.sh"), [("data_dir", data_dir.clone())]);
@@ -343,7 +344,7 @@ impl EtcdPlanner<'_, '_> {
         for host in &self.members {
             let healthy = self.assessment.members.get(host) == Some(&MemberState::Healthy);
             let probe = formed_probe(self.builder, host, &self.members);
-            let mut job = self.builder.job("etcd.form", "etcd", host);
+            let mut job = self.builder.job(ETCD_FORM_JOB, "etcd", host);
             job.after(started.values()).after([&certificates::installed(host)]);
             if !healthy || started.contains_key(host) {
                 let reason = match self.assessment.members.get(host) {

@@ -6,6 +6,7 @@ use super::manual_install;
 use super::member_view::MemberView;
 use super::recovery_commands;
 use super::{CLUSTER_ID, DISK, HOME};
+use crate::codes::{ETCD_DATA_MISSING, ETCD_FOREIGN_DATA};
 use crate::facts::HostFacts;
 use crate::language::{Text, tr};
 use crate::plan::manual;
@@ -24,7 +25,7 @@ impl FindingContext<'_> {
                 manual_install::finding(self, view).or_else(|| self.foreign(host))
             }
             MemberState::DiskMissing => blocked(
-                "etcd.data-missing",
+                ETCD_DATA_MISSING,
                 tr!(
                     "The data of the member on {host} is on a separate disk ({}), which is not mounted at {dir}.",
                     "{host} 上成员的数据在单独的磁盘（{}）上，但它没有挂载到 {dir}。",
@@ -148,7 +149,7 @@ impl FindingContext<'_> {
                 recovery_commands::move_aside(dir, &entries)
             )
         };
-        Some(Finding::on(host, Severity::Blocked, "etcd.foreign-data", message).hint(hint))
+        Some(Finding::on(host, Severity::Blocked, ETCD_FOREIGN_DATA, message).hint(hint))
     }
 }
 

@@ -19,6 +19,7 @@ use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, UnitCha
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::leaving;
+use crate::services::common::jobs::ETCD_JOIN_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -140,7 +141,7 @@ impl EtcdPlanner<'_, '_> {
         let artifact = self.release_at_start(host);
         let all = initial_cluster(quorum, host, &url);
 
-        let mut job = self.builder.job("etcd.join", "etcd", host);
+        let mut job = self.builder.job(ETCD_JOIN_JOB, "etcd", host);
         job.after(after).after(&ready);
         job.guard(choose("the member list has not changed", "成员列表没有变化"), listed);
         job.guard(choose("the cluster has quorum", "集群有 quorum"), safe);

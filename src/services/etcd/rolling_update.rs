@@ -13,6 +13,7 @@ use super::member_view::MemberView;
 use super::quota;
 use super::upgrade::linked_directory;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
+use crate::codes::ETCD_NO_MARGIN;
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -21,6 +22,7 @@ use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::services::Service;
+use crate::services::common::jobs::ETCD_SETTLE_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -139,7 +141,7 @@ impl EtcdPlanner<'_, '_> {
         let artifact = self.artifacts.get(host).cloned();
         let records = self.records(host);
         let inventory = self.builder.inventory;
-        let mut job = self.builder.job("etcd.settle", "etcd", host);
+        let mut job = self.builder.job(ETCD_SETTLE_JOB, "etcd", host);
         job.after(formed).after(&ready);
         if let Some(artifact) = artifact {
             links(&mut job, &artifact);
@@ -234,7 +236,7 @@ impl EtcdPlanner<'_, '_> {
                 tr!("start the other members first: kuboard-ha status", "请先启动其他成员：kuboard-ha status")
             }
         };
-        self.builder.find(Finding::on(host, Severity::Blocked, "etcd.no-margin", message).hint(hint));
+        self.builder.find(Finding::on(host, Severity::Blocked, ETCD_NO_MARGIN, message).hint(hint));
     }
 }
 
@@ -243,7 +245,7 @@ fn restart_without_margin() -> Finding {
         "The database is full or nearly full, and a larger quota needs a restart of each member. Another member is down, so etcd has no quorum during each restart.",
         "数据库已满或即将写满，调大配额需要重启每个成员。由于另有成员宕机，每次重启期间 etcd 都没有 quorum。",
     );
-    Finding::cluster(Severity::Warning, "etcd.no-margin", message)
+    Finding::cluster(Severity::Warning, ETCD_NO_MARGIN, message)
 }
 
 /// Records the id of the cluster that the member on `host` belongs to.

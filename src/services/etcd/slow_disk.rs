@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::assessment::{Assessment, MemberState};
+use crate::codes::ETCD_SLOW_DISK;
 use crate::facts::fsync::FsyncTimes;
 use crate::facts::requests::{HttpRequest, Probe};
 use crate::inventory::Inventory;
@@ -102,7 +103,7 @@ pub(super) fn findings(builder: &PlanBuilder<'_>, assessment: &Assessment) -> Ve
             "mount an SSD at {data_dir}, or move other programs that write much to another disk",
             "请在 {data_dir} 挂载 SSD，或把其他写入量大的程序移到别的磁盘"
         );
-        Some(Finding::on(host, Severity::Warning, "etcd.slow-disk", message).hint(hint))
+        Some(Finding::on(host, Severity::Warning, ETCD_SLOW_DISK, message).hint(hint))
     };
     let has_disk = |host: &&HostName| assessment.members.get(*host) != Some(&MemberState::DiskMissing);
     builder.inventory.etcd.hosts.iter().filter(has_disk).filter_map(finding).collect()

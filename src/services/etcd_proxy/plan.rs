@@ -20,7 +20,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
-use crate::services::common::jobs::PROXY_INSTALL_JOB;
+use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB};
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
 
@@ -35,7 +35,7 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
         builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
         builder.job(CREATE, STAGE, host)
     } else if why_default_bridge(builder.inventory, builder.observed.host(host)?).is_none() {
-        builder.job("kuboard.network", Service::Kuboard.stage(), host)
+        builder.job(KUBOARD_NETWORK_JOB, Service::Kuboard.stage(), host)
     } else {
         return None;
     };

@@ -10,9 +10,12 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason};
 use crate::resource::{HostName, ResourceId};
 
+/// Only the configuration for a managed etcd has these words, in a comment. Hosts have it from all released versions, so it must not change.
+const MANAGED_MARKER: &str = "`etcd.tls: all`";
+
 /// Whether the host has a proxy to a managed etcd.
 pub(crate) fn is_for_managed_etcd(observed: &HostFacts) -> bool {
-    observed.own_text(CONFIGURATION).is_some_and(|text| text.contains("`etcd.tls: all`"))
+    observed.own_text(CONFIGURATION).is_some_and(|text| text.contains(MANAGED_MARKER))
 }
 
 /// The addresses in the configuration of the proxy on a host, separated by commas.
@@ -69,4 +72,22 @@ pub(crate) fn await_member(
         last.push(job.done());
     }
     last
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::inventory::EtcdTls;
+    use crate::inventory::sample::{external, manual};
+
+    #[test]
+    fn only_the_template_for_a_managed_etcd_has_the_marker() {
+        let mut managed = manual();
+        managed.etcd.tls = EtcdTls::All;
+
+        for (inventory, has_marker) in [(managed, true), (external(), false)] {
+            let text = files::configuration(&inventory, false).unwrap().content.masked();
+            assert_eq!(text.contains(MANAGED_MARKER), has_marker, "{text}");
+        }
+    }
 }

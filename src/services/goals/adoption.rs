@@ -3,6 +3,7 @@
 //! The first plan takes a backup, keeps a copy of every file, and records the files, data and containers as those of kuboard-ha. Nothing
 //! restarts. The next plan then sees ordinary differences and rolls them out. If a run is interrupted, the next `up` continues.
 
+use crate::codes::ETCD_ADOPTION;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationRecord, OperationState};
 use crate::language::{choose, tr};
@@ -124,5 +125,5 @@ fn announcement(members: &[HostName], audit_log: Option<&HostName>, replicas: &[
             "手册中的 SSO 密钥会被替换，所有人都需要重新登录。",
         ));
     }
-    Finding::cluster(Severity::Warning, "etcd.adoption", message)
+    Finding::cluster(Severity::Warning, ETCD_ADOPTION, message)
 }

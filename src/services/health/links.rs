@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use super::{Fault, Remedy, STEP, Subject};
+use crate::codes::ETCD_PEERS_UNREACHABLE;
 use crate::event::Cause;
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;
@@ -128,7 +129,7 @@ fn cut_off(host: &HostName, port: u16) -> Fault {
             "etcd 成员 {host} 与其他成员之间的 {port} 端口不通"
         ),
         cause: Cause::new(
-            "etcd.peers-unreachable",
+            ETCD_PEERS_UNREACHABLE,
             choose(
                 "This member runs, but is cut off from the others, which have quorum without it.",
                 "这个成员在运行，但与其他成员不通；其他成员没有它也有 quorum。",
@@ -158,7 +159,7 @@ fn unreachable_peer(host: &HostName, peer: &HostName, socket: SocketAddr) -> Fau
             "etcd 成员 {host} 无法连接成员 {peer}"
         ),
         cause: Cause::new(
-            "etcd.peers-unreachable",
+            ETCD_PEERS_UNREACHABLE,
             tr!(
                 "The member on {peer} is healthy, but this host cannot connect to its peer port ({socket}).",
                 "{peer} 上的成员是健康的，但这台主机无法连接它的 peer 端口（{socket}）。"

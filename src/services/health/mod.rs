@@ -14,6 +14,7 @@ mod restarts;
 
 use std::net::SocketAddr;
 
+use crate::codes::UNIT_FROZEN;
 use crate::event::Cause;
 use crate::facts::Facts;
 use crate::facts::health::HealthFacts;
@@ -220,7 +221,7 @@ fn frozen(facts: &Facts) -> Vec<Fault> {
                 subject: Subject::Unit(name.clone()),
                 reason: tr!("{name} on {host} is frozen", "{host} 上的 {name} 进程被冻结"),
                 cause: Cause::new(
-                    "unit.frozen",
+                    UNIT_FROZEN,
                     tr!(
                         "A signal has stopped processes of {name}, so they do no work.",
                         "{name} 的进程被信号暂停了，没有在工作。"

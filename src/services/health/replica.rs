@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use super::{Fault, Remedy, STEP, Subject};
+use crate::codes::{BALANCER_REPLICA_UNUSED, KUBOARD_UNREACHABLE_NEIGHBOUR};
 use crate::event::Cause;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, QUESTDB_PORT};
@@ -157,7 +158,7 @@ fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) ->
         (TITLE, tr!("the replica reaches {name}", "副本能连接 {name}")),
     ];
     let wait = Procedure::new(STEP, include_str!("from_container.sh"), args);
-    let cause = Cause::new("kuboard.unreachable-neighbour", message, hint);
+    let cause = Cause::new(KUBOARD_UNREACHABLE_NEIGHBOUR, message, hint);
     let reason = tr!("it cannot connect to {name}", "无法连接 {name}");
     Fault { subject: Subject::Socket(socket), ..broken(host, reason, cause, Remedy::Confirm(wait)) }
 }
@@ -218,7 +219,7 @@ fn unused(inventory: &Inventory, facts: &Facts, replica: &HostName) -> Vec<Fault
         let why = facts.host(balancer)?.health.unused_replicas.get(replica)?;
         let socket = SocketAddr::new(inventory.address(replica), inventory.kuboard.http_port);
         let cause = Cause::new(
-            "balancer.replica-unused",
+            BALANCER_REPLICA_UNUSED,
             tr!(
                 "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host.",
                 "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"

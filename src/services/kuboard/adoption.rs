@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::codes::KUBOARD_PUBLIC_AGENT_KEY;
 use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
@@ -208,5 +209,5 @@ pub fn public_key(builder: &mut PlanBuilder<'_>) {
         "replace it at a time when you can apply the YAML of the agents again:\n  kuboard-ha up --rotate-secrets=agent-key",
         "在方便重新应用 agent 的 YAML 时更换它：\n  kuboard-ha up --rotate-secrets=agent-key",
     );
-    builder.find(Finding::cluster(Severity::Warning, "kuboard.public-agent-key", message).hint(hint));
+    builder.find(Finding::cluster(Severity::Warning, KUBOARD_PUBLIC_AGENT_KEY, message).hint(hint));
 }

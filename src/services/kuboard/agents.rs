@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::codes::{KUBERNETES_AGENTS, KUBOARD_URL_CHANGED};
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
@@ -60,7 +61,7 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
             "已导入集群的 agent 所连接的地址将改变。重新应用 agent 的 YAML 之前，它们仍使用旧地址。可能有 agent 的集群：{clusters}。"
         );
         let hint = commands(builder);
-        builder.find(Finding::cluster(Severity::Warning, "kubernetes.agents", message).hint(hint));
+        builder.find(Finding::cluster(Severity::Warning, KUBERNETES_AGENTS, message).hint(hint));
     } else if let Some(url) = url {
         let message = tr!(
             "kuboard.url changes from {url} to {}. Agents of clusters that are already imported still use the old one.",
@@ -71,7 +72,7 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
             "apply the YAML of their agents again after `kuboard-ha up`, or keep the old kuboard.url",
             "在 `kuboard-ha up` 之后重新应用这些集群中 agent 的 YAML，或者保留原来的 kuboard.url",
         );
-        builder.find(Finding::cluster(Severity::Warning, "kuboard.url-changed", message).hint(hint));
+        builder.find(Finding::cluster(Severity::Warning, KUBOARD_URL_CHANGED, message).hint(hint));
     }
 }
 

@@ -9,6 +9,7 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::jobs::KUBOARD_AUDIT_TABLE_JOB;
 use crate::services::kuboard::plan::STAGE;
 use crate::shell::{Procedure, TITLE};
 
@@ -99,7 +100,7 @@ fn has_tables(observed: &HostFacts) -> bool {
 pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
     let Some(questdb) = builder.inventory.audit_log() else { return };
     let exists = builder.observed.host(&questdb.host).is_some_and(has_tables);
-    let mut job = builder.job(TABLE, STAGE, &questdb.host);
+    let mut job = builder.job(KUBOARD_AUDIT_TABLE_JOB, STAGE, &questdb.host);
     job.after(creator);
     if creator.is_some() {
         let args = [

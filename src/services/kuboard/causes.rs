@@ -4,6 +4,7 @@ use super::causes_pull::pull_cause;
 use super::names::{CONTAINER, socket};
 use super::{audit_log, docker};
 use crate::catalog::local_image;
+use crate::codes::{KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR};
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
@@ -127,7 +128,7 @@ fn container(evidence: &Evidence) -> Option<Cause> {
     }
     let line = evidence.line(&["is already in use by container"])?;
     Some(Cause::new(
-        "kuboard.foreign-container",
+        KUBOARD_FOREIGN_CONTAINER,
         tr!(
             "Another container already has the name {CONTAINER}: {}.",
             "已有另一个容器名为 {CONTAINER}：{}。",
@@ -256,7 +257,7 @@ fn unreachable_services(evidence: &Evidence) -> Option<Cause> {
     Some(Cause {
         waits_for: closed.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(
-            "kuboard.unreachable-neighbour",
+            KUBOARD_UNREACHABLE_NEIGHBOUR,
             tr!("This host cannot connect to {}.", "这台主机无法连接 {}。", names.join(", ")),
             hint,
         )

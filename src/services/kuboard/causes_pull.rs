@@ -4,6 +4,7 @@
 //! `daemon/containerd/registry_errors.go`), and name the address of the manifest instead of `/v2/`.
 
 use crate::catalog::image_registry;
+use crate::codes::{DOCKER_RATE_LIMIT, DOCKER_REGISTRY_DENIED};
 use crate::diagnosis::plain;
 use crate::event::Cause;
 use crate::inventory::Inventory;
@@ -66,7 +67,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
     let others = other_sources(image);
     if line_with(output, &RATE_LIMIT).is_some() {
         return Some(Cause::new(
-            "docker.rate-limit",
+            DOCKER_RATE_LIMIT,
             tr!(
                 "{registry} has reached its pull limit for this address.",
                 "这个地址已达到 {registry} 的拉取限额。"
@@ -99,7 +100,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         let is_public = is_official(image) || image.starts_with(CN_IMAGE);
         let mirror = if is_public { format!("\n{others}") } else { String::new() };
         return Some(Cause::new(
-            "docker.registry-denied",
+            DOCKER_REGISTRY_DENIED,
             tr!("{registry} denies access to {image}: {}.", "{registry} 拒绝访问 {image}：{}。", plain(line)),
             tr!(
                 "check the name in kuboard.image, and set kuboard.registry (username, password){mirror}",

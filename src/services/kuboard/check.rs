@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::codes::{
+    KUBOARD_FOREIGN_AGENT_KEY, KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR,
+    SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
+};
 use crate::facts::model::HostFacts;
 use crate::inventory::model::Kuboard;
 use crate::inventory::ports::QUESTDB_PORT;
@@ -39,7 +43,7 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
          host, then `kuboard-ha up`:\n  # users of this container are disconnected\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
         "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
     );
-    builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-container", message).hint(hint));
+    builder.find(Finding::on(host, Severity::Blocked, KUBOARD_FOREIGN_CONTAINER, message).hint(hint));
 }
 
 /// Whether the container is one that a user created and `up --adopt` took over.
@@ -156,7 +160,7 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
             "要让所有副本都使用它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}"
         )
     };
-    builder.find(Finding::on(host, Severity::Blocked, "kuboard.foreign-agent-key", message).hint(hint));
+    builder.find(Finding::on(host, Severity::Blocked, KUBOARD_FOREIGN_AGENT_KEY, message).hint(hint));
 }
 
 /// Reports ports of etcd and QuestDB that are open on their hosts and admit this Kuboard host, but are blocked for it.
@@ -203,7 +207,7 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         blocked.join(", ")
     );
     let hint = choose("open these ports for the Kuboard hosts", "请对 Kuboard 主机开放这些端口");
-    builder.find(Finding::on(host, Severity::Warning, "kuboard.unreachable-neighbour", message).hint(hint));
+    builder.find(Finding::on(host, Severity::Warning, KUBOARD_UNREACHABLE_NEIGHBOUR, message).hint(hint));
 }
 
 /// If the first password in the inventory differs from the stored one: removes it from the plan, so that the stored one stays, reports
@@ -270,7 +274,7 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
             "Everyone must log in again after this run, because the SSO secret is replaced.",
             "SSO 密钥会被替换，本次运行之后所有人都需要重新登录。",
         );
-        findings.push(Finding::cluster(Severity::Warning, "secret.rotation", message));
+        findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message));
     }
     if rotates(SecretId::QUESTDB_PASSWORD)
         && builder.inventory.questdb.as_ref().is_some_and(|questdb| questdb.password.is_some())
@@ -283,7 +287,7 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
             "change the value of questdb.password, then run up",
             "修改 questdb.password 的值，再执行 `up`",
         );
-        findings.push(Finding::cluster(Severity::Warning, "secret.rotation", message).hint(hint));
+        findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message).hint(hint));
     }
     if rotates(SecretId::AGENT_KEY) {
         let clusters = imported_clusters(builder);
@@ -298,7 +302,7 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
             "Clusters that Kuboard reaches through an agent lose their connection. Imported clusters: {names}.",
             "Kuboard 通过 agent 访问的集群会断开。已导入的集群：{names}。"
         );
-        findings.push(Finding::cluster(Severity::Warning, "secret.agent-key-rotation", message).hint(AGENTS));
+        findings.push(Finding::cluster(Severity::Warning, SECRET_AGENT_KEY_ROTATION, message).hint(AGENTS));
     }
     findings
 }

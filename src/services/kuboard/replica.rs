@@ -12,7 +12,7 @@ use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::access::outgoing;
-use crate::services::common::jobs::{PREPARE_JOB, RUN_JOB};
+use crate::services::common::jobs::{KUBOARD_KEYS_JOB, PREPARE_JOB, READY_JOB, RUN_JOB};
 use crate::services::common::names::is_importing;
 use crate::services::common::units;
 use crate::services::kuboard::names::{
@@ -28,8 +28,6 @@ use crate::services::kuboard::{
 };
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
-
-pub(super) const READY_JOB: &str = "kuboard.ready";
 
 /// The procedure that stops the replica.
 pub const STOP: &str = "kuboard.stop";
@@ -108,7 +106,7 @@ pub fn deploy(
     let mut started = job.done();
     let is_external = inventory.external_etcd.is_some();
     if first && !working && !is_external {
-        let mut job = builder.job("kuboard.keys", STAGE, host);
+        let mut job = builder.job(KUBOARD_KEYS_JOB, STAGE, host);
         after_etcd(job.after([&started]));
         let reason =
             Reason::Needed(tr!("a second new replica would write them too", "否则第二个新副本也会写入它们"));

@@ -2,13 +2,12 @@
 
 use super::docker::IMAGE_JOB;
 use super::names::CONTAINER;
-use super::replica::READY_JOB;
 use super::state::{has_passed_check, state};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::plan::model::JobId;
 use crate::resource::HostName;
-use crate::services::common::jobs::RUN_JOB;
+use crate::services::common::jobs::{READY_JOB, RUN_JOB};
 
 pub(crate) struct Rollback<'a> {
     /// The image with which a replica has worked.

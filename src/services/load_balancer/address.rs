@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use crate::codes::VIP_TWO_HOLDERS;
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
@@ -205,7 +206,7 @@ fn two_holders(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
         "allow IP protocol 112 between the balancers. The commands: `kuboard-ha explain vip.two-holders`",
         "在负载均衡之间放行 IP 协议 112。命令见 `kuboard-ha explain vip.two-holders`",
     );
-    Some(Finding::cluster(Severity::Warning, "vip.two-holders", message).hint(hint))
+    Some(Finding::cluster(Severity::Warning, VIP_TWO_HOLDERS, message).hint(hint))
 }
 
 /// A host with no suitable interface for the address.

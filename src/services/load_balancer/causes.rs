@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use crate::codes::{BALANCER_PACKET_LOSS, VIP_NO_ADVERTS, VIP_NO_ANSWER};
 use crate::diagnosis::{Evidence, plain};
 use crate::event::Cause;
 use crate::facts::health::BalancerVerdict;
@@ -28,7 +29,7 @@ pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
 /// The cause if a balancer host gets no answer at the floating address.
 pub(crate) fn no_answer(address: IpAddr) -> Cause {
     Cause::new(
-        "vip.no-answer",
+        VIP_NO_ANSWER,
         tr!(
             "The floating address {address} does not answer on every balancer host.",
             "并非每台负载均衡主机访问浮动 IP {address} 都有响应。"
@@ -44,7 +45,7 @@ pub(crate) fn no_answer(address: IpAddr) -> Cause {
 /// The cause if a standby stays out, because it cannot hear the holder.
 pub(crate) fn no_adverts(holder: &str) -> Cause {
     Cause::new(
-        "vip.no-adverts",
+        VIP_NO_ADVERTS,
         tr!(
             "The VRRP adverts of {holder} do not reach this balancer reliably. It leaves the floating address there, and would take it a \
              few seconds late.",
@@ -62,7 +63,7 @@ pub(crate) fn no_adverts(holder: &str) -> Cause {
 /// The cause if the connections of a balancer fail now and then.
 pub(crate) fn packet_loss() -> Cause {
     Cause::new(
-        "balancer.packet-loss",
+        BALANCER_PACKET_LOSS,
         choose(
             "Connections from this balancer to other hosts fail now and then. It holds the floating address only if no other balancer \
              does better.",

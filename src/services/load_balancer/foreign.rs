@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use super::HAPROXY;
+use crate::codes::FILE_FOREIGN;
 use crate::facts::model::{FileFact, FileState, HostFacts};
 use crate::language::{choose, tr};
 use crate::plan::builder::JobBuilder;
@@ -35,7 +36,7 @@ pub(super) fn configure(
         "请为 load_balancer.hosts 另选主机；或者删除这个键，把 Kuboard 加入你自己的负载均衡。如果要让 kuboard-ha 接手这些端口：`kuboard-ha explain balancer.foreign`"
     );
     if observed.has_foreign_file(&path) {
-        job.find(Severity::Blocked, "file.foreign", message, hint);
+        job.find(Severity::Blocked, FILE_FOREIGN, message, hint);
         return false;
     }
 

@@ -16,7 +16,7 @@ use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::forward;
 use crate::services::common::earlier_plans;
-use crate::services::common::jobs::HAPROXY_JOB;
+use crate::services::common::jobs::{BALANCER_ADDRESS_JOB, HAPROXY_JOB};
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -349,7 +349,7 @@ pub(super) fn await_answer(
     after: &[JobId],
 ) -> JobId {
     let refusal = if strict_audit::is_refusal_expected(builder) { "expected" } else { "" };
-    let mut job = builder.job("balancer.address", STAGE, host);
+    let mut job = builder.job(BALANCER_ADDRESS_JOB, STAGE, host);
     job.after(after);
     let tls = balancer.tls.as_ref().map(|_| TLS_PORT.to_string()).unwrap_or_default();
     let public = Public::of(job.inventory(), balancer);

@@ -20,6 +20,10 @@ pub(crate) use firewall::allow_port;
 pub(crate) use table::{Connection, Origin, connections};
 
 use self::path::{Passage, Paths};
+use crate::codes::{
+    BALANCER_PACKET_LOSS, BALANCER_REPLICA_UNUSED, ETCD_PEERS_UNREACHABLE, KUBOARD_UNREACHABLE_NEIGHBOUR,
+    VIP_NO_ADVERTS, VIP_NO_ANSWER, VIP_TWO_HOLDERS,
+};
 use crate::event::Cause;
 use crate::facts::requests::FactRequests;
 use crate::facts::traffic::Network;
@@ -33,16 +37,15 @@ use crate::resource::HostName;
 use crate::services::kuboard;
 
 pub(crate) const BLOCKED: &str = "firewall.ports";
-const TAKEN: &str = "port.taken";
 /// The findings about single connections. They only repeat a problem of the network.
 pub(crate) const SYMPTOMS: [&str; 7] = [
-    "balancer.packet-loss",
-    "balancer.replica-unused",
-    "etcd.peers-unreachable",
-    "kuboard.unreachable-neighbour",
-    "vip.no-adverts",
-    "vip.no-answer",
-    "vip.two-holders",
+    BALANCER_PACKET_LOSS,
+    BALANCER_REPLICA_UNUSED,
+    ETCD_PEERS_UNREACHABLE,
+    KUBOARD_UNREACHABLE_NEIGHBOUR,
+    VIP_NO_ADVERTS,
+    VIP_NO_ANSWER,
+    VIP_TWO_HOLDERS,
 ];
 
 /// A cause in the network of one host.

@@ -7,7 +7,8 @@ use super::entrance::has_stranger;
 use super::evidence::{is_installed, works};
 use super::path::Paths;
 use super::table::Connection;
-use super::{Harm, Problem, Stake, TAKEN};
+use super::{Harm, Problem, Stake};
+use crate::codes::PORT_TAKEN;
 use crate::event::Cause;
 use crate::facts::HostFacts;
 use crate::facts::rules::{DockerRules, Stop};
@@ -165,7 +166,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
             }
             _ => tr!("NAT takes port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
         },
-        cause: Cause::new(TAKEN, message, hint),
+        cause: Cause::new(PORT_TAKEN, message, hint),
         harm: taken.harm,
         closes_entrance: taken.closes_entrance,
         stake: taken.stake,

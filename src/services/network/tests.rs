@@ -1,6 +1,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::codes::PORT_TAKEN;
 use crate::facts::model::Address;
 use crate::facts::traffic::Answer;
 use crate::inventory::sample::{manual, single};
@@ -147,14 +148,14 @@ fn firewall_off_still_finds_nat() {
     let inventory = Inventory { firewall: Firewall::Off, ..single() };
     let rules = "*filter\n:INPUT DROP\n*nat\n:PREROUTING ACCEPT\n-A PREROUTING -p tcp --dport 80 -j REDIRECT";
     let problem = only(&inventory, &with_rules(&inventory, "box", rules));
-    assert_eq!((problem.cause.code.as_str(), problem.closes_entrance), (TAKEN, true));
+    assert_eq!((problem.cause.code.as_str(), problem.closes_entrance), (PORT_TAKEN, true));
 }
 
 #[test]
 fn rule_behind_that_of_docker_only_warns() {
     let rules = "*nat\n:PREROUTING ACCEPT\n-A PREROUTING -j DOCKER\n-A PREROUTING -p tcp --dport 80 -j DNAT";
     let problem = only(&single(), &with_rules(&single(), "box", rules));
-    assert_eq!((problem.cause.code.as_str(), problem.harm), (TAKEN, Harm::Optional));
+    assert_eq!((problem.cause.code.as_str(), problem.harm), (PORT_TAKEN, Harm::Optional));
 }
 
 #[test]
@@ -164,7 +165,7 @@ fn foreign_answer_is_blamed_only_on_a_host_that_may_translate() {
         facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(Answer::Other);
         problems(&single(), &facts).into_iter().map(|problem| problem.cause.code).collect::<Vec<_>>()
     };
-    assert_eq!(codes("-A PREROUTING -m set --match-set ports dst -j REDIRECT"), [TAKEN]);
+    assert_eq!(codes("-A PREROUTING -m set --match-set ports dst -j REDIRECT"), [PORT_TAKEN]);
     assert_eq!(codes(""), [""; 0]);
 }
 

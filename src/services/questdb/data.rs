@@ -1,7 +1,7 @@
 //! Findings about the data directory: its owner, the version that wrote the database, and where the audit log was before. QuestDB never
 //! starts on data that kuboard-ha did not create, and an existing audit log is never replaced by an empty one without a finding.
 
-use crate::codes::QUESTDB_BEGINS_EMPTY;
+use crate::codes::{QUESTDB_BEGINS_EMPTY, QUESTDB_DATA_MISSING, QUESTDB_FOREIGN_DATA, QUESTDB_UPGRADE};
 use crate::facts::manifest::Setting;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::QuestdbFacts;
@@ -119,14 +119,14 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             "set another questdb.data_dir, because another program may use this one",
             "请另设 questdb.data_dir，因为其他程序可能正在使用这个目录"
         );
-        return Some((Severity::Blocked, "questdb.foreign-data", message, hint));
+        return Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint));
     }
     let hint = tr!(
         "set another questdb.data_dir. Or, to set that QuestDB aside and start with an empty audit log, run this on the host, then `kuboard-ha up`:\n  {}",
         "请另设 questdb.data_dir。如果要移开那个 QuestDB 并从空的审计日志开始，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
         at.set_aside()
     );
-    Some((Severity::Blocked, "questdb.foreign-data", message, hint))
+    Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint))
 }
 
 fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
@@ -142,7 +142,7 @@ fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  # the present owner loses its access\n  chown -R {OWNER} {dir}/db",
         "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 现在的属主会失去访问权限\n  chown -R {OWNER} {dir}/db"
     );
-    Some((Severity::Blocked, "questdb.foreign-data", message, hint))
+    Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint))
 }
 
 /// A database that a newer QuestDB has written, or that this version will convert.
@@ -189,7 +189,7 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
          systemctl start questdb",
         "为了能够回滚，请先在主机上复制一份：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && systemctl start questdb"
     );
-    Some((Severity::Warning, "questdb.upgrade", message, hint))
+    Some((Severity::Warning, QUESTDB_UPGRADE, message, hint))
 }
 
 fn moved(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
@@ -219,7 +219,7 @@ fn missing(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
                 `kuboard-ha explain questdb.data-missing`",
         "在主机上挂载磁盘，再执行 `kuboard-ha up`：\n  findmnt --verify; mount -a\n如果数据已丢失，见 `kuboard-ha explain questdb.data-missing`"
     );
-    Some((Severity::Blocked, "questdb.data-missing", message, hint))
+    Some((Severity::Blocked, QUESTDB_DATA_MISSING, message, hint))
 }
 
 /// An audit log that exists elsewhere or was lost: QuestDB moves to another host, or its machine was replaced.

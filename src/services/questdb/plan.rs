@@ -16,6 +16,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, Template, render};
 use crate::resource::{Artifact, Content, HostName, ResourceId};
 use crate::secret::SecretId;
+use crate::services::common::jobs::QUESTDB_PREPARE_JOB;
 use crate::services::common::units;
 use crate::services::etcd;
 use crate::services::questdb::names::{
@@ -131,7 +132,7 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
 
 /// Adds the job that prepares Java, the user and the data directory, in parallel to the download of the release.
 pub(super) fn prepare(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> JobId {
-    let mut job = builder.installation("questdb.prepare", STAGE, &questdb.host);
+    let mut job = builder.installation(QUESTDB_PREPARE_JOB, STAGE, &questdb.host);
     let java = job.host().and_then(|host| host.questdb.as_ref()).and_then(|questdb| questdb.java);
     if questdb.flavour == QuestdbFlavour::NoJre && java.is_none_or(|java| java < JAVA_NEEDED) {
         job.packages(&[JAVA_PACKAGE], choose("QuestDB needs Java", "QuestDB 需要 Java"));

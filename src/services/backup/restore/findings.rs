@@ -2,7 +2,7 @@
 
 use super::decision::NewData;
 use super::secrets;
-use crate::codes::BACKUP_RESTORE;
+use crate::codes::{BACKUP_RESTORE, BACKUP_RESTORED_BEFORE, BACKUP_SECRETS};
 use crate::facts::backup::{Backup, age};
 use crate::facts::lineage::{DataHistory, NEWEST};
 use crate::facts::operations::OperationRecord;
@@ -105,7 +105,7 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
             "if they have leaked, rotate them after the restore:\n  kuboard-ha up --rotate-secrets=agent-key",
             "如果它们已泄露，请在恢复后轮换：\n  kuboard-ha up --rotate-secrets=agent-key",
         );
-        builder.find(Finding::cluster(Severity::Warning, "backup.secrets", message).hint(hint));
+        builder.find(Finding::cluster(Severity::Warning, BACKUP_SECRETS, message).hint(hint));
     }
     if kept.contains(&SecretId::AGENT_KEY) {
         let message = choose(
@@ -117,7 +117,7 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
             "for each cluster with such an agent, apply the agent's YAML from Kuboard's page of the cluster again",
             "对每个有这种 agent 的集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
         );
-        builder.find(Finding::cluster(Severity::Warning, "backup.secrets", message).hint(hint));
+        builder.find(Finding::cluster(Severity::Warning, BACKUP_SECRETS, message).hint(hint));
     }
 }
 
@@ -127,7 +127,7 @@ pub(super) fn restored_before(subject: &str) -> Finding {
          later changes.",
         "没有执行恢复：{subject} 已经恢复过，此后 etcd 没有丢失数据。再次恢复会删除之后的全部变更。"
     );
-    Finding::cluster(Severity::Warning, "backup.restored-before", message).hint(choose(
+    Finding::cluster(Severity::Warning, BACKUP_RESTORED_BEFORE, message).hint(choose(
         "if you want that, run the same command with `--again`",
         "如果确实需要，加上 `--again` 再次执行同一条命令",
     ))

@@ -15,6 +15,7 @@ use crate::plan::goal::BackupArchive;
 use crate::plan::model::{JobId, Reason, Risk};
 use crate::resource::{HostName, ResourceId};
 use crate::services::backup::{SCRIPT, folder, identity, objects, script_call, users_prefix, write_script};
+use crate::services::common::jobs::RESTORE_END_JOB;
 use crate::services::{clusters, etcd, kuboard, questdb};
 use crate::shell::{Procedure, TITLE};
 
@@ -97,7 +98,7 @@ pub(super) fn finish(
         clusters::forget_imports(&mut job);
         last.push(job.done());
     }
-    builder.journal("restore.end", STAGE, &[record.with_state(OperationState::Done)], &last);
+    builder.journal(RESTORE_END_JOB, STAGE, &[record.with_state(OperationState::Done)], &last);
 }
 
 /// How the present data is saved; `None` if there is nothing to save.

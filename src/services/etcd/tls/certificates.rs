@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use super::super::USER;
 use super::super::member_view::MemberView;
 use super::Listeners;
+use crate::codes::ETCD_CERTIFICATE_EXPIRES;
 use crate::diagnosis::clock;
 use crate::facts::Facts;
 use crate::facts::certificate::{CertificateFacts, LIFETIME};
@@ -28,8 +29,6 @@ use crate::shell::Procedure;
 pub(super) const MEMBER: &str = "/etc/etcd-tls/member.pem";
 /// The certificate of the CA.
 pub(super) const TRUSTED: &str = "/etc/etcd-tls/ca.crt";
-/// The code of the warning before a certificate expires.
-const EXPIRES: &str = "etcd.certificate-expires";
 const WARNING_DAYS: u64 = 90;
 const LAST_THIRD: Text = Text("it is in the last third of its validity", "它已进入有效期的最后三分之一");
 const CERTIFICATE_JOB: &str = "etcd.certificate";
@@ -286,7 +285,7 @@ fn expiry(facts: &Facts, host: &HostName) -> Option<Finding> {
         )
     };
     let hint = choose("`kuboard-ha up` renews it without a restart", "`kuboard-ha up` 会续期，不需要重启");
-    Some(Finding::on(host, Severity::Warning, EXPIRES, message).hint(hint))
+    Some(Finding::on(host, Severity::Warning, ETCD_CERTIFICATE_EXPIRES, message).hint(hint))
 }
 
 /// Adds the jobs that remove keys and certificates from hosts that no longer need them, after all jobs so far.

@@ -1,7 +1,10 @@
 //! What the user must know before `down`, and what other commands say about a stopped cluster.
 
 use super::DownPlanner;
-use crate::codes::HOST_UNREACHABLE;
+use crate::codes::{
+    DOWN_DELETES_DATA, DOWN_FORWARDED_PORTS, DOWN_NO_BACKUP, ETCD_DATA_MISSING, ETCD_LOST_QUORUM,
+    HOST_UNREACHABLE, QUESTDB_DATA_MISSING,
+};
 use crate::facts::Facts;
 use crate::facts::HostState;
 use crate::facts::model::HostFacts;
@@ -158,7 +161,7 @@ impl DownPlanner<'_, '_> {
             balancer.address,
             ports.join(", ")
         );
-        let finding = Finding::cluster(Severity::Warning, "down.forwarded-ports", message);
+        let finding = Finding::cluster(Severity::Warning, DOWN_FORWARDED_PORTS, message);
         (!ports.is_empty()).then(|| {
             finding.hint(choose("give these clients another address first", "请先让这些客户端改用其他地址"))
         })
@@ -169,7 +172,7 @@ impl DownPlanner<'_, '_> {
             "No new backup is taken, because etcd does not work. Its data and the earlier backups stay.",
             "etcd 不可用，所以不会做新的备份。它的数据和之前的备份都会保留。",
         );
-        let finding = Finding::cluster(Severity::Warning, "down.no-backup", message);
+        let finding = Finding::cluster(Severity::Warning, DOWN_NO_BACKUP, message);
         let is_missing = self.extent == DownExtent::Uninstall && !self.has_backup();
         is_missing.then(|| {
             finding.hint(choose(
@@ -206,7 +209,7 @@ impl DownPlanner<'_, '_> {
             "This deletes the data, the secrets and all backups on the hosts.{stay}",
             "这会删除主机上的数据、密钥和全部备份。{stay}"
         );
-        let finding = Finding::cluster(Severity::Warning, "down.deletes-data", message);
+        let finding = Finding::cluster(Severity::Warning, DOWN_DELETES_DATA, message);
         let hint = choose(
             "to keep a backup, first copy it to this machine:\n  kuboard-ha backup --to FOLDER",
             "要保留备份，请先把它复制到本机：\n  kuboard-ha backup --to FOLDER",
@@ -220,8 +223,9 @@ pub(crate) fn report_start(builder: &mut PlanBuilder<'_>) {
     let Some(shutdown) = Shutdown::of(builder.observed) else { return };
     let who = shutdown.who_and_when();
     let finding = if shutdown.record.kind == OperationKind::Deletion {
-        let lacks_data =
-            builder.blockers().any(|code| code.ends_with(".data-missing") || code.ends_with(".lost-quorum"));
+        let lacks_data = builder
+            .blockers()
+            .any(|code| [ETCD_DATA_MISSING, ETCD_LOST_QUORUM, QUESTDB_DATA_MISSING].contains(&code));
         let severity = if lacks_data { Severity::Blocked } else { Severity::Warning };
         let message = tr!(
             "{who} began to delete the data of this cluster, and was interrupted.",

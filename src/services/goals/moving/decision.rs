@@ -1,6 +1,7 @@
 //! Decides whether a migration may replace the data of the new cluster.
 
 use super::saved;
+use crate::codes::MOVING_DONE;
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::facts::operations::{OperationKind, OperationRecord};
@@ -81,7 +82,7 @@ fn done(host: &HostName) -> MigrationDecision {
         "to replace it with that of the old Kuboard once more, run the same command with `--again --yes`",
         "要再次用旧 Kuboard 的数据替换，加上 `--again --yes` 执行同一条命令",
     );
-    MigrationDecision::Done(Finding::cluster(Severity::Warning, "moving.done", message).hint(hint))
+    MigrationDecision::Done(Finding::cluster(Severity::Warning, MOVING_DONE, message).hint(hint))
 }
 
 fn refuse_repetition(host: &HostName) -> MigrationDecision {

@@ -1,5 +1,6 @@
 //! Findings about an existing Kuboard: what is migrated, or why it cannot be.
 
+use crate::codes::MOVING_PLAN;
 use crate::diagnosis::disk::size;
 use crate::facts::existing::{ExistingKuboard, OtherRuntime};
 use crate::facts::model::HostFacts;
@@ -236,5 +237,5 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
             "容器及其目录 {folder} 会保留，该目录只会被读取。"
         ));
     }
-    Finding::on(host, Severity::Warning, "moving.plan", message)
+    Finding::on(host, Severity::Warning, MOVING_PLAN, message)
 }
