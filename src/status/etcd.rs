@@ -6,13 +6,12 @@ use serde::Serialize;
 
 use crate::facts::Facts;
 use crate::facts::certificate::CertificateFacts;
-use crate::facts::model::Observed;
-use crate::facts::service::{EtcdFacts, Member};
+use crate::facts::service::Member;
 use crate::inventory::{EtcdTls, Inventory};
 use crate::language::{choose, tr};
 use crate::resource::HostName;
 pub use crate::services::etcd::ClusterState;
-use crate::services::etcd::{Assessment, MemberState, assess, tls};
+use crate::services::etcd::{Assessment, MemberState, assess, member_health, tls};
 
 /// The etcd cluster.
 #[derive(Clone, Debug, Serialize)]
@@ -100,19 +99,37 @@ pub fn etcd_status(inventory: &Inventory, facts: &Facts) -> EtcdStatus {
     let votes = |member: &&MemberStatus| member.healthy == Some(true) && member.learner != Some(true);
     let healthy = members.iter().filter(votes).count().min(voters);
     let mut quorum = Quorum { voters, healthy, can_lose: None };
-    quorum.can_lose = match assessment.verdict {
+    let is_uncertain = has_silent_member(&assessment, facts);
+    quorum.can_lose = match (assessment.verdict, assessment.quorum) {
         // With two clusters it is unclear which one would survive.
-        ClusterState::Split => Some(0),
-        _ => assessment.quorum.map(|holds| if holds { healthy.saturating_sub(quorum.needed()) } else { 0 }),
+        (ClusterState::Split, _) | (_, Some(false)) => Some(0),
+        (_, Some(true)) if !is_uncertain => Some(healthy.saturating_sub(quorum.needed())),
+        _ => None,
+    };
+
+    let verdict = match (assessment.verdict, assessment.quorum) {
+        (ClusterState::Stopped, None) if is_uncertain => ClusterState::Unknown,
+        (verdict, _) => verdict,
     };
     EtcdStatus {
-        verdict: assessment.verdict,
+        verdict,
         cluster_id: assessment.cluster_id,
         leader: assessment.leader.map(|host| host.to_string()),
         quorum,
         members,
         tls: tls_status(inventory, facts),
     }
+}
+
+/// Whether a member runs whose health is unknown: it is late, or the inventory does not have its host.
+fn has_silent_member(assessment: &Assessment, facts: &Facts) -> bool {
+    let observed = assessment.members.keys().filter_map(|host| facts.host(host));
+    let mut members = observed.filter_map(|observed| Some((observed, observed.etcd.as_ref()?)));
+    let extras: Vec<&String> = assessment.extras.iter().flat_map(|member| &member.peer_urls).collect();
+
+    members.any(|(observed, etcd)| {
+        member_health(observed).is_none() || extras.iter().any(|url| etcd.answering.get(*url) == Some(&true))
+    })
 }
 
 fn tls_status(inventory: &Inventory, facts: &Facts) -> Option<EtcdTlsStatus> {
@@ -137,7 +154,9 @@ fn member(inventory: &Inventory, facts: &Facts, host: &HostName, assessment: &As
         alarms: Vec::new(),
         why: assessment.members.get(host).and_then(why),
     };
-    let Some(etcd) = facts.host(host).and_then(|reached| reached.etcd.as_ref()) else { return row };
+    let Some(observed) = facts.host(host) else { return row };
+    let Some(etcd) = &observed.etcd else { return row };
+
     row.alarms.clone_from(&etcd.alarms);
     if let Some(Some(status)) = etcd.status.known() {
         row.id = Some(status.member_id.clone());
@@ -148,7 +167,7 @@ fn member(inventory: &Inventory, facts: &Facts, host: &HostName, assessment: &As
     }
     // A running member without its data fails at its next restart, so it does not count as healthy.
     let is_wiped = assessment.members.get(host) == Some(&MemberState::Wiped);
-    row.healthy = if is_wiped { Some(false) } else { health(etcd) };
+    row.healthy = if is_wiped { Some(false) } else { member_health(observed) };
     row
 }
 
@@ -185,14 +204,6 @@ fn why(state: &MemberState) -> Option<String> {
         MemberState::NotObserved => choose("its state is unknown", "状态未知"),
     };
     Some(why.to_owned())
-}
-
-fn health(etcd: &EtcdFacts) -> Option<bool> {
-    match (&etcd.health, &etcd.status) {
-        (Observed::Known(health), _) => Some(health.is_ok()),
-        (Observed::Unknown(_), Observed::Known(None)) => Some(false),
-        (Observed::Unknown(_), _) => None,
-    }
 }
 
 fn extra(member: &Member) -> MemberStatus {

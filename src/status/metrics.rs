@@ -52,10 +52,9 @@ fn overview(page: &mut MetricsPage<'_>, status: &Status) {
 fn etcd(page: &mut MetricsPage<'_>, status: &Status) {
     if let Some(etcd) = &status.etcd {
         let margin = etcd.quorum.can_lose;
-        let has_quorum = margin.map(|_| {
-            etcd.leader.is_some()
-                || etcd.quorum.healthy >= etcd.quorum.needed() && etcd.verdict == ClusterState::Formed
-        });
+        let has_majority = etcd.quorum.healthy >= etcd.quorum.needed() && etcd.verdict == ClusterState::Formed;
+        let is_proven = etcd.leader.is_some() || has_majority;
+        let has_quorum = (is_proven || margin.is_some()).then_some(is_proven);
         page.gauge("etcd_has_quorum", "Whether etcd has quorum.", flag(has_quorum));
         page.gauge("etcd_quorum_margin", "How many more members may fail.", margin.map(count));
     }

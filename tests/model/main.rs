@@ -11,6 +11,7 @@ mod golden_etcd;
 mod golden_monitoring;
 mod histories;
 mod interleaving;
+mod late_answers;
 mod layouts;
 mod old_systemd;
 mod plans_app;

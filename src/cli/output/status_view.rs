@@ -191,7 +191,11 @@ impl View<'_> {
                 )
             }
             (ClusterState::Formed | ClusterState::Unknown, None) => {
-                tr!("{healthy}; unknown how many failures it survives", "{healthy}；无法确定还能容忍几个故障")
+                let unknown = etcd.members.iter().filter(|member| member.healthy.is_none()).count();
+                tr!(
+                    "{healthy}, {unknown} unknown; unknown how many failures it survives",
+                    "{healthy}，{unknown} 个状态未知；无法确定还能容忍几个故障"
+                )
             }
         };
         self.line(text, "etcd", &line);

@@ -153,12 +153,12 @@ impl<'a> ClusterView<'a> {
 
     /// Whether a running member reports that it has no quorum, or too many members are down. `false` if unknown.
     fn lacks_quorum(&self) -> bool {
-        let unhealthy = |view: &&MemberView<'_>| view.status().is_some() && !view.is_healthy();
-        let down =
-            |view: &&MemberView<'_>| view.etcd.is_some_and(|etcd| etcd.status == Observed::Known(None));
+        let mut answering = self.views.iter().filter(|view| view.status().is_some());
+        let observed = self.views.iter().filter_map(|view| view.etcd);
+        let down = observed.filter(|etcd| etcd.status == Observed::Known(None)).count();
         let voters = self.voters();
-        self.views.iter().any(|view| unhealthy(&view))
-            || self.views.iter().filter(down).count() >= voters - voters / 2
+
+        answering.any(|view| !view.is_healthy() && !view.is_late()) || down >= voters - voters / 2
     }
 
     /// Whether a host has data or a member that neither kuboard-ha nor a cluster of kuboard-ha knows.

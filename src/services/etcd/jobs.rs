@@ -200,9 +200,10 @@ impl EtcdPlanner<'_, '_> {
         // The assessment knows if an earlier job has ended an alarm.
         let is_healthy =
             view.is_healthy() || self.assessment.members.get(host) == Some(&MemberState::Healthy);
-        let restarts = !is_healthy && (!runs || self.difference_at_start(host).is_some());
+        let may_serve = view.may_serve(self.builder.inventory, self.builder.observed);
+        let restarts = !is_healthy && !may_serve && (!runs || self.difference_at_start(host).is_some());
         // If the unit file was deleted, systemd reports the unit as not loaded although etcd still runs.
-        let serves = runs && is_healthy;
+        let serves = runs && (is_healthy || may_serve);
         (!view.is_started() && !serves) || !view.has_wal() || restarts
     }
 

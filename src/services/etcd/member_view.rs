@@ -1,6 +1,7 @@
 //! The facts of one member host.
 
 use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
+use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::Inventory;
@@ -110,6 +111,21 @@ impl<'a> MemberView<'a> {
         self.etcd.is_some_and(|etcd| matches!(etcd.health, Observed::Known(Ok(()))))
     }
 
+    /// Whether the member has not answered in time, and nothing else shows a failure.
+    pub fn is_late(&self) -> bool {
+        self.etcd.and(self.reached).is_some_and(|observed| member_health(observed).is_none())
+    }
+
+    /// Whether the member is late, and the quorum may depend on it. If all others are healthy or none of them runs, it does not.
+    pub fn may_serve(&self, inventory: &Inventory, facts: &Facts) -> bool {
+        let members = MemberView::all(inventory, facts);
+        let others = members.iter().filter(|other| other.host != self.host);
+
+        self.is_late()
+            && !others.clone().all(MemberView::is_healthy)
+            && others.into_iter().any(|other| other.process().is_some())
+    }
+
     /// Whether users of Kuboard are stored, according to this member if it is healthy.
     pub fn has_users(&self) -> Option<bool> {
         self.etcd.filter(|_| self.is_healthy())?.users.known().copied()
@@ -166,6 +182,27 @@ impl<'a> MemberView<'a> {
     pub fn entry(&self, name: &str) -> Option<&'a str> {
         self.reached?.manifest.get(name).map(String::as_str)
     }
+}
+
+/// Whether the member on a host answers reads that need a quorum. Without an answer that is unknown, unless another fact shows a failure.
+pub(crate) fn member_health(observed: &HostFacts) -> Option<bool> {
+    let etcd = observed.etcd.as_ref()?;
+    match &etcd.health {
+        Observed::Known(Ok(())) => Some(true),
+        // Facts that 1.2 has saved have a timeout as a failure.
+        Observed::Known(Err(why)) if ![NO_ANSWER.0, NO_ANSWER.1].contains(&why.as_str()) => Some(false),
+        _ => shows_failure(observed, etcd).then_some(false),
+    }
+}
+
+fn shows_failure(observed: &HostFacts, etcd: &EtcdFacts) -> bool {
+    // The unit becomes active with the first quorum after its start.
+    let unit = observed.units.get(UNIT).and_then(Option::as_ref);
+    let is_inactive = unit.is_some_and(|unit| unit.active != Active::Active);
+    let status = etcd.status.known();
+    let lacks_leader = status.is_some_and(|status| status.as_ref().is_none_or(|own| own.leader.is_none()));
+
+    is_inactive || lacks_leader || observed.health.frozen.contains_key(UNIT)
 }
 
 /// The member list of a healthy member, else of the member with the highest Raft index.

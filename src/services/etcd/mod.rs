@@ -82,6 +82,7 @@ pub use install::directory;
 pub(crate) use install::provide_programs;
 pub(crate) use installed::{Urgency, as_installed, edit_in_restore, installed_tls, repair_refused};
 pub(crate) use leadership::{hand_over_leadership, has_rejoined, other_healthy_members, others_are_healthy};
+pub(crate) use member_view::member_health;
 pub use profile::profile;
 pub(crate) use repair::needs_repair;
 pub use requests::requests;

@@ -136,8 +136,10 @@ fn formed(asked: &Procedure, output: &str) -> Condition {
         ));
     }
     match health(answer_of(&answers, "health")) {
-        Ok(()) => Condition::Holds,
-        Err(why) => Condition::Differs(tr!("the member is not healthy: {why}", "成员不健康：{why}")),
+        Observed::Known(Ok(())) => Condition::Holds,
+        Observed::Known(Err(why)) | Observed::Unknown(why) => {
+            Condition::Differs(tr!("the member is not healthy: {why}", "成员不健康：{why}"))
+        }
     }
 }
 

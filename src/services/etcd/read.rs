@@ -168,11 +168,11 @@ fn member(value: &Value) -> Option<Member> {
     })
 }
 
-/// Reads whether a member is healthy, or the reason why not.
-pub(super) fn health(answer: &HttpAnswer<'_>) -> Result<(), String> {
-    match answer {
+/// Reads whether a member is healthy, or the reason why not. A late answer is unknown.
+pub(super) fn health(answer: &HttpAnswer<'_>) -> Observed<Result<(), String>> {
+    Observed::Known(match answer {
+        HttpAnswer::Silent => return Observed::Unknown(NO_ANSWER.to_string()),
         HttpAnswer::Refused => Err(tr!("nothing listens on the client port", "客户端端口没有进程监听")),
-        HttpAnswer::Silent => Err(NO_ANSWER.to_string()),
         HttpAnswer::Given { code, body, .. } => {
             let value: Value = serde_json::from_str(body).unwrap_or_default();
             match text(&value["reason"]) {
@@ -183,7 +183,7 @@ pub(super) fn health(answer: &HttpAnswer<'_>) -> Result<(), String> {
                 reason => Err(reason),
             }
         }
-    }
+    })
 }
 
 /// Reads lines of `answers URL` and `silent URL`.

@@ -78,13 +78,19 @@ fn alarms_are_read_from_the_status() {
 
 #[test]
 fn unhealthy_members_have_a_reason() {
-    let health = |output: &str| observed("etcd.health", output).health.known().cloned().unwrap();
-    assert_eq!(health(captured!("health_formed")), Ok(()));
-    assert_eq!(health(captured!("health_leaderless")), Err("RAFT NO LEADER".to_owned()));
-    assert_eq!(health(captured!("health_dying")), Err("it did not answer in time".to_owned()));
-    assert_eq!(health(captured!("refused")), Err("nothing listens on the client port".to_owned()));
-    assert_eq!(health("HTTP/1.0 404 Not Found\r\n\r\nx"), Err("/health answered with status 404".to_owned()));
-    assert_eq!(health(""), Err("it did not answer in time".to_owned()));
+    let health = |output: &str| observed("etcd.health", output).health;
+    assert_eq!(health(captured!("health_formed")), Observed::Known(Ok(())));
+    assert_eq!(health(captured!("health_leaderless")), Observed::Known(Err("RAFT NO LEADER".to_owned())));
+    assert_eq!(health(captured!("health_dying")), Observed::Unknown("it did not answer in time".to_owned()));
+    assert_eq!(
+        health(captured!("refused")),
+        Observed::Known(Err("nothing listens on the client port".to_owned()))
+    );
+    assert_eq!(
+        health("HTTP/1.0 404 Not Found\r\n\r\nx"),
+        Observed::Known(Err("/health answered with status 404".to_owned()))
+    );
+    assert_eq!(health(""), Observed::Unknown("it did not answer in time".to_owned()));
 }
 
 #[test]
@@ -211,7 +217,7 @@ fn invalid_answers_are_unknown() {
         assert!(matches!(observed("etcd.status", output).status, Observed::Unknown(_)), "{output:?}");
         assert!(matches!(observed("etcd.members", output).members, Observed::Unknown(_)), "{output:?}");
         assert!(matches!(observed("etcd.peers", output).peers, Observed::Unknown(_)), "{output:?}");
-        assert!(matches!(observed("etcd.health", output).health, Observed::Known(Err(_))), "{output:?}");
+        assert_ne!(observed("etcd.health", output).health, Observed::Known(Ok(())), "{output:?}");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
 use super::{cluster_agents, read, wal};
-use crate::facts::model::{HostFacts, Observed};
+use crate::facts::model::HostFacts;
 use crate::facts::probe::http::answer;
 use crate::facts::requests::{FactRequests, FileRequest, HttpRequest, Parser, Probe};
 use crate::facts::service::EtcdFacts;
@@ -149,7 +149,7 @@ pub(crate) fn read_data_ids(name: &'static str, inventory: &Inventory) -> Proced
 }
 
 fn read_health(output: &str, facts: &mut HostFacts) {
-    etcd_facts(facts).health = Observed::Known(read::health(&answer(output)));
+    etcd_facts(facts).health = read::health(&answer(output));
 }
 
 fn read_health_again(output: &str, facts: &mut HostFacts) {

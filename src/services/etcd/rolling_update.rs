@@ -129,10 +129,14 @@ impl EtcdPlanner<'_, '_> {
 
     fn changes_version(&self, host: &HostName) -> bool {
         let inventory = self.builder.inventory;
-        // A member that this plan starts has only a predicted status.
-        let observed = MemberView::of(inventory, self.builder.observed, host).status();
-        let status = observed.or_else(|| MemberView::of(inventory, &self.builder.facts, host).status());
-        status.is_some_and(|status| status.version != inventory.etcd.version)
+        let observed = MemberView::of(inventory, self.builder.observed, host);
+        let predicted = MemberView::of(inventory, &self.builder.facts, host);
+
+        // A late member shows only its program, and one that this plan starts has only a predicted status.
+        let reported = observed.status().map(|status| status.version.as_str());
+        let running = reported.or_else(|| version_of(observed.process()?.executable.strip_suffix("/etcd")?));
+        let version = running.or_else(|| Some(predicted.status()?.version.as_str()));
+        version.is_some_and(|version| version != inventory.etcd.version)
     }
 
     fn settle_one(&mut self, host: &HostName, formed: &[JobId]) -> JobId {

@@ -18,7 +18,7 @@ pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability
     for service in Service::ALL {
         for host in service.hosts(inventory) {
             let own = facts.host(host).map_or(State::Unreachable, |observed| match service {
-                Service::Etcd => member(&etcd.members[host]),
+                Service::Etcd => member(&etcd.members[host], observed),
                 Service::Questdb => questdb(observed),
                 Service::EtcdProxy => proxy(observed),
                 Service::Kuboard => kuboard::state(inventory, observed),
@@ -39,9 +39,12 @@ pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability
     all
 }
 
-fn member(state: &MemberState) -> State {
+fn member(state: &MemberState, observed: &HostFacts) -> State {
     match state {
         MemberState::Healthy => State::Works,
+        MemberState::Unhealthy { why } if etcd::member_health(observed).is_none() => {
+            State::Unknown(Some(why.clone()))
+        }
         MemberState::NotObserved => State::Unknown(None),
         _ => State::Broken(Breakage::NotInQuorum),
     }

@@ -171,7 +171,9 @@ fn same_data(lab: &Lab) {
 #[track_caller]
 fn expect_verdict(lab: &Lab, verdict: &str, can_lose: u64) -> Value {
     // The remaining members may need an election first, and until then they have no quorum.
-    let status = lab.until_status(verdict, |status| status["etcd"]["verdict"] == verdict);
+    let status = lab.until_status(verdict, |status| {
+        status["etcd"]["verdict"] == verdict && !status["etcd"]["quorum"]["can_lose"].is_null()
+    });
     assert_eq!(status["etcd"]["quorum"]["can_lose"], can_lose, "{}", brief(&status));
     status
 }
