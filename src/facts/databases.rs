@@ -2,11 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::service::EtcdFacts;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Etcd {
     /// When the member last wrote to its write-ahead log, in seconds since 1970.
     pub etcd_written: u64,
+    /// The answers of a member that the inventory does not have, or has with another client port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub installed_member: Option<Box<EtcdFacts>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

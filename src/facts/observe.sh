@@ -133,6 +133,15 @@ is_recorded() {
 $1 "*) return 0 ;; *) return 1 ;; esac
 }
 
+# read_setting FILE NAME : sets $setting to the value of NAME= in a file that kuboard-ha wrote, or fails. It starts no process.
+read_setting() {
+	is_recorded "file $1" && [ -f "$1" ] || return 1
+	while IFS= read -r setting; do
+		case $setting in "$2="*) setting=${setting#*=} && return ;; esac
+	done <"$1"
+	return 1
+}
+
 # read_mounts PATH... : each path with its nearest existing parent or itself, the free space there, and its real
 # path. Also for $docker_root, if a probe has set it.
 read_mounts() {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::facts::manifest::file_entry;
 use crate::facts::model::HostFacts;
 use crate::limits;
 use crate::resource::Content;
@@ -133,4 +134,12 @@ pub struct Probe {
     pub limit: Option<Duration>,
     /// Parses its output.
     pub parse: Parser,
+}
+
+impl Probe {
+    /// For a host that has lost a role: the probe runs only until `up` has removed this file of the service.
+    pub(crate) fn while_installed(self, path: &str) -> Self {
+        let condition = format!("is_recorded '{}'", file_entry(path));
+        Self { procedure: self.procedure.only_if(&condition), ..self }
+    }
 }

@@ -47,6 +47,18 @@ pub(crate) struct Balancer {
     /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub haproxy_exporter: Option<bool>,
+    /// Observed only if the inventory has another address or port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub installed_entrance: Option<Entrance>,
+}
+
+/// The address and the port in the configuration of a balancer, and the result of a request to them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Entrance {
+    pub socket: SocketAddr,
+    pub answers: bool,
+    /// Whether HAProxy refuses requests, because the audit log is down.
+    pub refuses: bool,
 }
 
 /// Who has answered on a port.

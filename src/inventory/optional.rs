@@ -29,6 +29,10 @@ impl<T> Optional<T> {
     pub fn is_present(&self) -> bool {
         self.is_present
     }
+
+    pub(crate) fn set_present(&mut self, is_present: bool) {
+        self.is_present = is_present;
+    }
 }
 
 impl<T> Deref for Optional<T> {

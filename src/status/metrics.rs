@@ -27,7 +27,7 @@ pub(crate) fn metrics(status: &Status, inventory: &Inventory, facts: &Facts, now
     page.gauge("observation_timestamp_seconds", "When the hosts were observed.", Some(now.as_secs()));
     overview(&mut page, status);
     etcd(&mut page, status);
-    services(&mut page, status);
+    services(&mut page, status, inventory);
     balancer(&mut page, status, inventory);
     backups(&mut page, status);
     disks(&mut page, facts);
@@ -52,7 +52,8 @@ fn overview(page: &mut MetricsPage<'_>, status: &Status) {
 fn etcd(page: &mut MetricsPage<'_>, status: &Status) {
     if let Some(etcd) = &status.etcd {
         let margin = etcd.quorum.can_lose;
-        let has_majority = etcd.quorum.healthy >= etcd.quorum.needed() && etcd.verdict == ClusterState::Formed;
+        let has_majority =
+            etcd.quorum.healthy >= etcd.quorum.needed() && etcd.verdict == ClusterState::Formed;
         let is_proven = etcd.leader.is_some() || has_majority;
         let has_quorum = (is_proven || margin.is_some()).then_some(is_proven);
         page.gauge("etcd_has_quorum", "Whether etcd has quorum.", flag(has_quorum));
@@ -65,11 +66,15 @@ fn etcd(page: &mut MetricsPage<'_>, status: &Status) {
     page.gauges("etcd_member_healthy", "Whether the member is healthy.", "member", own.chain(external));
 }
 
-fn services(page: &mut MetricsPage<'_>, status: &Status) {
+fn services(page: &mut MetricsPage<'_>, status: &Status, inventory: &Inventory) {
     let questdb = status.questdb.iter().map(|questdb| (questdb.host.as_str(), flag(questdb.healthy)));
     page.gauges("questdb_healthy", "Whether QuestDB works.", "host", questdb);
     let Some(kuboard) = &status.kuboard else { return };
-    page.gauge("replicas", "How many replicas the inventory has.", Some(count(kuboard.replicas.len())));
+    page.gauge(
+        "replicas",
+        "How many replicas the inventory has.",
+        Some(count(inventory.kuboard.hosts.len())),
+    );
     let replicas = kuboard.replicas.iter().map(|replica| (replica.host.as_str(), flag(replica.healthy)));
     page.gauges("replica_healthy", "Whether the replica works.", "host", replicas);
 }

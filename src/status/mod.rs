@@ -1,5 +1,5 @@
 //! The status of the cluster as one document, from the inventory, the facts and the result of planning. Pure:
-//! unknown values are null, never guessed.
+//! unknown values are null, never guessed. Services are judged by their installed settings, and the inventory only gives the drift.
 
 pub(crate) mod backup;
 mod clusters;
@@ -139,13 +139,15 @@ pub fn status(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Stat
 
 /// Like [`status`], after this machine has asked Kuboard itself.
 pub(crate) fn status_with(
-    inventory: &Inventory,
-    facts: &Facts,
+    wanted: &Inventory,
+    observed: &Facts,
     planning: &Planning,
     contact: Contact,
 ) -> Status {
-    let has_data = inventory.etcd.is_present() || inventory.external_etcd.is_some();
-    let availability = health::availability(inventory, facts);
+    let installed = health::installed(wanted, observed);
+    let (inventory, facts) = (&installed.inventory, installed.facts.as_ref());
+    let availability = health::availability_of(&installed);
+    let has_data = wanted.etcd.is_present() || wanted.external_etcd.is_some();
 
     let mut status = Status {
         schema: SCHEMA,
@@ -166,7 +168,7 @@ pub(crate) fn status_with(
             .then(|| services::kuboard_status(inventory, facts, &availability)),
         clusters: clusters::clusters_status(inventory, facts),
         load_balancer: services::balancer_status(inventory, facts),
-        backups: has_data.then(|| backup_status(inventory, facts)),
+        backups: has_data.then(|| backup_status(wanted, observed)),
         hosts: inventory.hosts.keys().map(|name| (name.clone(), host_status(facts, name))).collect(),
         drift: drift(planning),
         findings: planning.findings.clone(),

@@ -484,6 +484,7 @@ fn services_with_pending_changes_are_not_down() {
         let observed = facts.host_mut(&host(name)).unwrap();
         let file = written("frontend kuboard\n    bind 10.99.16.20:80\n");
         observed.files.insert("/etc/haproxy/haproxy.cfg".to_owned(), file);
+        observed.manifest.insert("file /etc/haproxy/haproxy.cfg".to_owned(), "key".to_owned());
         let balancer = observed.balancer.as_mut().unwrap();
         (balancer.holds_address, balancer.answers) = (false, Observed::Known(false));
     }
@@ -500,10 +501,9 @@ fn services_with_pending_changes_are_not_down() {
         status.reasons,
         [
             "it is unknown whether a Kuboard replica works".to_owned(),
+            "it is unknown whether 10.99.16.30 answers".to_owned(),
             format!("the state of the Kuboard replica on kuboard-1 {replica}"),
             format!("the state of the Kuboard replica on kuboard-2 {replica}"),
-            "10.99.16.30 does not serve on port 80 yet: the balancers have an earlier configuration"
-                .to_owned(),
         ]
     );
 }

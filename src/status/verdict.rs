@@ -21,7 +21,7 @@ use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
 use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
-use crate::services::load_balancer::{has_unapplied_address, is_refused_by_clients};
+use crate::services::load_balancer::is_refused_by_clients;
 use crate::services::{health, network};
 use crate::status::{FurtherBackups, Status, Verdict};
 
@@ -228,11 +228,7 @@ fn replicas(
     if status.kuboard.is_none() {
         return;
     }
-    // A balancer that still has an earlier address says nothing about the replicas.
-    let balancer = status
-        .load_balancer
-        .as_ref()
-        .filter(|balancer| balancer.managed && !has_unapplied_address(inventory, facts));
+    let balancer = status.load_balancer.as_ref().filter(|balancer| balancer.managed);
     let answers = balancer.and_then(|balancer| balancer.healthy);
     let holders = balancer.map_or(&[][..], |balancer| &balancer.holders);
 

@@ -14,6 +14,7 @@ mod interleaving;
 mod late_answers;
 mod layouts;
 mod old_systemd;
+mod pending_edits;
 mod plans_app;
 mod settings;
 mod tls;

@@ -13,6 +13,7 @@ pub mod events;
 pub mod filters;
 pub mod hosts;
 mod observe;
+pub mod pending;
 pub mod places;
 pub mod released;
 pub mod repairs;

@@ -3,6 +3,7 @@
 pub(crate) mod directories;
 pub(crate) mod earlier_plans;
 pub(crate) mod ingress;
+pub(crate) mod installed;
 pub(crate) mod jobs;
 pub(crate) mod names;
 pub(crate) mod timers;

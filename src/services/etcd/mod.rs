@@ -48,6 +48,7 @@ mod requests;
 mod restore;
 mod restore_checks;
 mod rolling_update;
+mod running;
 mod slow_disk;
 #[cfg(test)]
 mod testing;
@@ -91,6 +92,7 @@ pub(crate) use restore::{record_restored_cluster, set_aside};
 pub use restore::{restore, unpack};
 pub(crate) use restore_checks::{check_restore, has_replaced_data, member_to_save, replaced_members};
 pub use rolling_update::healthy_guard;
+pub(crate) use running::find_installed;
 pub(crate) use slow_disk::FsyncSource;
 pub(crate) use upgrade::remember_version;
 pub(crate) use wal::ids as data_ids;

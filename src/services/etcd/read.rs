@@ -196,7 +196,7 @@ pub(super) fn answering(output: &str) -> BTreeMap<String, bool> {
 }
 
 /// The kinds of alarm in a status: `memberID:123 alarm:NOSPACE`.
-fn alarms(status: &MaintenanceStatus) -> Vec<String> {
+pub(super) fn alarms(status: &MaintenanceStatus) -> Vec<String> {
     let mut all: Vec<String> = status
         .errors
         .iter()

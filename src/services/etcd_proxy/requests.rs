@@ -3,8 +3,8 @@
 use super::files::{CLIENT, CONFIGURATION, FOLDER, PLAIN, STAMP, UNIT, USER, member_name};
 use super::health;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
-use crate::inventory::Inventory;
 use crate::inventory::ports::ETCD_PROXY_HEALTH_PORT;
+use crate::inventory::{Inventory, Service};
 use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
@@ -15,9 +15,14 @@ pub const READY: &str = "etcd-proxy.ready";
 
 /// Adds what to observe.
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    let procedure = procedure("etcd-proxy.probe");
+    let probe = Probe { procedure, limit: Some(limits::ANSWER), parse: health::read };
+    let is_wanted = Service::EtcdProxy.hosts(inventory).contains(host);
+    requests.probes.push(if is_wanted { probe } else { probe.while_installed(CONFIGURATION) });
     if !inventory.kuboard.hosts.contains(host) {
         return;
     }
+
     // A replica needs its proxy until the members have turned TLS off.
     requests.files.insert(CONFIGURATION.to_owned(), FileRequest::default());
     requests.units.insert(UNIT.to_owned(), STAMP.map(str::to_owned).to_vec());
@@ -30,8 +35,6 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.files.extend(STAMP.map(|path| (path.to_owned(), FileRequest::default())));
     // It contains the private key, so its text never leaves the host.
     requests.files.insert(CLIENT.to_owned(), FileRequest::Hidden);
-    let probe = procedure("etcd-proxy.probe");
-    requests.probes.push(Probe { procedure: probe, limit: Some(limits::ANSWER), parse: health::read });
 }
 
 /// The wait until the proxy reaches a healthy etcd member.

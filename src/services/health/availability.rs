@@ -1,19 +1,26 @@
 //! Judges every service on each of its hosts.
 
-use super::observed_faults;
+use super::{installed, observed_faults};
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
 use crate::plan::availability::{Availability, Breakage, ServiceState, State};
+use crate::services::common::installed::Installed;
 use crate::services::common::units::QUESTDB;
 use crate::services::etcd::{self, MemberState};
 use crate::services::{kuboard, load_balancer};
 
 /// What works, according to the facts.
 pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability {
+    availability_of(&installed(inventory, facts))
+}
+
+/// Like [`availability`], if the installed services are known.
+pub(crate) fn availability_of(installed: &Installed<'_>) -> Availability {
+    let (inventory, facts) = (&installed.inventory, installed.facts.as_ref());
     let etcd = etcd::assess(inventory, facts);
-    let mut all =
-        Availability { voters: etcd.voters.max(inventory.etcd.hosts.len()), ..Availability::default() };
+    let voters = etcd.voters.max(installed.wanted.etcd.hosts.len());
+    let mut all = Availability { voters, ..Availability::default() };
 
     for service in Service::ALL {
         for host in service.hosts(inventory) {
@@ -45,6 +52,8 @@ fn member(state: &MemberState, observed: &HostFacts) -> State {
         MemberState::Unhealthy { why } if etcd::member_health(observed).is_none() => {
             State::Unknown(Some(why.clone()))
         }
+        // With another name of the cluster, its own members are foreign too.
+        MemberState::Foreign if etcd::member_health(observed) == Some(true) => State::Unknown(None),
         MemberState::NotObserved => State::Unknown(None),
         _ => State::Broken(Breakage::NotInQuorum),
     }

@@ -43,21 +43,29 @@ pub(crate) fn logins(
     }
 
     let mut services = availability(inventory, facts);
-    let is_down = |service| services.hosts(service).all(|(_, state)| state.serves() == Serves::Nobody);
-    if is_down(Service::Kuboard) || inventory.etcd.is_present() && is_down(Service::Etcd) {
+    if is_down(&services, Service::Kuboard) || is_down(&services, Service::Etcd) {
         return Some(Logins::Fail);
     }
+
+    // A host loses its role only after the others work, so no restart can count on it.
+    services.services.retain(|(service, host), _| service.hosts(inventory).contains(host));
     for job in &planning.plan.jobs {
         let Some(service) = Service::of(job) else { continue };
         if job.steps.iter().any(stops_service) && is_needed(inventory, &services, service, job) {
             return Some(Logins::Pause(service));
         }
-        if job.steps.iter().any(|step| matches!(step.action, Action::Await(_))) {
+        let waits = job.steps.iter().any(|step| matches!(step.action, Action::Await(_)));
+        if waits && service.hosts(inventory).contains(&job.host) {
             let works = ServiceState { own: State::Works, faults: Vec::new() };
-            services.services.entry((service, job.host.clone())).and_modify(|state| *state = works);
+            services.services.insert((service, job.host.clone()), works);
         }
     }
     Some(Logins::Work)
+}
+
+/// Whether the service has hosts, and serves on none of them.
+fn is_down(services: &Availability, service: Service) -> bool {
+    services.hosts(service).map(|(_, state)| state.serves()).max() == Some(Serves::Nobody)
 }
 
 /// Whether a step stops something on its own host. A reload keeps all connections.

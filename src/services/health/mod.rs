@@ -5,6 +5,7 @@ mod audit_table;
 mod availability;
 mod drains;
 mod guards;
+mod installed;
 mod links;
 mod logins;
 mod probe;
@@ -28,7 +29,8 @@ use crate::services::network::{self, Harm, Problem};
 use crate::services::{etcd, kuboard};
 use crate::shell::{Procedure, TITLE};
 
-pub(crate) use availability::availability;
+pub(crate) use availability::{availability, availability_of};
+pub(crate) use installed::installed;
 pub(crate) use logins::{Logins, logins};
 pub(crate) use probe::requests;
 

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use super::audit_table;
+use super::installed::former_questdb;
 use super::replica::targets;
 use crate::facts::health::TableFault;
 use crate::facts::late::Late;
@@ -46,15 +47,27 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     ];
     let procedure = Procedure::new(
         "health.probe",
-        concat!(include_str!("../kuboard/process.sh"), include_str!("probe.sh")),
+        concat!(include_str!("../kuboard/process.sh"), include_str!("used.sh"), include_str!("probe.sh")),
         args,
     );
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
-    if inventory.audit_log().is_some_and(|log| log.host == *host)
-        && let Some(procedure) = audit_table::test(inventory, "health.table")
-    {
-        requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_table });
+
+    if !has(Service::Questdb) {
+        requests.probes.extend(former_questdb(inventory, host));
+    } else if inventory.audit_log().is_some() {
+        requests.probes.extend(table_probe(inventory));
     }
+}
+
+/// The test of the audit table, in the data directory that QuestDB has.
+fn table_probe(inventory: &Inventory) -> Option<Probe> {
+    let mut procedure = audit_table::test(inventory, "health.table")?;
+    procedure.args.insert("unit_file", units::QUESTDB.file.to_owned());
+    procedure.text = concat!(
+        "if read_setting \"$unit_file\" WorkingDirectory; then data_dir=$setting; fi\n",
+        include_str!("table.sh")
+    );
+    Some(Probe { procedure, limit: Some(limits::PROBE), parse: read_table })
 }
 
 fn read(output: &str, facts: &mut HostFacts) {

@@ -1,5 +1,5 @@
-# Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...),
-# data_dir (of the replica), watch_error (a file), and those of find_replica.
+# Prints failures of services that run. Arguments: watched (units), container (empty without a replica), targets (ADDRESS=PORT ...,
+# if the container does not name its own), data_dir (of the replica), watch_error (a file), and those of find_replica.
 
 # The processes that a signal has stopped. The name of a program may contain brackets.
 stopped=$(grep -ls ') T [^)]*$' /proc/[0-9]*/stat)
@@ -33,23 +33,27 @@ done <"$process/cgroup"
 read -r forwards </proc/sys/net/ipv4/ip_forward
 echo "forwards $forwards"
 
-# Puts the targets that the container cannot reach into $cut. $status is 0 unless the limit has run out.
+# find_cut [ENVIRONMENT] : puts the targets that the container cannot reach into $cut. $status is 0 unless the limit has run out.
 find_cut() {
-	# shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $targets is a list
-	capture 2 nsenter --net="$process/ns/net" bash -c "$opens"'
-		echo entered
+	# shellcheck disable=SC2016  # the inner bash expands its own variables
+	capture 2 nsenter --net="$process/ns/net" bash -c "$opens$used"'
+		targets=$2
+		[ -z "$1" ] || used "$1"
+		echo "entered $targets;"
+		set -- $targets
 		try() { opens "${1%=*}" "${1#*=}" && echo "<$1>"; }
 		for target in "${@:2}"; do try "$target" & done
 		[ -z "$1" ] || try "$1"
-		wait' - $targets
+		wait' - "${1:-}" "$targets"
 	status=$? cut=
 	case $captured in entered*) ;; *) echo untested && exit 0 ;; esac
+	targets=${captured%%;*} && targets=${targets#entered}
 	for target in $targets; do
 		case $captured in *"<$target>"*) ;; *) cut="$cut $target" ;; esac
 	done
 }
 
-find_cut
+find_cut "$process/environ"
 [ -n "$cut" ] || exit 0
 # The rules of the watch.
 timeout 1 nsenter --net="$process/ns/net" sh -c 'iptables -w -S OUTPUT; ip6tables -w -S OUTPUT' |

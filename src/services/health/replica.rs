@@ -52,22 +52,33 @@ impl Neighbour<'_> {
     }
 }
 
+/// The services to which a replica connects once the inventory is applied.
 pub(super) fn targets<'i>(
     inventory: &'i Inventory,
     replica: &'i HostName,
 ) -> impl Iterator<Item = Neighbour<'i>> {
-    let target =
-        |service, host, port| Neighbour { service, host, socket: (inventory.address(host), port).into() };
-    let members = inventory.etcd.hosts.iter().filter(|_| !inventory.uses_etcd_proxy());
-    let members = members.map(move |host| target(Service::Etcd, host, inventory.etcd.client_port));
-    let proxy = inventory.uses_etcd_proxy().then(|| Neighbour {
+    let unused = if inventory.uses_etcd_proxy() { Service::Etcd } else { Service::EtcdProxy };
+    neighbours(inventory, replica).filter(move |neighbour| neighbour.service != unused)
+}
+
+/// The services to which a replica may connect. While `etcd.tls` changes, some replicas use their proxy and others the members.
+fn neighbours<'i>(inventory: &'i Inventory, replica: &'i HostName) -> impl Iterator<Item = Neighbour<'i>> {
+    let members = inventory.etcd.hosts.iter().map(|host| Neighbour {
+        service: Service::Etcd,
+        host,
+        socket: (inventory.address(host), inventory.etcd.client_port).into(),
+    });
+    let proxy = Neighbour {
         service: Service::EtcdProxy,
         host: replica,
         socket: (ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into(),
+    };
+    let log = inventory.audit_log().map(|log| Neighbour {
+        service: Service::Questdb,
+        host: &log.host,
+        socket: (inventory.address(&log.host), QUESTDB_PORT).into(),
     });
-    members
-        .chain(proxy)
-        .chain(inventory.audit_log().map(|log| target(Service::Questdb, &log.host, QUESTDB_PORT)))
+    members.chain([proxy]).chain(log)
 }
 
 pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
@@ -79,7 +90,7 @@ pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
 /// The cause on the host of a replica if there is evidence for one, or else each connection that fails.
 fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &HostFacts) -> Vec<Fault> {
     let health = &observed.health;
-    let cut: Vec<_> = targets(inventory, host).filter(|target| target.is_cut_from(observed)).collect();
+    let cut: Vec<_> = neighbours(inventory, host).filter(|target| target.is_cut_from(observed)).collect();
     if health.lacks_docker_rules && cut.iter().any(|target| target.is_open_to(observed) == Some(true)) {
         // Without the rules, a container that `up` stops could not start again.
         let reason = tr!("Docker's firewall rules are missing", "Docker 的防火墙规则不见了");
@@ -175,12 +186,7 @@ fn behind_proxy(
     };
 
     let mut faults = Vec::new();
-    for host in &inventory.etcd.hosts {
-        let member = Neighbour {
-            service: Service::Etcd,
-            host,
-            socket: (inventory.address(host), inventory.etcd.client_port).into(),
-        };
+    for member in neighbours(inventory, replica).filter(|neighbour| neighbour.service == Service::Etcd) {
         let is_down = checks.get(&etcd_proxy::member_name(&member.socket)).is_some_and(Option::is_some);
         if is_down && member.is_open_to(observed) == Some(false) && member.answers(facts) {
             faults.push(Fault { remedy: Remedy::Warn, ..unreachable(replica, observed, &member) });

@@ -13,6 +13,7 @@ mod docker_archive;
 mod effects;
 mod engine_settings;
 mod etcd_watch;
+mod installed;
 mod missing_agents;
 mod names;
 mod network;
@@ -41,6 +42,7 @@ pub use check::retire;
 pub(crate) use docker_archive::folders as docker_folders;
 pub use effects::effects;
 pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};
+pub(crate) use installed::find_installed;
 pub use missing_agents::{MISSING as MISSING_AGENTS, is_settled};
 pub use names::{CONTAINER, ENV_FILE, SERVED};
 pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER, port_in_image};
@@ -56,7 +58,8 @@ pub(crate) use shutdown::{
 pub use state::serves_on_other_ports;
 pub(crate) use state::{runs, state};
 pub(crate) use store::{
-    STORE, has_moved, needs_former_proxy, other_store, replica_without_members, uses_client_tls,
+    STORE, has_moved, needs_former_proxy, other_store, replica_without_members, used_endpoints,
+    uses_client_tls,
 };
 
 pub use crate::services::common::names::removal_command;

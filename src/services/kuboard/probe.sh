@@ -1,22 +1,38 @@
 # Observes a replica. Arguments: address http_port agent_port image_port etcd (HOST=ADDRESS=PORT …) questdb (empty without audit log)
 # questdb_port login folder_key (a path) processes (patterns of the files with the processes of containers). Connections are tested in
-# parallel, because one to a dead host hangs. Only a replica that reports failing logins is asked to start one.
+# parallel, because one to a dead host hangs. Only a replica that reports failing logins is asked to start one. If a port of the inventory
+# is closed, the ports that $container publishes are asked.
+
+# Any call would start a Docker that is stopped.
+is_recorded 'kuboard served' && is_active docker.service || container=
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
 capture 2 bash -c "$http_ask$opens$logs_in$connected"'
 	try() { opens "$2" "$3" && echo "<$1>"; }
 	address=$1 http_port=$2 agent_port=$3 processes=$4
 	[ -z "$5" ] || try questdb "$5" "$6" &
-	image_port=$7 login_path=$8
-	shift 8
+	image_port=$7 login_path=$8 container=$9
+	shift 9
 	for member; do
 		at=${member#*=}
 		try "etcd ${member%%=*}" "${at%=*}" "${at##*=}" &
 	done
 	# Before this shell connects to the same port.
 	connected "$agent_port" "$image_port" $processes
-	try agent "$address" "$agent_port"
-	ask "$address" "$http_port" /kuboard-resources/version.json
-	case ${answer#* } in *text/html*) ;; 200*) echo "<web>" ;; esac
+	ask_ports() {
+		try agent "$address" "$agent_port"
+		local status=$?
+		ask "$address" "$http_port" /kuboard-resources/version.json || status=$?
+		case ${answer#* } in *text/html*) ;; 200*) echo "<web>" ;; esac
+		return "$status"
+	}
+	if ! ask_ports && [ -n "$container" ]; then
+		# 80/tcp -> 10.99.16.21:8080
+		while read -r inner _ outer; do
+			if [ "$inner" = "$image_port/tcp" ]; then agent_port=${outer##*:}; else http_port=${outer##*:}; fi
+			address=${outer%:*} address=${address//[][]/} is_published=yes
+		done < <(exec docker port "$container")
+		[ -z "$is_published" ] || ask_ports
+	fi
 	logs_in
 	case $? in
 	0) echo "<login>" ;;
@@ -27,7 +43,7 @@ capture 2 bash -c "$http_ask$opens$logs_in$connected"'
 		case ${answer#* } in 30[23]*"req="*) echo "<login>" ;; esac
 		;;
 	esac
-	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" $etcd
+	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" "$container" $etcd
 
 say() {
 	case $captured in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac

@@ -30,8 +30,12 @@ const BALANCER_DELAY: u32 = 3;
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     let kuboard = &inventory.kuboard;
     if !kuboard.hosts.contains(host) {
+        if kuboard.is_present() {
+            requests.probes.push(probe(inventory, host).while_installed(ENV_FILE));
+        }
         return;
     }
+
     requests.paths.insert(kuboard.data_dir.clone());
     requests.directories.insert(kuboard.data_dir.clone());
     let env = content::env(inventory).map_or(FileRequest::Hidden, |env| FileRequest::clear(&env));
@@ -45,13 +49,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let docker = requests.docker.get_or_insert_with(DockerRequest::default);
     docker.containers.insert(CONTAINER.to_owned());
     docker.images.extend([kuboard.image.clone(), crate::catalog::local_image(&kuboard.image)]);
-    let mut args = arguments(inventory, host, &inventory.etcd.hosts);
-    args.insert("folder_key", folder_key(inventory));
-    args.insert("image_port", IMAGE_AGENT_PORT.to_string());
-    args.insert("processes", PROCESSES.to_owned());
-    let text = concat!(include_str!("login.sh"), include_str!("connected.sh"), include_str!("probe.sh"));
-    let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
-    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
+    requests.probes.push(probe(inventory, host));
+
     let manual = concat!(include_str!("manual_key.sh"), include_str!("probe_manual.sh"));
     let plain = kuboard.env.iter().filter(|(_, value)| matches!(value, EnvValue::Text(_)));
     let args = [
@@ -62,6 +61,18 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     ];
     let procedure = Procedure::new("kuboard.manual", manual, args);
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_manual });
+}
+
+fn probe(inventory: &Inventory, host: &HostName) -> Probe {
+    let mut args = arguments(inventory, host, &inventory.etcd.hosts);
+    args.insert("container", CONTAINER.to_owned());
+    args.insert("folder_key", folder_key(inventory));
+    args.insert("image_port", IMAGE_AGENT_PORT.to_string());
+    args.insert("processes", PROCESSES.to_owned());
+
+    let text = concat!(include_str!("login.sh"), include_str!("connected.sh"), include_str!("probe.sh"));
+    let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
+    Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
 /// The wait until a replica works: its host can connect to etcd (`members`) and QuestDB, both its ports answer, and users can log in.

@@ -1,16 +1,19 @@
 //! The one answer to whether a replica works on its own host. `health` adds the faults on the way to it and from it.
 
+use std::net::SocketAddr;
+
 use super::names::{CONTAINER, REPLACED, SERVED};
+use super::store::{used_endpoints, used_members, wanted_endpoints};
 use crate::facts::service::KuboardFacts;
 use crate::facts::{HostFacts, Observed};
 use crate::inventory::Inventory;
-use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT};
 use crate::language::tr;
 use crate::plan::availability::{Breakage, State};
 
 pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> State {
     let Some(kuboard) = &observed.kuboard else { return State::Unknown(None) };
-    if serves_on_other_ports(inventory, observed) {
+    let answers = kuboard.web == Observed::Known(true) && kuboard.agent == Observed::Known(true);
+    if !answers && serves_on_other_ports(inventory, observed) {
         return State::Unknown(Some(tr!(
             "it still uses other ports than those in the inventory",
             "使用的端口仍与清单不同"
@@ -26,15 +29,18 @@ pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> State {
     }
 }
 
-/// Whether its host or its container reaches no member. Kuboard itself reports that up to 20 s later.
+/// Whether its host or its container reaches none of the members that it uses. Kuboard itself reports that up to 20 s later.
 fn is_cut_from_etcd(inventory: &Inventory, observed: &HostFacts, kuboard: &KuboardFacts) -> bool {
-    let unreachable = &observed.health.unreachable;
-    let is_host_cut = !kuboard.etcd.is_empty() && kuboard.etcd.values().all(|is_open| !is_open);
+    let etcd = &inventory.etcd;
+    let closed = etcd.hosts.iter().filter(|host| kuboard.etcd.get(*host) == Some(&false));
+    let closed: Vec<SocketAddr> =
+        closed.map(|host| (inventory.address(host), etcd.client_port).into()).collect();
+    let members = used_members(observed).unwrap_or_else(|| inventory.etcd_endpoints());
+    let is_host_cut = !closed.is_empty() && members.iter().all(|member| closed.contains(member));
 
-    is_host_cut
-        || unreachable.contains(&(ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into())
-        || !unreachable.is_empty()
-            && inventory.etcd_endpoints().iter().all(|member| unreachable.contains(member))
+    let unreachable = &observed.health.unreachable;
+    let endpoints = used_endpoints(observed).unwrap_or_else(|| wanted_endpoints(inventory));
+    is_host_cut || (!endpoints.is_empty() && endpoints.iter().all(|endpoint| unreachable.contains(endpoint)))
 }
 
 /// Whether no run has to wait for it. The jobs of etcd and of `health` wait for a lost connection.
@@ -74,7 +80,7 @@ pub fn serves_on_other_ports(inventory: &Inventory, observed: &HostFacts) -> boo
     runs(observed) && has_passed_check(observed) && has_other_ports(inventory, observed)
 }
 
-/// Whether the container has other ports than the inventory. The probe asked only the ports of the inventory.
+/// Whether the container has other ports than the inventory.
 fn has_other_ports(inventory: &Inventory, observed: &HostFacts) -> bool {
     let docker = observed.docker.known().and_then(Option::as_ref);
     let mut ports = docker

@@ -6,8 +6,10 @@ use crate::facts::Facts;
 use crate::facts::manifest::Setting;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
+use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT};
 use crate::plan::effects::recorded_key;
 use crate::resource::HostName;
+use crate::services::common::installed::setting;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE};
 
@@ -76,7 +78,34 @@ pub(crate) fn needs_former_proxy(inventory: &Inventory, facts: &Facts) -> bool {
 }
 
 fn endpoints(observed: &HostFacts) -> Option<&str> {
-    observed.own_text(ENV_FILE)?.lines().find_map(|line| line.strip_prefix("KUBOARD_ETCD_ENDPOINTS="))
+    setting(observed.own_text(ENV_FILE)?, "KUBOARD_ETCD_ENDPOINTS")
+}
+
+fn sockets(list: &str) -> Option<Vec<SocketAddr>> {
+    list.split(',').map(|socket| socket.parse().ok()).collect()
+}
+
+/// Where the replica on a host connects to etcd: the members, or its proxy.
+pub(crate) fn used_endpoints(observed: &HostFacts) -> Option<Vec<SocketAddr>> {
+    sockets(endpoints(observed)?)
+}
+
+/// Where a replica connects to etcd once the inventory is applied.
+pub(super) fn wanted_endpoints(inventory: &Inventory) -> Vec<SocketAddr> {
+    if inventory.uses_etcd_proxy() {
+        return vec![(ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into()];
+    }
+    inventory.etcd_endpoints()
+}
+
+/// The members that the replica on a host uses, directly or through its proxy.
+pub(super) fn used_members(observed: &HostFacts) -> Option<Vec<SocketAddr>> {
+    sockets((STORE.read)(observed)?.split_once(' ')?.1)
+}
+
+/// Whether the replica on a host uses an external etcd; `None` if its files do not show it.
+pub(super) fn uses_external(observed: &HostFacts) -> Option<bool> {
+    Some((STORE.read)(observed)?.starts_with(EXTERNAL))
 }
 
 fn other_store_of(inventory: &Inventory, store: &str) -> Option<String> {

@@ -10,6 +10,7 @@ mod drain;
 mod external;
 mod files;
 mod foreign;
+mod installed;
 mod judge;
 mod packages;
 mod place;
@@ -42,6 +43,7 @@ pub(crate) use drain::{
 pub use external::external_configuration;
 pub use files::machine_name;
 pub(crate) use files::{FULL_HAPROXY, FURTHER_FILES};
+pub(crate) use installed::find_installed;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};

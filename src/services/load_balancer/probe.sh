@@ -1,6 +1,6 @@
 # Observes a balancer, quick checks first. Arguments: address and port (the floating address), hex (address as 32 digits, empty for
-# IPv4), health (HAProxy's health port), own (this host's address), known (addresses of the balancers), others (of some hosts), conf (Keepalived's file), kind
-# (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address).
+# IPv4), health (HAProxy's health port), own (this host's address), known (addresses of the balancers), others (of some hosts), conf (Keepalived's file), cfg
+# (HAProxy's), kind (what answers at the address: `kuboard`, `haproxy` or `host`), direct (ports on which this host itself is behind the address).
 
 # Adverts of other Keepalived: IP protocol 112, to this host or to the multicast address 224.0.0.18. listen.pl and listen.py let the kernel
 # collect them for 1.5 s, and print `advert FROM ID ADDRESS...` for each.
@@ -51,19 +51,9 @@ fi
 for at in $direct; do
 	if tcp_open "$own" "$at"; then echo "serves $at yes"; else echo "serves $at no"; fi
 done
-if [ "$kind" = kuboard ]; then
-	http_capture "$address" "$port" /kuboard-resources/version.json
-	case $captured in
-	'HTTP/1.'[01]' 200'*text/html*) echo 'answers no' ;;
-	'HTTP/1.'[01]' 200'*) echo 'answers yes' ;;
-	*'x-kuboard-ha: audit-log-down'*) printf 'answers no\nrefuses yes\n' ;;
-	*) echo 'answers no' ;;
-	esac
-elif at_address "$kind" "$address" "$port"; then
-	echo 'answers yes'
-else
-	echo 'answers no'
-fi
+ask_installed
+answer_at "$kind" "$address" "$port"
+echo "answers $result"
 # The request above made the kernel resolve the hardware address. Only a fresh entry (REACHABLE) counts. A holder never resolves its own
 # address, but its check does. Once the balancers run, an answer from one of them is no news.
 if command -v ip >/dev/null 2>&1; then

@@ -1,12 +1,13 @@
 //! What to observe on the balancer hosts, and how to read the probe's output.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::facts::health::BalancerVerdict;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::service::{Advert, BalancerFacts};
+use crate::facts::traffic::Entrance;
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
 use crate::language::tr;
@@ -19,6 +20,9 @@ use super::{HAPROXY, HEALTH_PORT, KEEPALIVED};
 
 /// The balancer host itself among the machines behind a port.
 pub const SELF: &str = "self";
+
+/// The probe's word for an answer of HAProxy that says that the audit log is down.
+const REFUSES: &str = "refuses";
 
 /// What must answer at the floating address.
 pub(super) struct Public {
@@ -43,8 +47,12 @@ impl Public {
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     let Some(balancer) = &inventory.load_balancer else { return };
     if !balancer.hosts.contains(host) {
+        let configuration =
+            if inventory.uses_haproxy() { files::HAPROXY_CFG } else { files::KEEPALIVED_CONF };
+        requests.probes.push(probe(inventory, balancer, host).while_installed(configuration));
         return;
     }
+
     requests.packages.extend(["haproxy".to_owned(), "keepalived".to_owned()]);
     for path in [files::HAPROXY_CFG, files::KEEPALIVED_CONF] {
         requests.files.insert(path.to_owned(), FileRequest::WithoutPasswords);
@@ -59,17 +67,23 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let wanted = Wanted { inventory, balancer, observed: None };
     requests.units.insert(HAPROXY.to_owned(), wanted.haproxy_stamp());
     requests.units.insert(KEEPALIVED.to_owned(), files::keepalived_stamp(inventory));
+    requests.probes.push(probe(inventory, balancer, host));
+}
+
+fn probe(inventory: &Inventory, balancer: &LoadBalancer, host: &HostName) -> Probe {
     let known: Vec<String> = balancer.hosts.iter().map(|host| inventory.address(host).to_string()).collect();
     let others = inventory.hosts.keys().filter(|other| *other != host).take(3);
     let others: Vec<String> = others.map(|other| inventory.address(other).to_string()).collect();
     let public = Public::of(inventory, balancer);
     let direct: Vec<String> = inventory.direct_ports().iter().map(u16::to_string).collect();
+
     let procedure = Procedure::new(
         "balancer.probe",
         concat!(
             perl_or_python!("listen"),
             include_str!("answers_arp.sh"),
             include_str!("at_address.sh"),
+            include_str!("entrance.sh"),
             include_str!("servers.sh"),
             include_str!("verdict.sh"),
             include_str!("probe.sh")
@@ -85,9 +99,10 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             ("known", known.join(" ")),
             ("others", others.join(" ")),
             ("conf", files::KEEPALIVED_CONF.to_owned()),
+            ("cfg", files::HAPROXY_CFG.to_owned()),
         ],
     );
-    requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
+    Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
 /// The wait until HAProxy sends requests to a replica.
@@ -112,8 +127,10 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("holds", value)) => observed.holds_address = value == "yes",
             Some(("live", value)) => observed.healthy = Observed::Known(value == "yes"),
             Some(("runs", value)) => observed.configuration = digest(value),
-            Some(("answers", value)) => observed.answers = Observed::Known(value == "yes"),
-            Some(("refuses", value)) => observed.refuses = value == "yes",
+            Some(("answers", value)) => {
+                (observed.answers, observed.refuses) = (Observed::Known(value == "yes"), value == REFUSES);
+            }
+            Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = entrance(value),
             Some(("verdict", value)) => facts.health.balancer = verdict(value),
             Some(("listened", _)) => listened = true,
             Some(("advert", value)) => adverts.extend(advert(value)),
@@ -153,6 +170,14 @@ fn read(output: &str, facts: &mut HostFacts) {
         observed.adverts = Observed::Known(adverts.into_iter().collect());
     }
     facts.balancer = Some(observed);
+}
+
+/// A socket and its answer: `10.0.0.40:80 yes`.
+fn entrance(text: &str) -> Option<Entrance> {
+    let (socket, answer) = text.split_once(' ')?;
+    let (address, port) = socket.rsplit_once(':')?;
+    let socket = SocketAddr::new(address.parse().ok()?, port.parse().ok()?);
+    Some(Entrance { socket, answers: answer == "yes", refuses: answer == REFUSES })
 }
 
 /// The backend and the name of a server in a row of HAProxy's statistics, and why it gets no requests.
@@ -255,7 +280,7 @@ mod tests {
     #[test]
     fn refusal_is_no_answer() {
         let mut facts = HostFacts::default();
-        read("answers no\nrefuses yes\n", &mut facts);
+        read("answers refuses\n", &mut facts);
         let observed = facts.balancer.unwrap();
         assert_eq!((observed.answers, observed.refuses), (Observed::Known(false), true));
     }

@@ -489,10 +489,12 @@ fn single_balancer_is_also_checked_from_another_host() {
 }
 
 #[test]
-fn only_balancer_hosts_are_observed() {
+fn only_present_and_former_balancers_are_observed() {
     let mut requests = crate::facts::requests::FactRequests::default();
     super::requests(&manual(), &name("etcd1"), &mut requests);
-    assert!(requests.named().is_empty() && requests.probes.is_empty());
+    assert!(requests.named().is_empty());
+    let condition = &requests.probes[0].procedure.args[crate::shell::ONLY_IF];
+    assert_eq!(condition, "is_recorded 'file /etc/haproxy/haproxy.cfg'");
     super::requests(&tls(manual()), &name("lb-1"), &mut requests);
     assert_eq!(requests.files[files::CERTIFICATE], FileRequest::Hidden);
     assert_eq!(requests.units[super::HAPROXY], [files::HAPROXY_CFG, files::CERTIFICATE]);

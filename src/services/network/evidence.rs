@@ -95,7 +95,10 @@ pub(super) fn stands_for(test: &ConnectionTest, connection: &Connection<'_>) -> 
 fn from_container(client: &HostFacts, socket: SocketAddr) -> Option<bool> {
     let health = &client.health;
     let is_tested = kuboard::runs(client) && !health.is_untested && !health.avoided.contains(&socket);
-    is_tested.then(|| !health.unreachable.contains(&socket))
+    // The probe asks only the endpoints that the replica uses.
+    let is_used = socket.port() == QUESTDB_PORT
+        || kuboard::used_endpoints(client).is_none_or(|used| used.contains(&socket));
+    (is_tested && is_used).then(|| !health.unreachable.contains(&socket))
 }
 
 fn from_host(

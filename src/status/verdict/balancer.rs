@@ -5,7 +5,6 @@ use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
-use crate::services::load_balancer::has_unapplied_address;
 use crate::status::{PortStatus, Status};
 
 pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
@@ -40,14 +39,6 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
             choose(
                 "users get error 503, because `kuboard.audit` is `strict` and the audit log is down",
                 "用户会看到 503 错误，因为 `kuboard.audit` 为 `strict`，而审计日志不可用",
-            ),
-        ),
-        ([], _) | ([_], Some(false)) if has_unapplied_address(inventory, facts) => reasons.add(
-            Evidence::Defect,
-            tr!(
-                "{address} does not serve on port {} yet: the balancers have an earlier configuration",
-                "{address} 还没有在端口 {} 上提供服务：负载均衡仍是之前的配置",
-                wanted.port
             ),
         ),
         ([], Some(true)) if !unreachable.is_empty() => reasons.add(

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod archives;
+mod installed;
 mod members;
 mod observe;
 mod originals;

@@ -29,7 +29,7 @@ pub fn replace_dead_host(lab: &Lab) {
     lab.inventory.edit(&format!("  node-3: {dead}\n"), &format!("  node-4: {new}\n"));
     lab.inventory.edit("node-1, node-2, node-3", "node-1, node-2, node-4");
     let status = expect_verdict(lab, "formed", 0);
-    expect_reason(&status, "node-4", "not a member of the cluster yet");
+    assert!(!status["etcd"].to_string().contains("node-4"), "a new member is only drift: {}", status["etcd"]);
     expect_reason(&status, "node-3", "the inventory does not");
     expect_blocked(lab, &["node-1", "node-2", "node-4"], &[]);
     up_repairs(lab, &["--yes"], writer);

@@ -1,0 +1,116 @@
+//! The balancers that run, with the address and the ports that they have.
+
+use super::address::has_unapplied_address;
+use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT};
+use crate::facts::traffic::Entrance;
+use crate::facts::{HostFacts, Observed};
+use crate::inventory::model::LoadBalancer;
+use crate::language::tr;
+use crate::resource::HostName;
+use crate::services::common::installed::{Installed, setting};
+
+/// Corrects the balancer. The URL of the replicas must be corrected already.
+pub(crate) fn find_installed(installed: &mut Installed<'_>) {
+    let Some(wanted) = &installed.wanted.load_balancer else { return };
+    let has_keepalived = installed.with_file(KEEPALIVED_CONF).next().is_some();
+    let path = if has_keepalived { KEEPALIVED_CONF } else { HAPROXY_CFG };
+    let set_up: Vec<_> = installed.with_file(path).collect();
+    if set_up.is_empty() {
+        return find_earlier_entrance(installed, wanted);
+    }
+
+    let mut balancer = wanted.clone();
+    balancer.hosts = installed.hosts(&wanted.hosts, path, serves, |host| {
+        let address = installed.wanted.address(host).to_string();
+        // Only the file of Keepalived names the other balancers.
+        !has_keepalived
+            || installed.any_file(&wanted.hosts, path, |text| text.lines().any(|line| line.trim() == address))
+    });
+    balancer.forward.retain(|port, _| has_port(installed, wanted, *port));
+    take_entrance(installed, &mut balancer, &set_up);
+    installed.inventory.load_balancer = Some(balancer);
+}
+
+fn serves(observed: &HostFacts) -> bool {
+    let has_entrance = observed.capabilities.balancer.installed_entrance.is_some_and(|own| own.answers);
+    let balancer = observed.balancer.as_ref();
+    has_entrance || balancer.is_some_and(|own| own.holds_address || own.healthy == Observed::Known(true))
+}
+
+/// Whether a balancer forwards this port, or answers on it itself.
+fn has_port(installed: &Installed<'_>, wanted: &LoadBalancer, port: u16) -> bool {
+    let (backend, number) = (format!("backend port-{port}"), port.to_string());
+    let is_forwarded =
+        installed.any_file(&wanted.hosts, HAPROXY_CFG, |text| text.lines().any(|line| line == backend));
+    let is_direct = installed.any_file(&wanted.hosts, MACHINE_SCRIPT, |text| {
+        setting(text, "ports").is_none_or(|list| list.split(['(', ' ', ')']).any(|word| word == number))
+    });
+
+    // The files of former balancers are not observed.
+    is_forwarded || is_direct || are_all_new(installed, wanted)
+}
+
+fn are_all_new(installed: &Installed<'_>, wanted: &LoadBalancer) -> bool {
+    wanted
+        .hosts
+        .iter()
+        .all(|host| installed.lacks(host, HAPROXY_CFG) && installed.lacks(host, KEEPALIVED_CONF))
+}
+
+/// Drops a balancer that is installed nowhere, if users come in another way: at another URL, or through their own balancer.
+fn find_earlier_entrance(installed: &mut Installed<'_>, wanted: &LoadBalancer) {
+    let observed: Vec<&HostFacts> =
+        wanted.hosts.iter().filter_map(|host| installed.observed.host(host)).collect();
+    if observed.is_empty() || !are_all_new(installed, wanted) || observed.iter().any(|host| serves(host)) {
+        return;
+    }
+
+    let mut balancers = observed.iter().filter_map(|host| host.balancer.as_ref());
+    let answers = balancers.any(|own| own.answers == Observed::Known(true));
+    if installed.inventory.kuboard.url != installed.wanted.kuboard.url {
+        installed.inventory.load_balancer = None;
+    } else if answers && installed.wanted.kuboard.is_present() {
+        installed.inventory.load_balancer = Some(LoadBalancer { hosts: Vec::new(), ..wanted.clone() });
+    }
+}
+
+/// Takes the address and the port of the balancers, unless one of them has those of the inventory.
+fn take_entrance(
+    installed: &mut Installed<'_>,
+    balancer: &mut LoadBalancer,
+    set_up: &[(&HostName, &HostFacts)],
+) {
+    let probed =
+        set_up.iter().filter(|(host, observed)| balancer.hosts.contains(host) && observed.balancer.is_some());
+    let entrances =
+        probed.map(|(host, observed)| Some((*host, observed.capabilities.balancer.installed_entrance?)));
+
+    if let Some(entrances) = entrances.collect::<Option<Vec<_>>>()
+        && let Some((_, first)) = entrances.first()
+    {
+        (balancer.address, balancer.port) = (first.socket.ip(), first.socket.port());
+        for (host, entrance) in &entrances {
+            installed.correct(host, |observed| take_answer(observed, *entrance));
+        }
+    } else if has_unapplied_address(installed.wanted, installed.observed) {
+        // Facts that 1.2 has saved have only the answer at the address of the inventory.
+        for host in &balancer.hosts {
+            installed.correct(host, forget_failure);
+        }
+    }
+}
+
+fn take_answer(observed: &mut HostFacts, entrance: Entrance) {
+    let address = entrance.socket.ip();
+    let holds_address = address.is_loopback() || observed.addresses.iter().any(|held| held.ip == address);
+
+    let balancer = observed.balancer.get_or_insert_default();
+    (balancer.answers, balancer.refuses) = (Observed::Known(entrance.answers), entrance.refuses);
+    (balancer.holds_address, balancer.neighbour) = (holds_address, None);
+}
+
+fn forget_failure(observed: &mut HostFacts) {
+    if let Some(balancer) = observed.balancer.as_mut().filter(|own| own.answers == Observed::Known(false)) {
+        balancer.answers = Observed::Unknown(tr!("not observed", "状态未读取"));
+    }
+}
