@@ -398,6 +398,38 @@ fn replica_is_added_to_a_member_while_tls_is_turned_on() {
 }
 
 #[test]
+fn kuboard_is_added_to_a_cluster_that_has_only_etcd() {
+    let whole = Layout::with_subject(&[]);
+    let settings = json!({ "questdb": null, "kuboard": null, "load_balancer": null });
+    let only_etcd = Layout { settings, ..whole.clone() }.inventory();
+
+    let world = edited(&World::running(&only_etcd), &whole.inventory(), &HostName::new("node-1"));
+    assert_eq!(arrives(world).err(), None);
+}
+
+#[test]
+fn list_that_a_killed_run_has_written_is_loaded_and_is_no_firewall() {
+    let before = Layout::with_subject(&[Role::Member]);
+    let mut world = World::running(&before.inventory());
+    world.set_inventory(&before.added(Role::Replica).inventory());
+
+    apply_event(&mut world, "run-killed-before etcd.admit@node-4 unit unit:etcd.service");
+    assert_eq!(arrives(world).err(), None);
+}
+
+#[test]
+fn member_that_starts_admits_a_replica_that_has_yet_to_leave() {
+    let before = Layout::with_subject(&[]).with(Role::Replica, &[SUBJECT]);
+    for event in ["stop etcd.service node-3", "replace node-3"] {
+        let mut world = World::running(&before.inventory());
+        apply_event(&mut world, event);
+
+        world.set_inventory(&before.with(Role::Replica, &["node-2"]).inventory());
+        assert_eq!(arrives(world).err(), None, "{event}");
+    }
+}
+
+#[test]
 fn firewall_of_a_user_is_still_reported() {
     for (present, added, port) in [(Role::Member, Role::Replica, 2379), (Role::Replica, Role::Member, 2380)] {
         let before = Layout::with_subject(&[present]);
