@@ -153,15 +153,13 @@ fn member_moves_to_another_address() {
     }
     let (plan, findings) = fixture.plan();
     assert!(findings.is_empty(), "{findings:#?}");
-    assert_eq!(repairs(&plan), ["etcd.join@etcd3", "backup.before-change@etcd1", "etcd.remove-a3@etcd1"]);
+    assert_eq!(repairs(&plan), ["backup.before-change@etcd1", "etcd.remove-a3@etcd1", "etcd.join@etcd3"]);
     let mut after = fixture.clone();
     after.apply(&plan, usize::MAX);
     let Observed::Known(Some(process)) = after.etcd(3).running.clone() else { panic!("etcd does not run") };
-    // etcd counts two entries with the same name as one member, so the old one gets another name.
     assert_eq!(
         process.environment["ETCD_INITIAL_CLUSTER"],
-        "etcd1=http://10.99.16.11:2380,etcd2=http://10.99.16.12:2380,etcd3=http://10.99.16.23:2380,\
-         member-a3=http://10.99.16.13:2380"
+        "etcd1=http://10.99.16.11:2380,etcd2=http://10.99.16.12:2380,etcd3=http://10.99.16.23:2380"
     );
     continues_after_any_step(&fixture);
 }
@@ -178,7 +176,7 @@ fn members_missing_in_the_inventory_are_removed_one_by_one() {
 }
 
 #[test]
-fn old_member_is_removed_first_only_if_it_is_down() {
+fn old_member_outside_the_inventory_is_removed_first() {
     for is_alive in [false, true] {
         let mut fixture = Fixture::formed(3);
         fixture.replaced(3);
@@ -192,7 +190,7 @@ fn old_member_is_removed_first_only_if_it_is_down() {
         let found = repairs(&fixture.plan().0);
         let (remove, join) = (format!("etcd.remove-{}@etcd1", list[2].id), "etcd.join@etcd3".to_owned());
         let snapshot = "backup.before-change@etcd1".to_owned();
-        assert_eq!(found, if is_alive { vec![join, snapshot, remove] } else { vec![snapshot, remove, join] });
+        assert_eq!(found, [snapshot, remove, join]);
         continues_after_any_step(&fixture);
     }
 }
