@@ -72,7 +72,7 @@ fn settings(first: &str, address: &Value) -> Vec<Value> {
     let copied = [
         "etcd/clients etcd/upgrade_via questdb/retention questdb/password questdb/clients questdb/download",
         "kuboard/registry kuboard/image_archive kuboard/docker_archive kuboard/memory_limit kuboard/admin_password",
-        "kuboard/env backup/encrypt_to backup/audit_log clusters monitoring accept mirror",
+        "backup/encrypt_to backup/audit_log clusters monitoring accept mirror",
     ];
     let paths = copied.iter().flat_map(|line| line.split(' '));
     let mut all: Vec<Value> =
@@ -93,6 +93,7 @@ fn settings(first: &str, address: &Value) -> Vec<Value> {
         json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.7" } }),
         json!({ "kuboard": { "data_dir": "/srv/kuboard" } }),
         json!({ "kuboard": { "docker": "present" } }),
+        json!({ "kuboard": { "audit": "enabled", "env": every["kuboard"]["env"] } }),
         json!({ "load_balancer": { "virtual_router_id": 77 } }),
         json!({ "load_balancer": { "failover": "vrrp" } }),
         json!({ "load_balancer": { "packages": "present" } }),
