@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::assessment::{Assessment, ClusterState, MemberState};
+use super::former_members::{self, Peers};
 use super::member_view::{Disk, MemberView, listing};
 use super::peer_url;
 use crate::facts::model::{Facts, HostState, Observed};
@@ -46,6 +47,8 @@ struct ClusterView<'a> {
     published: BTreeSet<&'a str>,
     /// The best member list; `None` if no member gives one.
     listed: Option<&'a [Member]>,
+    /// The members with which `down` has stopped the cluster; `None` if it has run since.
+    stopped_with: Option<Peers>,
     /// Whether any host has recorded that Kuboard worked with this etcd.
     served: bool,
 }
@@ -54,12 +57,15 @@ impl<'a> ClusterView<'a> {
     fn new(inventory: &'a Inventory, facts: &'a Facts) -> Self {
         let views = MemberView::all(inventory, facts);
         let peers = views.iter().filter_map(MemberView::peers);
+        let listed = listing(&views);
+
         Self {
             inventory,
             live: views.iter().filter_map(MemberView::live_cluster).collect(),
             recorded: views.iter().filter_map(MemberView::recorded_cluster).collect(),
             published: peers.flat_map(|view| view.published.iter().map(String::as_str)).collect(),
-            listed: listing(&views),
+            listed,
+            stopped_with: former_members::at_last_stop(&views).filter(|_| listed.is_none()),
             served: users_are_expected(inventory, facts),
             views,
         }
@@ -95,7 +101,7 @@ impl<'a> ClusterView<'a> {
     }
 
     fn without_quorum(&self) -> ClusterState {
-        let with_data = self.views.iter().filter(|view| view.has_wal()).count();
+        let with_data = self.views.iter().filter(|view| view.has_wal() && !self.has_left(view)).count();
         let unobserved = self.views.iter().filter(|view| view.etcd.is_none()).count();
         let needed = self.voters() / 2 + 1;
         // The unmounted disks may hold enough data for a quorum.
@@ -213,7 +219,7 @@ impl<'a> ClusterView<'a> {
             return self.member_without_data(view, entry, cluster);
         }
         match entry {
-            None if self.listed.is_some() => return MemberState::Removed,
+            None if self.listed.is_some() || self.has_left(view) => return MemberState::Removed,
             // A new member has this address, and the data belongs to the previous one.
             Some(entry) if view.data().is_some_and(|data| data.member_id != entry.id) => {
                 return MemberState::Removed;
@@ -263,10 +269,20 @@ impl<'a> ClusterView<'a> {
         }
     }
 
+    /// Whether a host was no longer a member when the cluster stopped.
+    fn has_left(&self, view: &MemberView<'_>) -> bool {
+        let Some(members) = &self.stopped_with else { return false };
+        let address = self.inventory.address(view.host);
+        let is_named = members.iter().any(|(name, peer)| name == view.host.as_str() || peer.ip() == address);
+
+        !is_named && !view.is_configured()
+    }
+
     fn voters(&self) -> usize {
+        let wanted = self.inventory.etcd.hosts.len();
         match self.listed.map(|list| list.iter().filter(|member| !member.learner).count()) {
             Some(voters) if voters > 0 => voters,
-            _ => self.inventory.etcd.hosts.len(),
+            _ => self.stopped_with.as_ref().map_or(wanted, |members| members.len().min(wanted)),
         }
     }
 

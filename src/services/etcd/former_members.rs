@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::assessment::{Assessment, ClusterState};
+use super::assessment::{Assessment, ClusterState, MemberState};
 use super::member_view::MemberView;
 use super::{config, member_to_save};
 use crate::language::tr;
@@ -14,7 +14,7 @@ use crate::plan::way_out::WayOut;
 /// Manifest entry: the members at the last stop, in the form of `ETCD_INITIAL_CLUSTER`.
 pub(super) const MEMBERS: &str = "etcd members";
 
-type Peers = BTreeMap<String, SocketAddr>;
+pub(super) type Peers = BTreeMap<String, SocketAddr>;
 
 pub(super) fn peer_address(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
@@ -30,6 +30,15 @@ fn known_to(view: &MemberView<'_>) -> Option<String> {
     let observed = view.reached.filter(|_| view.has_wal() && view.recorded_cluster().is_some())?;
     let recorded = view.entry(MEMBERS).map(str::to_owned);
     recorded.or_else(|| config::on_disk(observed)?.remove("ETCD_INITIAL_CLUSTER"))
+}
+
+/// The members that `down` has recorded on the host with the newest data.
+pub(super) fn at_last_stop(views: &[MemberView<'_>]) -> Option<Peers> {
+    let newest = views.iter().filter(|view| view.has_wal()).max_by_key(|view| {
+        let written = view.reached.map(|observed| observed.capabilities.etcd.etcd_written);
+        (written, view.entry(MEMBERS).is_some())
+    })?;
+    newest.entry(MEMBERS).map(peers)
 }
 
 /// Records the members before the one on this host stops. `down` has checked that a running cluster has those of the inventory.
@@ -61,7 +70,9 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let Some(former) = differing(builder, assessment) else { return false };
     let Some((source, _)) = member_to_save(builder) else { return false };
     let views = MemberView::all(inventory, builder.observed);
-    let keeps_quorum = views.iter().filter(|view| view.has_wal()).count() > former.len() / 2;
+    let removed = assessment.hosts(|state| *state == MemberState::Removed);
+    let staying = views.iter().filter(|view| view.has_wal() && !removed.contains(view.host));
+    let keeps_quorum = staying.count() > former.len() / 2;
     let is_refused = match assessment.verdict {
         ClusterState::Stopped => !keeps_quorum,
         // Otherwise, new hosts stand for lost ones.
@@ -73,8 +84,9 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     }
 
     let names = former.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let removed = former.iter().filter(|(name, _)| inventory.hosts.keys().all(|host| host.as_str() != *name));
-    let hosts = removed.map(|(name, address)| (format!("hosts.{name}"), address.ip().to_string()));
+    let unlisted =
+        former.iter().filter(|(name, _)| inventory.hosts.keys().all(|host| host.as_str() != *name));
+    let hosts = unlisted.map(|(name, address)| (format!("hosts.{name}"), address.ip().to_string()));
     let put_back = WayOut::Set(hosts.chain([("etcd.hosts".to_owned(), format!("[{names}]"))]).collect());
 
     let message = tr!(

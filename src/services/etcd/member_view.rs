@@ -1,6 +1,6 @@
 //! The facts of one member host.
 
-use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
+use super::{BOOTSTRAP, CLUSTER_ID, DISK, ENV_FILE, UNIT};
 use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
@@ -77,6 +77,11 @@ impl<'a> MemberView<'a> {
     /// Whether kuboard-ha has ever started a member here.
     pub fn is_ours(&self) -> bool {
         self.recorded_cluster().is_some() || self.bootstrap().is_some()
+    }
+
+    /// Whether the member has its environment file. A host that has lost the role keeps only its data and its records.
+    pub fn is_configured(&self) -> bool {
+        self.reached.is_some_and(|observed| observed.has_written(ENV_FILE))
     }
 
     /// The status, if the member answers.

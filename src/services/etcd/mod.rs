@@ -127,7 +127,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     node::report_reset(builder);
     builder.stage("etcd", "etcd");
     let assessment = assess(builder.inventory, builder.observed);
-    if report_changes(builder, Fixed::All) || former_members::report(builder, &assessment) {
+    if report_changes(builder, Fixed::All)
+        || prior_cluster::report_outdated_data(builder)
+        || former_members::report(builder, &assessment)
+    {
         return;
     }
     let can_plan = findings::report(builder, &assessment);

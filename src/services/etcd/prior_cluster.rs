@@ -1,14 +1,42 @@
-//! Refuses a first start if any host has a record of an earlier cluster.
+//! Refuses a start that would hide the data of a cluster on other hosts.
 
-use super::CLUSTER_ID;
 use super::assessment::{Assessment, ClusterState};
 use super::findings::join;
+use super::member_view::MemberView;
+use super::{CLUSTER_ID, ENV_FILE};
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
 use crate::services::common::usage::hosts_that_served;
+
+const SERVED_BEFORE: &str = "etcd.served-before";
+
+/// Adds a finding if all members leave, and their successors have only the data of an earlier membership; returns whether it did.
+pub(super) fn report_outdated_data(builder: &mut PlanBuilder<'_>) -> bool {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let views = MemberView::all(inventory, facts);
+    let is_unset = |view: &MemberView<'_>| view.etcd.is_some() && !view.is_configured();
+    if !views.iter().all(is_unset) || !views.iter().any(|view| view.has_wal() && view.is_ours()) {
+        return false;
+    }
+
+    let has_member =
+        |host: &&HostName| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
+    let leaving: Vec<&HostName> = inventory.hosts.keys().filter(has_member).collect();
+    if leaving.is_empty() {
+        return false;
+    }
+
+    let message = tr!(
+        "The data of etcd is on {}, which left `etcd.hosts`. The new members have only the older data of an earlier membership.",
+        "etcd 的数据在 {} 上，而它们已不在 `etcd.hosts` 中。新成员只有以前担任成员时留下的旧数据。",
+        join(&leaving)
+    );
+    builder.find(Finding::cluster(Severity::Blocked, SERVED_BEFORE, message).hint(keep_one_of(&leaving)));
+    true
+}
 
 /// Adds a finding if a first start would hide an earlier cluster; returns whether it did.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
@@ -48,17 +76,21 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
             "如果旧成员的磁盘还在，把它装回去，再次执行 `up`"
         )
     } else {
-        tr!(
-            "{}. If you keep at least one of {} there, up replaces the others one by one",
-            "{}。只要保留 {} 中的至少一台，`up` 就会逐个替换其余的",
-            WayOut::PutBack("etcd.hosts"),
-            join(&members)
-        )
+        keep_one_of(&members)
     };
     let hint = tr!(
         "{keep}\nif all data is lost, start over: `kuboard-ha explain etcd.served-before`",
         "{keep}\n如果数据全部丢失，请重新开始：`kuboard-ha explain etcd.served-before`"
     );
-    builder.find(Finding::cluster(Severity::Blocked, "etcd.served-before", message).hint(hint));
+    builder.find(Finding::cluster(Severity::Blocked, SERVED_BEFORE, message).hint(hint));
     true
+}
+
+fn keep_one_of(members: &[&HostName]) -> String {
+    tr!(
+        "{}. If you keep at least one of {} there, up replaces the others one by one",
+        "{}。只要保留 {} 中的至少一台，`up` 就会逐个替换其余的",
+        WayOut::PutBack("etcd.hosts"),
+        join(members)
+    )
 }

@@ -11,7 +11,7 @@ use super::tls::{Listeners, certificates};
 use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT};
 use crate::language::tr;
 use crate::limits;
-use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::shell::{Procedure, TITLE};
@@ -115,7 +115,11 @@ pub fn restore(
 
 /// Adds the jobs that set the data of the members aside, except that of `source`.
 fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId]) -> Vec<JobId> {
+    // Members that leave with this run would keep serving the replaced data.
+    super::retire(builder);
     let mut stopped = after.to_vec();
+    stopped.extend(builder.milestone(Milestone::Retired));
+
     for host in builder.inventory.etcd.hosts.iter().filter(|host| *host != source) {
         let mut job = builder.job("etcd.stop", "etcd", host);
         set_aside(job.after(after));

@@ -72,7 +72,7 @@ pub(crate) fn replaced_members<'a>(builder: &PlanBuilder<'a>, journal: &Journal)
     let has_successor = current.iter().any(|view| view.has_wal() && view.recorded_cluster().is_some());
     let has_majority = replaced.iter().any(|view| {
         let peers = replaced.iter().filter(|other| other.recorded_cluster() == view.recorded_cluster());
-        peers.filter(|other| other.has_wal()).count() > views.len() / 2
+        peers.filter(|other| other.has_wal() && other.is_configured()).count() > views.len() / 2
     });
     if !has_successor || has_majority {
         return Vec::new();

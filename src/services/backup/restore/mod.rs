@@ -98,7 +98,7 @@ pub(crate) fn returned_members(builder: &mut PlanBuilder<'_>) {
         let mut job = builder.job("etcd.stop", "etcd", host);
         etcd::set_aside(&mut job);
         job.done();
-        builder.end_part(Rest::CheckedLater);
+        builder.end_part(Rest::CheckedNow);
     }
 }
 
