@@ -103,7 +103,7 @@ fn block_that_accept_lifts_is_printed() {
 fn follow(world: &mut World, host: &HostName, hint: &str) {
     let folder = tempfile::tempdir().unwrap();
     let (_, command) = hint.split_once('\n').unwrap();
-    let command = command.replace("/var/lib/kuboard-ha/kuboard/", "");
+    let command = command.replace(">>/var/lib/kuboard-ha/kuboard/", ">>");
     assert!(Command::new("sh").args(["-ec", &command]).current_dir(&folder).status().unwrap().success());
 
     let text = fs::read_to_string(folder.path().join("manifest")).unwrap();
