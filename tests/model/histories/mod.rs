@@ -8,6 +8,7 @@
 )]
 
 mod down;
+mod edits;
 mod exec;
 mod pending_edits;
 mod platform;

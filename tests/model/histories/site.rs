@@ -14,6 +14,7 @@ use kuboard_ha::secret::{Fingerprint, Secret, SecretId};
 use kuboard_ha::services::backup::members;
 use kuboard_ha::services::effects;
 use kuboard_ha::shell::Procedure;
+use world::events::apply_event;
 use world::hosts::{World, container};
 
 /// The host of the old Kuboard.
@@ -42,6 +43,11 @@ impl Store {
 
     pub fn names(&self) -> BTreeSet<String> {
         self.users.keys().cloned().collect()
+    }
+
+    /// Whether Kuboard has written to it. Its keys stay if the inventory no longer has Kuboard.
+    fn has_administrator(&self) -> bool {
+        self.users.keys().any(|name| name.starts_with("admin-"))
     }
 
     fn present(&self) -> PresentData {
@@ -90,6 +96,10 @@ pub struct Site {
     pub steps_left: usize,
     /// The run is killed when this job starts.
     pub killed_at: Option<&'static str>,
+    /// The number of steps after which another member becomes the leader.
+    pub steps_to_election: Option<usize>,
+    /// Whether an observation has only the files and units that `up` asks for, and tests the connections. That takes longer.
+    pub observes_as_up: bool,
     /// The jobs of the last command.
     pub jobs: Vec<String>,
     /// The backup that the last command put into etcd.
@@ -137,6 +147,8 @@ impl Site {
             heeds: &[],
             steps_left: usize::MAX,
             killed_at: None,
+            steps_to_election: None,
+            observes_as_up: false,
             jobs: Vec::new(),
             restored: None,
             failure: None,
@@ -230,7 +242,8 @@ impl Site {
     }
 
     pub fn observe_cluster(&self) -> Facts {
-        let mut facts = self.world.observe();
+        let mut facts =
+            if self.observes_as_up { self.world.observe_and_test() } else { self.world.observe() };
         facts.without =
             self.world.unreachable.keys().filter(|host| facts.hosts.contains_key(host)).cloned().collect();
         facts.leave_out(&self.without_ssh);
@@ -242,12 +255,19 @@ impl Site {
                 observed.backups.backups = self.list(host);
             }
             let Some(store) = self.read(host) else { continue };
+            if self.observes_as_up && !self.world.has_quorum(host) {
+                let mut capabilities = serde_json::to_value(&observed.capabilities).unwrap();
+                capabilities["etcd_written"] = self.last_write(host).into();
+                observed.capabilities = serde_json::from_value(capabilities).unwrap();
+            }
             if let Some(etcd) = &mut observed.etcd {
                 if etcd.stored.known().is_none() {
                     continue;
                 }
                 etcd.stored = Observed::Known(!store.users.is_empty());
-                etcd.users = Observed::Known(!store.users.is_empty() && self.has_kuboard());
+                etcd.users = Observed::Known(
+                    !store.users.is_empty() && self.has_kuboard() || store.has_administrator(),
+                );
             }
             observed.backups.present = self.has_kuboard().then(|| store.present());
         }
@@ -256,6 +276,13 @@ impl Site {
         let mut value = serde_json::to_value(facts).unwrap();
         world::merge(&mut value, fault);
         serde_json::from_value(value).unwrap()
+    }
+
+    /// A number that grows with the time of a member's last write. Later clusters have greater ids.
+    fn last_write(&self, host: &HostName) -> u64 {
+        let Some(log) = self.world.etcd.get(host).and_then(|etcd| etcd.log.as_ref()) else { return 0 };
+        let earlier_clusters = self.world.clusters.keys().filter(|id| **id < log.cluster).count() as u64;
+        (earlier_clusters << 32) + log.index
     }
 
     /// Nobody moves the audit log when the inventory names another directory.
@@ -308,7 +335,22 @@ impl Site {
             }
             _ => {}
         }
+
+        self.steps_to_election = self.steps_to_election.and_then(|steps| steps.checked_sub(1));
+        if self.steps_to_election == Some(0) {
+            self.elect_another_leader();
+        }
         Ok(())
+    }
+
+    fn elect_another_leader(&mut self) {
+        let world = &mut self.world;
+        let leads =
+            |host: &HostName| world.clusters.values().any(|cluster| cluster.leader.as_ref() == Some(host));
+        let followers = world.etcd.keys().filter(|host| world.has_quorum(host) && !leads(host));
+        if let Some(host) = followers.cycle().nth(self.saved.len()).cloned() {
+            apply_event(world, &format!("lead {host}"));
+        }
     }
 
     fn generate(&mut self, id: &SecretId) -> Fingerprint {
@@ -439,7 +481,7 @@ impl Site {
         let backup = Backup {
             name: name.to_owned(),
             revision: store.present().revision,
-            users: if self.has_kuboard() { count } else { 0 },
+            users: if self.has_kuboard() || store.has_administrator() { count } else { 0 },
             keys: (!self.has_kuboard()).then_some(count),
             format: Some(if self.is_external() { BackupFormat::Objects } else { BackupFormat::Snapshot }),
             identity: Some(identity),
