@@ -12,7 +12,7 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
-use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, Step};
+use crate::plan::model::{Action, BEFORE_CHANGE, Finding, JobId, Reason, Risk, Severity, Step};
 use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, render};
@@ -68,24 +68,40 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let secrets =
         builder.secret(&SecretWanted { id, hosts: &hosts, length, consumed: false, generated_before: false });
     builder.stage(STAGE, choose("Backups", "备份"));
-    let copying = copying_host(builder);
+    let copying = host_with_backup(builder);
     let is_first = newest_copy(builder.inventory, builder.observed).is_none();
     for host in &hosts {
         let script = match script(builder.inventory, folder, host) {
             Ok(script) => script,
             Err(error) => return builder.find(Finding::defect(Some(host), "backup.template", &error)),
         };
+        let new_backup = planned_backup(builder, host);
+
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
         job.packages(&PACKAGES, choose("they copy backups to another place", "用于异地备份"));
         job.file(script);
         // So that a mistake in the configuration shows now.
-        let has_backups = job.host().is_some_and(has_backup_to_copy);
-        if copying.as_ref() == Some(host) && has_backups && (is_first || changed.contains(host)) {
+        if copying.as_ref() == Some(host) && (is_first || changed.contains(host)) {
+            job.after(&new_backup);
             copy_now(&mut job, DATA);
         }
         job.done();
     }
+}
+
+/// A host that has a backup or takes one in this plan, if possible the [copying one](copying_host). The next plan may prefer another host,
+/// and must not find a copy missing.
+fn host_with_backup(builder: &PlanBuilder<'_>) -> Option<HostName> {
+    let mut candidates = std::iter::once(copying_host(builder)?).chain(hosts(builder));
+    candidates.find(|host| {
+        builder.facts.host(host).is_some_and(has_backup_to_copy) || planned_backup(builder, host).is_some()
+    })
+}
+
+fn planned_backup(builder: &PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
+    let job = JobId::new(BEFORE_CHANGE, host);
+    builder.job_ids().contains(&job).then_some(job)
 }
 
 /// The script copies no backup of another installation, and none from the future.
