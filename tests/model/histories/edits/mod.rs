@@ -79,6 +79,17 @@ fn former_members_do_not_replace_all_present_ones() {
     assert!(finding.message.starts_with("The data of etcd is on node-2,"), "{}", finding.message);
 }
 
+#[test]
+fn first_backup_gets_its_off_site_copy_in_the_same_run() {
+    let (three, mut one) = (Layout::Together.first(), with_one_member());
+    let mut history = built(&three);
+    let (_, copies) = catalogue::settings().into_iter().find(|(name, _)| *name == "off-site copies").unwrap();
+    world::merge(&mut one, &copies);
+
+    assert!(Round::without_accident(three, one, Start::Running, Operation::Up).play(&mut history));
+    assert_eq!(history.site.copies.len(), 1);
+}
+
 fn with_one_member() -> Value {
     let mut tree = Layout::Together.first();
     tree["etcd"]["hosts"] = json!(["node-2"]);
