@@ -86,13 +86,19 @@ fn forget_other_places(installed: &mut Installed<'_>, host: &HostName) {
         installed
             .correct(host, |observed| observed.questdb.get_or_insert_default().login = Observed::default());
     }
-    if lacks_address && kuboard::runs(observed) {
+    // Docker may have been too slow to name the published ports.
+    if (lacks_address && kuboard::runs(observed))
+        || kuboard::serves_on_other_ports(installed.wanted, observed)
+    {
         installed.correct(host, forget_failed_ports);
     }
 }
 
 fn forget_failed_ports(observed: &mut HostFacts) {
-    if let Some(replica) = observed.kuboard.as_mut().filter(|own| own.web == Observed::Known(false)) {
-        (replica.web, replica.agent) = (Observed::default(), Observed::default());
+    let Some(replica) = &mut observed.kuboard else { return };
+    for answer in [&mut replica.web, &mut replica.agent] {
+        if *answer == Observed::Known(false) {
+            *answer = Observed::default();
+        }
     }
 }
