@@ -171,11 +171,12 @@ fn addresses(values: &Values) -> Vec<Edit> {
 fn installations(values: &Values) -> Vec<Edit> {
     let mirror = format!("http://{}", values.address(2));
     let other_arch = if ARCH == "amd64" { "arm64" } else { "amd64" };
+    let digest = &values.questdb_without_java_digest;
     let without_java = json!({ "questdb": {
         "flavour": "no-jre",
         "download": {
             "url": format!("{mirror}/questdb-{{version}}-no-jre-bin.tar.gz"),
-            "sha256": { "amd64": values.questdb_without_java_digest },
+            "sha256": { "amd64": digest, "arm64": digest },
         },
     } });
     let sources = json!({
@@ -192,7 +193,6 @@ fn installations(values: &Values) -> Vec<Edit> {
                 "sha256": { ARCH: values.etcd_3_5_digest, other_arch: NO_DIGEST },
             },
         },
-        "questdb": { "download": { "sha256": { other_arch: NO_DIGEST } } },
         "kuboard": {
             "image_archive": {
                 "url": format!("{mirror}/kuboard-standin-v3.5.2.9.tar.gz?{{arch}}"),
