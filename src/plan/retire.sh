@@ -10,9 +10,16 @@ if [ -n "$container" ] && command -v docker >/dev/null; then
 		docker stop -t 1 "$container" >/dev/null
 		docker rm "$container" >/dev/null
 	fi
+	# Its network has packet rules. Docker keeps a network that another container uses.
+	bridge=$(docker network inspect --format '{{index .Options "com.docker.network.bridge.name"}}' "$container-etcd" 2>/dev/null) || bridge=
+	[ "$bridge" != "br-$container" ] || docker network rm "$container-etcd" >/dev/null 2>&1 || true
 fi
 for file in $files; do
-	if [ -n "$(recorded "file $file")" ]; then remove_file "$file"; fi
+	[ -n "$(recorded "file $file")" ] || continue
+	remove_file "$file"
+	# A package gets its default configuration back. No package has a file with our name.
+	case $file in *kuboard*) continue ;; esac
+	[ ! -f "$STATE/originals$file" ] || cp -p "$STATE/originals$file" "$file"
 done
 case $files in */etc/systemd/system/*) systemctl daemon-reload ;; esac
 for secret in $secrets; do rm -f "$STATE/secrets/$secret"; done
