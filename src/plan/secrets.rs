@@ -51,7 +51,14 @@ impl<'a> PlanBuilder<'a> {
         if let Some(jobs) = self.rotate(wanted, &hosts) {
             return jobs;
         }
-        let present = self.holders(&wanted.id, wanted.hosts, wanted.generated_before);
+        let mut present = self.holders(&wanted.id, wanted.hosts, wanted.generated_before);
+        // QuestDB accepts only its own password, so the replicas follow it. They differ after an interrupted change.
+        let server = self.inventory.questdb.as_ref().map(|questdb| &questdb.host);
+        if wanted.id.as_str() == SecretId::QUESTDB_PASSWORD
+            && present.iter().any(|(host, _)| Some(host) == server)
+        {
+            present.retain(|(host, _)| Some(host) == server);
+        }
         if present.is_empty()
             && wanted.generated_before
             && let Some((from, copy)) = self.secret_copy(&wanted.id)
