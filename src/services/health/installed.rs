@@ -4,6 +4,7 @@ use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
+use crate::inventory::ports::QUESTDB_PORT;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::installed::Installed;
@@ -82,7 +83,10 @@ fn forget_other_places(installed: &mut Installed<'_>, host: &HostName) {
         !observed.addresses.is_empty() && observed.addresses.iter().all(|own| own.ip != address);
     // With another name of the cluster, the probe finds no password.
     let lacks_password = observed.manifest.is_empty();
-    if (lacks_address || lacks_password) && observed.runs(QUESTDB.name) && login(observed) == Some(false) {
+    let mut sockets = observed.listeners.iter().filter(|socket| socket.port == QUESTDB_PORT);
+    let listens_elsewhere = sockets.any(|socket| socket.ip != address && !socket.ip.is_unspecified());
+    let was_not_asked = lacks_address || lacks_password || listens_elsewhere;
+    if was_not_asked && observed.runs(QUESTDB.name) && login(observed) == Some(false) {
         installed
             .correct(host, |observed| observed.questdb.get_or_insert_default().login = Observed::default());
     }
