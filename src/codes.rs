@@ -61,6 +61,7 @@ pub(crate) const SECRET_AGENT_KEY_ROTATION: &str = "secret.agent-key-rotation";
 pub(crate) const SECRET_ROTATION: &str = "secret.rotation";
 pub(crate) const UNIT_FOREIGN: &str = "unit.foreign";
 pub(crate) const UNIT_FROZEN: &str = "unit.frozen";
+pub(crate) const VIP_BY_HAND: &str = "vip.by-hand";
 pub(crate) const VIP_NO_ADVERTS: &str = "vip.no-adverts";
 pub(crate) const VIP_NO_ANSWER: &str = "vip.no-answer";
 pub(crate) const VIP_TWO_HOLDERS: &str = "vip.two-holders";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::codes::{
     ETCD_FOREIGN_DATA, FILE_FOREIGN, KUBOARD_FOREIGN_AGENT_KEY, PORT_TAKEN, QUESTDB_FOREIGN_DATA,
-    UNIT_FOREIGN,
+    UNIT_FOREIGN, VIP_BY_HAND,
 };
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
@@ -99,13 +99,14 @@ fn has_foreign_data(observed: &HostFacts, service: Service) -> bool {
 /// Drops findings that a more serious finding about the same host explains. Their hints would set aside the
 /// files and data of another cluster one by one. A firewall explains the connections that fail.
 pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
-    const EXPLAINED: [&str; 6] = [
+    const EXPLAINED: [&str; 7] = [
         FILE_FOREIGN,
         PORT_TAKEN,
         UNIT_FOREIGN,
         ETCD_FOREIGN_DATA,
         QUESTDB_FOREIGN_DATA,
         KUBOARD_FOREIGN_AGENT_KEY,
+        VIP_BY_HAND,
     ];
     let is_other_cluster =
         |finding: &Finding| finding.code == OTHER_CLUSTER && finding.severity == Severity::Blocked;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::codes::VIP_TWO_HOLDERS;
+use crate::codes::{VIP_BY_HAND, VIP_TWO_HOLDERS};
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
@@ -110,7 +110,7 @@ fn configured_manually(facts: &Facts, balancer: &LoadBalancer) -> Vec<Finding> {
             let hint = tr!("choose another load_balancer.address. This one may belong to kube-vip or to another Keepalived",
 "请另选 load_balancer.address。这个地址可能属于 kube-vip 或另一个 Keepalived"
             );
-            Finding::on(&host, Severity::Blocked, "vip.by-hand", message).hint(hint)
+            Finding::on(&host, Severity::Blocked, VIP_BY_HAND, message).hint(hint)
         })
         .collect()
 }
