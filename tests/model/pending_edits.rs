@@ -284,8 +284,11 @@ fn no_edit_makes_a_running_service_broken() {
 
 #[test]
 fn tls_and_other_balancer_hosts_are_only_drift() {
-    let edits = [json!({ "etcd": { "tls": "all" } }), json!({ "load_balancer": { "hosts": [SPARE[0]] } })];
-    for patch in edits {
+    let edits = [
+        (json!({ "etcd": { "tls": "all" } }), "Users can log in meanwhile."),
+        (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Users cannot log in while balancer restarts."),
+    ];
+    for (patch, logins) in edits {
         let Edit { applied, wanted, .. } = Edit::of_three_machines(&json!({}), &patch);
         let facts = observe(&applied, &wanted);
         let planning = plan(&wanted, &facts, &Goal::Converge);
@@ -295,7 +298,7 @@ fn tls_and_other_balancer_hosts_are_only_drift() {
         assert_eq!(status.reasons, [format!("{} things differ from the inventory", status.drift.len())]);
         assert_eq!(status.load_balancer.unwrap().holders, [HostName::new("node-1")]);
         let question = question(&wanted, &Goal::Converge, &facts, &planning, &SCREEN);
-        assert!(question.contains("Users can log in meanwhile."), "{patch}: {question}");
+        assert!(question.contains(logins), "{patch}: {question}");
     }
 }
 

@@ -12,6 +12,7 @@ use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
 use crate::services::access::{filter, forward, outgoing, unlisted_clients};
+use crate::services::common::names::ENV_FILE;
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     for host in inventory.hosts.keys() {
@@ -20,7 +21,8 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
     for service in Service::RESTRICTED {
         let mut connected: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
         for host in service.hosts(inventory) {
-            for ip in unlisted_clients(service, inventory, facts, host) {
+            let clients = unlisted_clients(service, inventory, facts, host).into_iter();
+            for ip in clients.filter(|ip| !is_leaving_replica(inventory, facts, *ip)) {
                 connected.entry(ip).or_default().insert(host.as_str());
             }
         }
@@ -46,6 +48,14 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
             );
         }
     }
+}
+
+/// Whether the address is that of a host whose replica this run stops, before it narrows the lists.
+fn is_leaving_replica(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> bool {
+    let mut former = inventory.hosts.keys().filter(|host| !inventory.kuboard.hosts.contains(host));
+    let host = former.find(|host| inventory.address(host) == ip);
+
+    host.and_then(|host| facts.host(host)).is_some_and(|observed| observed.has_written(ENV_FILE))
 }
 
 /// Clients whose own address the service does not see: containers and users of a host, and those of a forwarded port.

@@ -47,6 +47,10 @@ pub(crate) fn logins(
         return Some(Logins::Fail);
     }
 
+    if inventory.load_balancer.is_some() && all_balancers_leave(inventory, &services) {
+        return Some(Logins::Pause(Service::LoadBalancer));
+    }
+
     // A host loses its role only after the others work, so no restart can count on it.
     services.services.retain(|(service, host), _| service.hosts(inventory).contains(host));
     for job in &planning.plan.jobs {
@@ -66,6 +70,15 @@ pub(crate) fn logins(
 /// Whether the service has hosts, and serves on none of them.
 fn is_down(services: &Availability, service: Service) -> bool {
     services.hosts(service).map(|(_, state)| state.serves()).max() == Some(Serves::Nobody)
+}
+
+/// Whether the floating address will have no holder for a moment: Keepalived starts on new hosts only after the former ones have stopped.
+fn all_balancers_leave(inventory: &Inventory, services: &Availability) -> bool {
+    let staying = Service::LoadBalancer.hosts(inventory);
+    let has_leaving = services.hosts(Service::LoadBalancer).any(|(host, _)| !staying.contains(host));
+
+    has_leaving
+        && staying.iter().all(|host| services.of(Service::LoadBalancer, host).serves() == Serves::Nobody)
 }
 
 /// Whether a step stops something on its own host. A reload keeps all connections.

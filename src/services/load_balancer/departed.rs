@@ -14,7 +14,7 @@ use crate::plan::model::{Finding, JobId, Severity};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::common::names::removal_command;
+use crate::services::common::names::{ENV_FILE, removal_command};
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
@@ -134,6 +134,20 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
         .collect()
 }
 
+/// Whether only hosts that lose the role have a replica. HAProxy must then keep using those until the new replicas work.
+pub(super) fn all_replicas_leave(builder: &PlanBuilder<'_>) -> bool {
+    let has_replica =
+        |host: &&HostName| builder.observed.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
+    let (staying, leaving): (Vec<_>, Vec<_>) = builder
+        .inventory
+        .hosts
+        .keys()
+        .filter(has_replica)
+        .partition(|host| builder.inventory.kuboard.hosts.contains(host));
+
+    staying.is_empty() && !leaving.is_empty()
+}
+
 /// Names and addresses of the replicas in our HAProxy configuration.
 pub(super) fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
     let text = observed.own_text(HAPROXY_CFG).unwrap_or_default();
@@ -151,7 +165,10 @@ pub(super) fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
         .collect()
 }
 
-/// Whether no host in the inventory has this address.
+/// Whether no host of the inventory has this address, neither in the inventory nor on one of its interfaces.
 fn is_stranger(builder: &PlanBuilder<'_>, ip: IpAddr) -> bool {
-    builder.inventory.hosts.keys().all(|host| builder.inventory.address(host) != ip)
+    let is_listed = builder.inventory.hosts.keys().any(|host| builder.inventory.address(host) == ip);
+    let mut observed = builder.observed.reached().flat_map(|observed| &observed.addresses);
+
+    !is_listed && observed.all(|address| address.ip != ip)
 }

@@ -137,8 +137,12 @@ fn configure(
         builder.observed.host(host).is_some_and(|observed| address::holds_previous(observed, balancer));
     let change = if holds_previous { UnitChange::Restart } else { UnitChange::Reload };
     let before = if progress.serving { progress.jobs.clone() } else { Vec::new() };
+    let awaits_replicas = departed::all_replicas_leave(builder);
     let mut job = builder.job(HAPROXY_JOB, STAGE, host);
     job.after([packages]).after(keys.get(host)).after(&before);
+    if awaits_replicas {
+        job.after_milestone(Milestone::ReplicaReady);
+    }
     if inventory.uses_haproxy() {
         strict_audit::prepare(&mut job);
         haproxy(&mut job, wanted)?;
