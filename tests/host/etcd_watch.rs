@@ -139,7 +139,7 @@ fn probed(tries: &str, rules: &str) -> String {
         capture() { captured=$(timeout "$@"); }
         timeout() {
             case $* in *iptables*) echo "$RULES" && return ;; esac
-            echo entered
+            echo "entered $targets;"
             read -r try
             case $try in opens) echo "<10.0.0.1=2379>" ;; silent) return 124 ;; esac
         }
