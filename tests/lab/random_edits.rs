@@ -36,9 +36,9 @@ fn separate_hosts() {
     walk_with_seeds("random_edits/separate", "10.99.105", Layout::Apart, 8..10);
 }
 
-/// Each walk has the seed `KUBOARD_HA_SEED` plus its number. `KUBOARD_HA_WALKS` selects other numbers, separated by commas.
+/// Each walk has the seed `KUBOARD_HA_SEED` plus its number. `KUBOARD_HA_LAB_WALKS` selects other numbers, separated by commas.
 fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, numbers: std::ops::Range<u64>) {
-    let numbers: Vec<u64> = match std::env::var("KUBOARD_HA_WALKS") {
+    let numbers: Vec<u64> = match std::env::var("KUBOARD_HA_LAB_WALKS") {
         Ok(list) => list.split(',').map(|number| number.parse().unwrap()).collect(),
         Err(_) => numbers.collect(),
     };
@@ -211,9 +211,13 @@ impl<'w> Walk<'w> {
         let site = self.site;
         let (before, after) = (self.inventory(&self.applied), self.inventory(&next));
         let stored_keys = site.stored_keys(&before);
-        let options = self.options(round.operation, &before);
+        // Every inventory keeps a member of each other one.
+        let staying = tree::hosts(&after, "etcd");
+        let source =
+            tree::hosts(&before, "etcd").into_iter().find(|member| staying.contains(member)).unwrap();
+        let options = self.options(round.operation, &before, &source);
         let options: Vec<&str> = options.iter().map(String::as_str).collect();
-        let start = self.begin(round, &before);
+        let start = self.begin(round, &before, &source);
 
         site.write(&after, &before);
         let (outcome, accident) = match round.accident {
@@ -254,13 +258,13 @@ impl<'w> Walk<'w> {
         self.site.lab.run(&[&["up", "--yes", "--wait", "4m", "-o", "json"], options].concat())
     }
 
-    /// The options of `up`. For a restore, it takes the backup and then stores a key that the restore must remove.
-    fn options(&self, operation: Operation, running: &Value) -> Vec<String> {
+    /// The options of `up`. For a restore, it takes the backup on `source` and then stores a key that the restore must remove.
+    fn options(&self, operation: Operation, running: &Value, source: &str) -> Vec<String> {
         match operation {
             Operation::Up => Vec::new(),
             Operation::RotateSecrets => vec!["--rotate-secrets".to_owned()],
             Operation::Restore => {
-                let backup = back_up(self.site.lab, &tree::hosts(running, "etcd")[0]);
+                let backup = back_up(self.site.lab, source);
                 self.site.add_user(running, "after-the-backup");
                 vec!["--restore".to_owned(), backup]
             }
@@ -268,7 +272,7 @@ impl<'w> Walk<'w> {
     }
 
     /// Returns the start that has happened. A machine is not replaced if it has the only copy of the data or of the backup to restore.
-    fn begin(&self, round: &Round, running: &Value) -> Start {
+    fn begin(&self, round: &Round, running: &Value, source: &str) -> Start {
         let lab = self.site.lab;
         match round.start {
             Start::Running => {}
@@ -277,7 +281,7 @@ impl<'w> Walk<'w> {
             Start::ReplacedMachine => {
                 let members = tree::hosts(running, "etcd");
                 let host = pick(tree::hosts_with_a_role(running), round.victims[0]);
-                if host == members[0] && (members.len() == 1 || round.operation == Operation::Restore) {
+                if host == source && (members.len() == 1 || round.operation == Operation::Restore) {
                     return Start::Running;
                 }
                 eprintln!("  {host} is replaced");

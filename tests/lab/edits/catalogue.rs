@@ -67,7 +67,9 @@ pub fn all(layout: Layout, values: &Values) -> Vec<Edit> {
             wrong_values(values),
         ]
         .concat(),
-        Layout::Apart => [moves(layout), connections(values), addresses(values)].concat(),
+        Layout::Apart => {
+            [moves(layout), connections(values), addresses(values), vec![new_members()]].concat()
+        }
     }
 }
 
@@ -166,6 +168,11 @@ fn addresses(values: &Values) -> Vec<Edit> {
         ("another address of a balancer", values.moved("lb-1", 118)),
     ];
     edits(Expected::Applied, patches)
+}
+
+fn new_members() -> Edit {
+    let patch = json!({ "etcd": { "hosts": ["questdb", "lb-1", "spare"] } });
+    Edit { name: "all members at once", patch, expected: Expected::Refused("etcd.served-before") }
 }
 
 fn installations(values: &Values) -> Vec<Edit> {

@@ -33,11 +33,11 @@ fn separate_hosts() {
     edit_everything("edits/separate", "10.99.102", Layout::Apart);
 }
 
-/// `KUBOARD_HA_EDITS` selects edits by words of their names, separated by commas.
+/// `KUBOARD_HA_LAB_EDITS` selects edits by words of their names, separated by commas.
 fn edit_everything(name: &'static str, network: &'static str, layout: Layout) {
     let (lab, values) = hosts::boot(name, network, layout);
     let site = &Site::of(&lab);
-    let chosen = std::env::var("KUBOARD_HA_EDITS").unwrap_or_default();
+    let chosen = std::env::var("KUBOARD_HA_LAB_EDITS").unwrap_or_default();
     let mut edits = catalogue::all(layout, &values);
     edits.retain(|edit| chosen.split(',').any(|words| edit.name.contains(words)));
     assert!(!edits.is_empty(), "no edit has `{chosen}` in its name");

@@ -7,7 +7,7 @@ state=/var/lib/kuboard-ha/kuboard
 # Packages count as binaries, with the files that their scripts generate. So do the users that own the data.
 not_ours='^/etc/(alternatives/|ssl/|fonts/|\.java/|ld\.so\.cache|(passwd|group|shadow|gshadow|subuid|subgid)-?$|\.pwd\.lock)'
 identity='^/etc/(ssh/ssh_host_|machine-id|hosts$|hostname$|resolv\.conf|docker/key\.json)'
-binaries='^/opt/kuboard-ha/[^/]*/[0-9][^/]*/|^/usr/local/bin/etcd'
+binaries='^/opt/kuboard-ha/[^/]*/([0-9][^/]*/|current$)|^/usr/local/bin/etcd'
 files=$(
 	{
 		sed 's/^/packaged /; /\/haproxy\.cfg$/d' /var/lib/dpkg/info/*.list
