@@ -119,8 +119,10 @@ fn stuck_replacement_of_format_6_is_finished() {
     lab.inventory
         .edit("\netcd:\n  hosts: [node-1, node-2, node-3]", "\netcd:\n  hosts: [node-1, node-2, node-4]");
     let mut stuck = lab.start_binary(&released, &["up", "--yes"]);
-    let lacks_the_leader =
-        format!("journalctl -u etcd -o cat | grep '{}:2380: i/o timeout'", lab.address("node-3"));
+    let lacks_the_leader = format!(
+        "ls /var/lib/etcd/member/wal && journalctl -u etcd -o cat | grep '{}:2380: i/o timeout'",
+        lab.address("node-3")
+    );
     until("the learner cannot reach the leader", || lab.try_exec("node-4", &lacks_the_leader));
     stuck.kill();
 

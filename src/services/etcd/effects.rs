@@ -172,6 +172,8 @@ fn form(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     let version =
         observed.links.get(CURRENT).and_then(Option::as_deref).and_then(version_of).map(str::to_owned);
     let Some(etcd) = observed.etcd.as_mut() else { return };
+    // A new member may have been observed between its start and its first write.
+    etcd.wal = true;
     let mut before = etcd.status.known().cloned().flatten().unwrap_or_default();
     if version.as_deref().is_some_and(|version| !super::upgrade::reports_storage(version)) {
         (before.storage_version, before.downgrading) = (None, false);
