@@ -108,7 +108,7 @@ fn follow(world: &mut World, host: &HostName, hint: &str) {
 
     let text = fs::read_to_string(folder.path().join("manifest")).unwrap();
     let observed = world.host_mut(host);
-    observed.manifest = files::manifest(&Vec::from_iter(text.lines()));
+    observed.manifest = files::manifest(&text.lines().collect::<Vec<_>>());
     for (entry, value) in &observed.manifest {
         let Some(path) = entry.strip_prefix("file ") else { continue };
         let Some(Observed::Known(Some(file))) = observed.files.get_mut(path) else {
@@ -124,7 +124,8 @@ fn hint_for_an_emptied_manifest_leads_to_a_healthy_cluster() {
     for (tls, name) in [("none", "node-1"), ("all", "node-2")] {
         let (mut world, host) = (running(&json!({ "etcd": { "tls": tls } })), HostName::new(name));
         let secrets = world.host_mut(&host).secrets.clone();
-        let clusters = |world: &World| Vec::from_iter(world.data().into_values().map(|(cluster, _)| cluster));
+        let clusters =
+            |world: &World| world.data().into_values().map(|(cluster, _)| cluster).collect::<Vec<_>>();
         let before = clusters(&world);
         apply_event(&mut world, &format!("empty-manifest {name}"));
         let next = |world: &World| plan(&world.inventory, &world.observe(), &Goal::Converge);

@@ -129,7 +129,9 @@ fn no_member_changes_its_version_before_the_backup() {
             let hosts = world.inventory.etcd.hosts.clone();
             let before = world.running_release(&hosts[0]);
             world.set_inventory(&inventory(to));
-            events.iter().for_each(|event| apply_event(&mut world, event));
+            for event in events {
+                apply_event(&mut world, event);
+            }
 
             let planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
             let case = format!("{from} -> {to} after {events:?}:\n{}", world::listing(&planning));

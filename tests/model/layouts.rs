@@ -360,7 +360,7 @@ fn learner_that_the_leader_cannot_reach_joins_with_one_run() {
 fn remove_from_list(world: &mut World, host: &str, entry: &str) {
     let host = HostName::new(host);
     let path = Service::Etcd.access_file();
-    let list = world.host_mut(&host).own_text(&path).unwrap().replace(entry, "");
+    let list = world.host_mut(&host).own_text(&path).expect("the host has a list").replace(entry, "");
     let owner = "root:root".to_owned();
     let write = Action::WriteFile { path, mode: 0o644, owner, content: Content::text(list), check: None };
     let reload =

@@ -268,7 +268,6 @@ fn health(status: &Status, service: Service, host: &HostName) -> Option<Option<b
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "the number of edits is a result")]
 fn no_edit_makes_a_running_service_broken() {
     let edits = sampling::choose("edits", sampling::count("KUBOARD_HA_EDITS", 24, usize::MAX), all_edits());
 
