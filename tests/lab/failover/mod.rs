@@ -155,7 +155,7 @@ pub fn member_without_peers(lab: &Lab) {
             if found.trim() == count { Ok(()) } else { Err(found) }
         });
     };
-    lab.exec_all(lab.hosts.keys(), WITHOUT_KILL);
+    lab.exec_all(&NODES.map(str::to_owned), WITHOUT_KILL);
     faults::WITHOUT_PEERS.begin(lab, member);
 
     for node in NODES {
@@ -171,7 +171,7 @@ pub fn member_without_peers(lab: &Lab) {
     await_rules("1");
 
     faults::WITHOUT_PEERS.end(lab, member);
-    lab.exec_all(lab.hosts.keys(), "rm /usr/local/sbin/ss; systemctl restart kuboard-etcd-watch");
+    lab.exec_all(&NODES.map(str::to_owned), "rm /usr/local/sbin/ss; systemctl restart kuboard-etcd-watch");
     await_rules("0");
     lab.until_status("healthy", is_healthy);
 }
