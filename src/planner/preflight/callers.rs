@@ -11,8 +11,7 @@ use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
-use crate::services::access::{filter, forward, outgoing, unlisted_clients};
-use crate::services::common::names::ENV_FILE;
+use crate::services::access::{filter, forward, leaving, outgoing, unlisted_clients};
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     for host in inventory.hosts.keys() {
@@ -52,10 +51,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
 
 /// Whether the address is that of a host whose replica this run stops, before it narrows the lists.
 fn is_leaving_replica(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> bool {
-    let mut former = inventory.hosts.keys().filter(|host| !inventory.kuboard.hosts.contains(host));
-    let host = former.find(|host| inventory.address(host) == ip);
-
-    host.and_then(|host| facts.host(host)).is_some_and(|observed| observed.has_written(ENV_FILE))
+    leaving::replicas(inventory, facts).into_iter().any(|host| inventory.address(host) == ip)
 }
 
 /// Clients whose own address the service does not see: containers and users of a host, and those of a forwarded port.

@@ -1,4 +1,4 @@
-//! Members of etcd that leave the cluster while their hosts stay in the inventory.
+//! Members and replicas that leave the cluster while their hosts stay in the inventory.
 //!
 //! Any member can become the leader, and only the leader sends data to a learner. systemd applies a list to packets in both directions
 //! (`IPAddressAllow=` in systemd.resource-control(5)). So a leaving member and a new one must each be in the list of the other.
@@ -14,6 +14,7 @@ use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::resource::HostName;
+use crate::services::common::names::ENV_FILE;
 use crate::services::common::units;
 
 /// The hosts of the leaving members, according to the healthy ones.
@@ -26,6 +27,12 @@ pub(super) fn members<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i Ho
     hosts.sort();
     hosts.dedup();
     hosts
+}
+
+/// The hosts that still have a replica, although they have lost this role.
+pub(crate) fn replicas<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
+    let former = inventory.hosts.keys().filter(|host| !inventory.kuboard.hosts.contains(host));
+    former.filter(|host| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE))).collect()
 }
 
 /// The host of a leaving member; `None` if this run cannot change its list.

@@ -43,7 +43,7 @@ impl AccessList {
         Self::for_clients(service, inventory, facts, host, &service.client_hosts(inventory))
     }
 
-    /// The same until a change has ended: it also admits the members that have yet to leave.
+    /// The same until a change has ended: it also admits the members and replicas that have yet to leave.
     pub(super) fn during_change(
         service: Service,
         inventory: &Inventory,
@@ -51,6 +51,7 @@ impl AccessList {
         host: &HostName,
     ) -> Self {
         let mut clients = service.client_hosts(inventory);
+        clients.extend(leaving::replicas(inventory, facts));
         if service == Service::Etcd {
             clients.extend(leaving::members(inventory, facts));
         }
