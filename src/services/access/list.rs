@@ -51,7 +51,10 @@ impl AccessList {
         host: &HostName,
     ) -> Self {
         let mut clients = service.client_hosts(inventory);
-        clients.extend(leaving::replicas(inventory, facts));
+        // A service that runs admits them already, unless an earlier run has locked them out for good.
+        if facts.host(host).is_some_and(|observed| !service.is_running(observed)) {
+            clients.extend(leaving::replicas(inventory, facts));
+        }
         if service == Service::Etcd {
             clients.extend(leaving::members(inventory, facts));
         }
