@@ -79,7 +79,11 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
 /// Whether a member with data was started with certificates.
 pub(super) fn are_in_use(inventory: &Inventory, facts: &Facts) -> bool {
     let views = MemberView::all(inventory, facts);
-    views.iter().filter_map(Listeners::present).any(Listeners::uses_certificates)
+    // A former member keeps its data and its records, but it returns to a running cluster as a new one.
+    let is_running = views.iter().any(MemberView::is_healthy);
+    let members = views.iter().filter(|view| !is_running || view.is_configured() || view.process().is_some());
+
+    members.filter_map(Listeners::present).any(Listeners::uses_certificates)
 }
 
 fn are_needed(inventory: &Inventory, facts: &Facts) -> bool {

@@ -50,6 +50,18 @@ fn former_members_return_to_a_restored_or_stopped_cluster() {
 }
 
 #[test]
+fn former_members_with_tls_return_to_a_cluster_without_it() {
+    let (mut three, one) = (Layout::Together.first(), with_one_member());
+    three["etcd"]["tls"] = "peers".into();
+    let mut history = built(&three);
+
+    for (before, after) in [(&three, &one), (&one, &three)] {
+        let round = Round::without_accident(before.clone(), after.clone(), Start::Running, Operation::Up);
+        assert!(round.play(&mut history), "{round}");
+    }
+}
+
+#[test]
 fn restore_stops_the_members_that_leave_with_it() {
     let (three, one) = (Layout::Together.first(), with_one_member());
     let mut history = built(&three);
