@@ -6,15 +6,17 @@ use std::net::IpAddr;
 
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Facts, HostFacts};
-use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
+use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
+use crate::plan::availability::Serves;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::common::names::{ENV_FILE, removal_command};
+use crate::services::access::leaving;
+use crate::services::common::names::removal_command;
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
@@ -134,18 +136,12 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
         .collect()
 }
 
-/// Whether only hosts that lose the role have a replica. HAProxy must then keep using those until the new replicas work.
+/// Whether no replica that stays is serving yet. HAProxy must then keep using the leaving ones until the new ones work.
 pub(super) fn all_replicas_leave(builder: &PlanBuilder<'_>) -> bool {
-    let has_replica =
-        |host: &&HostName| builder.observed.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
-    let (staying, leaving): (Vec<_>, Vec<_>) = builder
-        .inventory
-        .hosts
-        .keys()
-        .filter(has_replica)
-        .partition(|host| builder.inventory.kuboard.hosts.contains(host));
+    let mut staying = builder.inventory.kuboard.hosts.iter();
 
-    staying.is_empty() && !leaving.is_empty()
+    !leaving::replicas(builder.inventory, builder.observed).is_empty()
+        && staying.all(|host| builder.availability.of(Service::Kuboard, host).serves() == Serves::Nobody)
 }
 
 /// Names and addresses of the replicas in our HAProxy configuration.
