@@ -19,7 +19,9 @@ for file in $files; do
 	remove_file "$file"
 	# A package gets its default configuration back. No package has a file with our name.
 	case $file in *kuboard*) continue ;; esac
-	[ ! -f "$STATE/originals$file" ] || cp -p "$STATE/originals$file" "$file"
+	[ -f "$STATE/originals$file" ] || continue
+	cp -p "$STATE/originals$file" "$file"
+	if command -v restorecon >/dev/null 2>&1; then restorecon "$file"; fi
 done
 case $files in */etc/systemd/system/*) systemctl daemon-reload ;; esac
 for secret in $secrets; do rm -f "$STATE/secrets/$secret"; done
