@@ -269,7 +269,7 @@ fn health(status: &Status, service: Service, host: &HostName) -> Option<Option<b
 
 #[test]
 fn no_edit_makes_a_running_service_broken() {
-    let edits = sampling::choose("edits", sampling::count("KUBOARD_HA_EDITS", 24, usize::MAX), all_edits());
+    let edits = sampling::choose("edits", sampling::count("KUBOARD_HA_PENDING_EDITS", 24, usize::MAX), all_edits());
 
     let results = sampling::in_parallel(&edits, |(name, applied, wanted)| {
         Some(Edit::new(name, applied, wanted)?.errors())
@@ -299,6 +299,16 @@ fn tls_and_other_balancer_hosts_are_only_drift() {
         let question = question(&wanted, &Goal::Converge, &facts, &planning, &SCREEN);
         assert!(question.contains(logins), "{patch}: {question}");
     }
+}
+
+#[test]
+fn first_balancer_behind_the_same_name_is_only_drift() {
+    let named = json!({ "kuboard": { "url": "http://kuboard.example.com", "hosts": ["node-1"] } });
+    let without = json!({ "kuboard": named["kuboard"], "load_balancer": null });
+
+    let edit = Edit::of_three_machines(&without, &named);
+
+    assert_eq!(edit.errors(), Vec::<String>::new());
 }
 
 #[test]

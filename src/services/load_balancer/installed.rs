@@ -1,13 +1,14 @@
 //! The balancers that run, with the address and the ports that they have.
 
 use super::address::has_unapplied_address;
-use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT};
+use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT, bracketed};
 use crate::facts::traffic::Entrance;
-use crate::facts::{HostFacts, Observed};
+use crate::facts::{HostFacts, Observed, history};
 use crate::inventory::model::LoadBalancer;
 use crate::language::tr;
 use crate::resource::HostName;
 use crate::services::common::installed::{Installed, setting};
+use crate::services::common::usage::hosts_that_served;
 
 /// Corrects the balancer. The URL of the replicas must be corrected already.
 pub(crate) fn find_installed(installed: &mut Installed<'_>) {
@@ -71,7 +72,19 @@ fn find_earlier_entrance(installed: &mut Installed<'_>, wanted: &LoadBalancer) {
         installed.inventory.load_balancer = None;
     } else if answers && installed.wanted.kuboard.is_present() {
         installed.inventory.load_balancer = Some(LoadBalancer { hosts: Vec::new(), ..wanted.clone() });
+    } else if may_be_first(installed, wanted) {
+        installed.inventory.load_balancer = None;
     }
+}
+
+/// Whether a pending edit may add the first balancer behind the same URL. A name can lead to a replica until then.
+fn may_be_first(installed: &Installed<'_>, wanted: &LoadBalancer) -> bool {
+    let url = url::Url::parse(&installed.wanted.kuboard.url);
+    let names_other_host = url.is_ok_and(|url| url.host_str() != Some(&bracketed(wanted.address)));
+
+    names_other_host
+        && !hosts_that_served(installed.wanted, installed.observed).is_empty()
+        && !history::is_current(installed.observed)
 }
 
 /// Takes the address and the port of the balancers, unless one of them has those of the inventory.
