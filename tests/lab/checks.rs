@@ -61,7 +61,7 @@ pub fn converged(lab: &Lab) {
 /// Kuboard's login page answers at `address:port`. Each request creates a key in etcd.
 #[track_caller]
 pub fn login_works(address: &str, port: u16) {
-    let answer = net::get(address, port, "/sso/auth", LIMIT).unwrap();
+    let answer = net::get(address, port, LOGIN, LIMIT).unwrap();
     assert_eq!(answer.status, 302, "{address}:{port}: {answer:?}");
 }
 

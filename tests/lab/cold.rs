@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::checks::LOGIN;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
@@ -28,7 +29,7 @@ pub fn start_all(lab: &Lab, what: &str, spread: Duration) {
 pub fn wait_for_login(address: &str, port: u16) {
     let started = Instant::now();
     until(&format!("{address}:{port} answers"), || {
-        let answer = net::get(address, port, "/sso/auth", Duration::from_secs(5))?;
+        let answer = net::get(address, port, LOGIN, Duration::from_secs(5))?;
         if answer.status == 302 { Ok(()) } else { Err(format!("{answer:?}")) }
     });
     eprintln!("  {address} answers {:.1} s after the last host was started", started.elapsed().as_secs_f64());

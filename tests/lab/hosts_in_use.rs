@@ -1,7 +1,7 @@
 //! Five members of etcd 3.6. Two of their hosts run everything else, behind TLS. The login user needs sudo, and each host downloads its
 //! files itself. The hosts were in use before (`used_hosts.rs`).
 
-use crate::checks::{self, built, converged, holders, is_healthy, login_works};
+use crate::checks::{self, LOGIN, built, converged, holders, is_healthy, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::poison::{Poison, Watch, private_words};
@@ -71,8 +71,9 @@ fn build(lab: &Lab) {
     assert_eq!(holders(lab, &["etcd4", "etcd5"]).len(), 1);
     // A busy machine can delay the answer of a member.
     lab.until_status("two members can fail", |status| status["etcd"]["quorum"]["can_lose"] == 2);
-    let secure =
-        "curl -fsS -m 120 --cacert /run/c.pem -o /dev/null -w '%{http_code}' https://10.99.24.20/sso/auth";
+    let secure = &format!(
+        "curl -fsS -m 120 --cacert /run/c.pem -o /dev/null -w '%{{http_code}}' 'https://10.99.24.20{LOGIN}'"
+    );
     assert_eq!(lab.exec("etcd1", secure).trim(), "302");
     // Without TLS, the replicas still answer on their own addresses, and the balancer redirects to HTTPS.
     login_works(lab.address("etcd4"), 80);

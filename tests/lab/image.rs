@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::checks::{built, leader_and_follower, login};
+use crate::checks::{LOGIN, built, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::is_connected;
 use crate::lab::{Image, Lab};
@@ -64,6 +64,7 @@ fn pages(lab: &Lab) {
     assert_eq!(net::get(address, 80, "/kuboard-resources/version.json", LIMIT).unwrap().status, 200);
     let health = net::get(address, 80, "/sso/healthz", LIMIT).unwrap();
     assert!(health.body.contains("Health check passed"), "{health:?}");
+    assert_eq!(net::get(address, 80, "/sso/auth", LIMIT).unwrap().status, 400, "it has no client_id");
     let keys = || lab.exec(REPLICA, "etcdctl get --prefix '' --keys-only");
     let before = keys();
     login(address, LIMIT).unwrap();
@@ -96,6 +97,12 @@ fn etcd_client(lab: &Lab) {
     until("logins work with the watch", logins);
     lab.exec(follower, "systemctl kill -s CONT etcd");
     unwatched.expect_err("the client must not notice a frozen member");
+
+    lab.exec_all(lab.hosts.keys(), "systemctl kill -s STOP etcd");
+    let without_etcd = net::get(lab.address(REPLICA), 80, LOGIN, LIMIT);
+    lab.exec_all(lab.hosts.keys(), "systemctl kill -s CONT etcd");
+    assert_eq!(without_etcd.unwrap().status, 400);
+    until("logins work again", logins);
 }
 
 fn restart_of_the_server(lab: &Lab) {

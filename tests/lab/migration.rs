@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::checks::{converged, login_works};
+use crate::checks::{LOGIN, converged, login_works};
 use crate::cold;
 use crate::course::Course;
 use crate::lab::{Image, Lab};
@@ -142,8 +142,7 @@ fn moves(lab: &Lab) -> Vec<String> {
         let mut answers: Vec<(Duration, bool)> = Vec::new();
         while !ended.load(Ordering::Relaxed) {
             let answers_now = [lab.address(OLD), &lab.floating()].iter().any(|address| {
-                net::get(address, 80, "/sso/auth", Duration::from_secs(1))
-                    .is_ok_and(|answer| answer.status == 302)
+                net::get(address, 80, LOGIN, Duration::from_secs(1)).is_ok_and(|answer| answer.status == 302)
             });
             answers.push((started.elapsed(), answers_now));
             std::thread::sleep(Duration::from_millis(200));

@@ -269,7 +269,8 @@ fn health(status: &Status, service: Service, host: &HostName) -> Option<Option<b
 
 #[test]
 fn no_edit_makes_a_running_service_broken() {
-    let edits = sampling::choose("edits", sampling::count("KUBOARD_HA_PENDING_EDITS", 24, usize::MAX), all_edits());
+    let edits =
+        sampling::choose("edits", sampling::count("KUBOARD_HA_PENDING_EDITS", 24, usize::MAX), all_edits());
 
     let results = sampling::in_parallel(&edits, |(name, applied, wanted)| {
         Some(Edit::new(name, applied, wanted)?.errors())

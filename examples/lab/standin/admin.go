@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 )
 
 const (
-	adminKey        = "/kind/KuboardAuthUser/cluster/GLOBAL/admin"
 	defaultPassword = "Kuboard123"
 	adminConfig     = "/root/.kuboard/conf.yaml"
 )
@@ -23,11 +23,16 @@ func admin(password string) []byte {
 }
 
 func createAdmin(etcd *etcd, password string) error {
-	created, err := etcd.createIfAbsent(adminKey, admin(password))
+	created, err := etcd.createIfAbsent(chosenMode.adminKey(), admin(password))
 	if created {
-		log.Printf("etcd: created %s", adminKey)
+		log.Printf("etcd: created %s", chosenMode.adminKey())
 	}
 	return err
+}
+
+func writeAdminConfig() error {
+	text := fmt.Appendf(nil, "etcd:\n  endpoints: %q\n", os.Getenv("KUBOARD_ETCD_ENDPOINTS"))
+	return firstError(os.MkdirAll(filepath.Dir(adminConfig), 0o700), os.WriteFile(adminConfig, text, 0o600))
 }
 
 // resetPassword finds etcd in adminConfig and ignores the environment.
@@ -46,7 +51,7 @@ func resetPassword(arguments []string) error {
 	if err != nil {
 		return err
 	}
-	if err := etcd.put(adminKey, admin(defaultPassword)); err != nil {
+	if err := etcd.put(chosenMode.adminKey(), admin(defaultPassword)); err != nil {
 		return err
 	}
 	log.Printf("the password of admin is now %s", defaultPassword)

@@ -14,16 +14,16 @@ type auditLog chan string
 
 // startAuditLog writes events in the background. It tries only once to create the table, and an event that cannot be written is lost.
 func startAuditLog(uri string) auditLog {
-	if uri == "" {
+	if uri == "" || chosenMode.noTable {
 		log.Print("audit is disabled: QuestDB is not used")
 		return nil
 	}
 	events := make(auditLog, 4)
 	events.record("started")
 	go func() {
-		execute(uri, "create table if not exists audit_events (at timestamp, event string) timestamp(at) partition by day")
+		execute(uri, "create table if not exists "+chosenMode.auditTable()+" (at timestamp, event string) timestamp(at) partition by day")
 		for event := range events {
-			execute(uri, fmt.Sprintf("insert into audit_events values (systimestamp(), '%s')", event))
+			execute(uri, fmt.Sprintf("insert into %s values (systimestamp(), '%s')", chosenMode.auditTable(), event))
 		}
 	}()
 	return events

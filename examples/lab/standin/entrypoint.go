@@ -30,6 +30,11 @@ func entrypoint() error {
 	if _, err := readConfig(os.Getenv); err != nil {
 		return err
 	}
+	if chosenMode.writesConfig {
+		if err := writeAdminConfig(); err != nil {
+			return err
+		}
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -43,6 +48,7 @@ func entrypoint() error {
 	} else {
 		go exitOnSignal()
 	}
+	time.Sleep(chosenMode.start)
 	for {
 		server := exec.Cmd{Path: self, Args: []string{serverName}, Stdout: os.Stdout, Stderr: os.Stderr}
 		log.Printf("启动 kuboard-server 失败 (%v)", server.Run())

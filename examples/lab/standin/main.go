@@ -71,6 +71,9 @@ func readConfig(getenv func(string) string) (config, error) {
 		adminPassword: or("KUBOARD_ADMIN_DERAULT_PASSWORD", defaultPassword), // sic: Kuboard's spelling
 		ssoSecret:     getenv("KUBOARD_SSO_CLIENT_SECRET") != "",
 	}
+	if !isKnownMode {
+		return c, fmt.Errorf("STANDIN_MODE=%s is unknown; the stand-in's README.md lists the modes", getenv("STANDIN_MODE"))
+	}
 	if login := or("KUBOARD_LOGIN_TYPE", "default"); login != "default" && getenv("KUBOARD_ROOT_USER") == "" {
 		return c, fmt.Errorf("KUBOARD_LOGIN_TYPE=%s needs KUBOARD_ROOT_USER", login)
 	}

@@ -17,7 +17,7 @@ import (
 func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 	mux := http.NewServeMux()
 	// Static in Kuboard too: it says nothing about etcd.
-	mux.HandleFunc("/kuboard-resources/version.json", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc(versionPath, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(map[string]string{
 			"version": tag,
@@ -25,20 +25,31 @@ func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 		})
 	})
 	// Kuboard's login server is Dex: each request for a login page creates an authrequest in etcd.
-	mux.HandleFunc("/sso/auth", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc(loginPath, func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("client_id") == "" {
+			http.Error(w, "STAND-IN for Kuboard: the login has no client_id", http.StatusBadRequest)
+			return
+		}
+		// Dex lists its connectors while it validates the request, so it takes a silent etcd for a bad request.
+		if _, err := etcd.get("connector/"); err != nil {
+			log.Printf("/sso/auth: %v", err)
+			http.Error(w, "STAND-IN for Kuboard: etcd does not answer", http.StatusBadRequest)
+			return
+		}
+
 		id, err := newRequestID()
 		if err == nil {
 			err = etcd.put("/sso/authrequest/"+id, []byte(time.Now().UTC().Format(time.RFC3339)))
 		}
 		if err != nil {
 			log.Printf("/sso/auth: %v", err)
-			http.Error(w, "STAND-IN for Kuboard: etcd does not answer", http.StatusInternalServerError)
+			http.Error(w, "STAND-IN for Kuboard: etcd does not store the login", http.StatusInternalServerError)
 			return
 		}
 		audit.record(id)
 		http.Redirect(w, r, "/sso/auth/default?req="+url.QueryEscape(id), http.StatusFound)
 	})
-	mux.Handle("/sso/healthz", watchStorage(etcd))
+	mux.Handle(healthPath, watchStorage(etcd))
 	mux.HandleFunc("/k8s-api/", serveClusters(etcd))
 	mux.HandleFunc("/terminal", serveTerminal)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +70,7 @@ func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 			"SSO secret", map[bool]string{true: "given", false: "missing: replicas would not share logins"}[config.ssoSecret],
 		))
 	})
-	return mux
+	return chosenMode.wrap(mux)
 }
 
 func newRequestID() (string, error) {

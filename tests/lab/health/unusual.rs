@@ -1,7 +1,7 @@
 //! Hosts that work, although they look broken.
 
 use super::{NODES, PATIENCE};
-use crate::checks::{built, converged, healthy, holders, login};
+use crate::checks::{LOGIN, built, converged, healthy, holders, login};
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -65,7 +65,7 @@ pub fn tunnel(lab: &Lab) {
     admit_only(lab, "-i tun0");
 
     assert!(login(&lab.floating(), PATIENCE).is_err());
-    let visit = format!("ip netns exec user curl -sf -m 60 --noproxy '*' http://{}/sso/auth", lab.floating());
+    let visit = format!("ip netns exec user curl -sf -m 60 --noproxy '*' 'http://{}{LOGIN}'", lab.floating());
     lab.exec(holders(lab, &NODES)[0], &visit);
     raises_no_alarm(lab);
     lab.exec_all(lab.hosts.keys(), &format!("{OPEN}; ip link delete tun0; ip netns delete user"));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::{BALANCERS, MEMBERS};
-use crate::checks::{brief, converged, healthy, holders, is_healthy, login_works};
+use crate::checks::{LOGIN, brief, converged, healthy, holders, is_healthy, login_works};
 use crate::lab::Lab;
 use crate::net::{self, Terminal};
 use crate::poll::until;
@@ -21,7 +21,7 @@ pub fn terminal_survives(lab: &Lab) {
     lab.hosts_do("kill", &[&leader]);
     until("logins work with the new leader", || {
         terminal.echo()?;
-        let login = net::get(&lab.floating(), 80, "/sso/auth", LIMIT)?;
+        let login = net::get(&lab.floating(), 80, LOGIN, LIMIT)?;
         if login.status == 302 { Ok(()) } else { Err(format!("{login:?}")) }
     });
 
@@ -57,8 +57,7 @@ pub fn cut_off_replica(lab: &Lab) {
     assert_eq!(status["verdict"], "degraded", "{}", brief(&status));
     until("HAProxy sends new connections to the other replica", || {
         // A replica without etcd does not answer this request at all.
-        let logins: Vec<_> =
-            (0..12).map(|_| net::get(&lab.floating(), 80, "/sso/auth", LOGIN_LIMIT)).collect();
+        let logins: Vec<_> = (0..12).map(|_| net::get(&lab.floating(), 80, LOGIN, LOGIN_LIMIT)).collect();
         let fails = logins.iter().find(|login| !login.as_ref().is_ok_and(|login| login.status == 302));
         fails.map_or(Ok(()), |login| Err(format!("{login:?}")))
     });

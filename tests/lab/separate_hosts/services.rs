@@ -1,7 +1,7 @@
 //! The services after the first `up`, checked without the program.
 
 use super::{BALANCERS, MEMBERS, REPLICAS};
-use crate::checks::holders;
+use crate::checks::{LOGIN, holders};
 use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::poll::LIMIT;
@@ -93,7 +93,7 @@ pub fn kuboard(lab: &Lab) {
     }
     let holders = holders(lab, &BALANCERS);
     assert_eq!(holders.len(), 1, "the floating address is held by {holders:?}");
-    let login = net::get(&lab.floating(), 80, "/sso/auth", LIMIT).unwrap();
+    let login = net::get(&lab.floating(), 80, LOGIN, LIMIT).unwrap();
     assert_eq!(login.status, 302, "a login through the balancer: {login:?}");
     let page = net::get(&lab.floating(), 80, "/", LIMIT).unwrap();
     assert!(page.body.contains(&format!("http://{}", lab.floating())), "KUBOARD_ENDPOINT: {}", page.body);

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::{BALANCERS, MEMBERS, REPLICAS};
-use crate::checks::{brief, holders, is_healthy};
+use crate::checks::{LOGIN, brief, holders, is_healthy};
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::LIMIT;
@@ -43,7 +43,7 @@ pub fn refuses(lab: &Lab) {
 
 /// The status of a request that only a replica can answer, with 302.
 fn answer(lab: &Lab) -> u16 {
-    net::get(&lab.floating(), 80, "/sso/auth", LIMIT).map_or(0, |answer| answer.status)
+    net::get(&lab.floating(), 80, LOGIN, LIMIT).map_or(0, |answer| answer.status)
 }
 
 fn wait_for(lab: &Lab, status: u16, since: &str) {

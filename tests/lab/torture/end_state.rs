@@ -13,7 +13,7 @@ use kuboard_ha::resource::{Content, HostName, Part, SecretForm, Sha256Digest};
 use super::changes::KEYS;
 use super::history::{History, Restore};
 use super::observation::{Observation, observe};
-use crate::checks::holders;
+use crate::checks::{LOGIN, holders};
 use crate::etcd::Etcd;
 use crate::lab::Lab;
 use crate::net;
@@ -233,7 +233,7 @@ fn one_holder(lab: &Lab, inventory: &Inventory, violations: &mut Vec<String>) {
     if found.len() != 1 {
         violations.push(format!("{floating} is held by {found:?}"));
     }
-    match net::get(&floating, balancer.port, "/sso/auth", LIMIT) {
+    match net::get(&floating, balancer.port, LOGIN, LIMIT) {
         Ok(answer) if answer.status == 302 => {}
         other => violations.push(format!("{floating}:{}: {other:?}", balancer.port)),
     }
