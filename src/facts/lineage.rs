@@ -6,6 +6,7 @@ use crate::facts::backup::{Backup, BackupFormat, BackupReason, PresentData, back
 use crate::facts::manifest::Baseline;
 use crate::facts::model::Facts;
 use crate::facts::operations::Journal;
+use crate::facts::signs::Sign;
 use crate::inventory::Inventory;
 use crate::resource::HostName;
 
@@ -94,11 +95,18 @@ impl<'f> DataHistory<'f> {
         (now..u64::MAX).map(|time| backup_name(time, host)).filter(|name| self.find(name).is_none())
     }
 
-    /// Whether a backup has users or, without Kuboard, any key.
+    /// Whether a backup has users, or any key if users do not [count](Self::counts_users).
     pub(crate) fn has_data(&self, backup: &Backup) -> bool {
         // Format 2 did not count keys. An empty etcd has revision 1.
         let has_keys = backup.keys.map_or(backup.revision > 1, |keys| keys > 0);
-        backup.users > 0 || has_keys && !self.inventory.kuboard.is_present()
+        backup.users > 0 || has_keys && !self.counts_users()
+    }
+
+    /// Whether users show that there is data. They do not without Kuboard, or if it stores them under another key.
+    pub(crate) fn counts_users(&self) -> bool {
+        let has_other_key =
+            Sign::AdminKey.is_lacking(self.facts) && self.backups().all(|(_, backup)| backup.users == 0);
+        self.inventory.kuboard.is_present() && !has_other_key
     }
 
     /// Whether the etcd of the inventory can take a backup of this format.

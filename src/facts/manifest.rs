@@ -9,6 +9,8 @@
 //! | `data baseline` | a [`Baseline`] |
 //! | `etcd bootstrap`, `etcd cluster-id`, `etcd disk` | the cluster of the member, and its disk |
 //! | `kuboard served`, `questdb …`, `adopted SERVICE` | that a service has worked, or was adopted |
+//! | `kuboard signs` | `SIGN=ANSWER` for each [`Sign`](super::signs::Sign), from the last check that the replica passed |
+//! | `kuboard audit-table` | on QuestDB's host: that Kuboard has created the expected table |
 //! | `questdb retention` | the confirmed days of `questdb.retention`, which its timer reads |
 //! | `imported CLUSTER` | the import of a Kubernetes cluster |
 //! | `restart-after-import HOST` | that the replica on this other host must still restart |
@@ -33,6 +35,8 @@ pub(crate) const INSTALLATION: &str = "backup installation";
 pub(crate) const RESTORE_SOURCE: &str = "backup source";
 pub(crate) const BASELINE: &str = "data baseline";
 pub(crate) const CLUSTER_ID: &str = "etcd cluster-id";
+pub(crate) const SERVED: &str = "kuboard served";
+pub(crate) const SIGNS: &str = "kuboard signs";
 pub(crate) const MIGRATED_CONTAINER: &str = "moving container";
 pub(crate) const IMPORTED: &str = "imported ";
 pub(crate) const DRAINED: &str = "drained ";

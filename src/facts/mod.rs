@@ -25,6 +25,7 @@ pub(crate) mod rules;
 pub mod script;
 pub mod service;
 pub mod shutdown;
+pub(crate) mod signs;
 pub(crate) mod traffic;
 
 pub use model::{Facts, HostFacts, HostState, Observed};

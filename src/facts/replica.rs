@@ -1,6 +1,6 @@
 //! The image and the container of a replica, and the names that it needs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,9 @@ pub(crate) struct Kuboard {
     pub replica: Option<ReplicaSetup>,
     /// Whether the user `admin` has the password from Kuboard's manual.
     pub has_public_password: bool,
+    /// The tables in QuestDB, if Kuboard's audit table is not among them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub other_tables: BTreeSet<String>,
     /// The names that the replica needs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, Resolution>,

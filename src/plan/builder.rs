@@ -283,6 +283,11 @@ impl<'a> JobBuilder<'_, 'a> {
         &self.builder.facts
     }
 
+    /// The facts of all hosts before the plan.
+    pub(crate) fn observed(&self) -> &Facts {
+        self.builder.observed
+    }
+
     /// The name of its host.
     pub fn host_name(&self) -> &HostName {
         &self.job.host

@@ -21,11 +21,11 @@ const LIMIT: Duration = Duration::from_secs(1);
 /// As in `services/kuboard/login.sh`.
 const LOGIN_PATH: &str = "/sso/auth?access_type=offline&client_id=kuboard-sso&redirect_uri=%2Fcallback&response_type=code\
     &scope=openid+profile+email+groups&state=%2F";
-const REQUEST: &str = "GET /kuboard-resources/version.json HTTP/1.0\r\n\r\n";
+const REQUEST: &str = "GET /kuboard-resources/version.json HTTP/1.0\r\nHost: kuboard\r\n\r\n";
 
 /// Asks Kuboard for its version. `None` if other hosts test the entrance.
 pub(super) async fn ask_kuboard(inventory: &Inventory, host: &HostName, pace: Pace) -> Option<Answer> {
-    Some(ask(inventory, host, socket_to_test(inventory, host)?, pace, is_version).await)
+    Some(ask(inventory, host, socket_to_test(inventory, host)?, pace, is_kuboard).await)
 }
 
 /// Asks the listener of a connection test, which repeats what it gets.
@@ -48,7 +48,7 @@ pub(super) async fn visit(inventory: &Inventory, pace: Pace) -> Contact {
 }
 
 async fn visit_at(socket: SocketAddr, pace: Pace) -> Contact {
-    if !exchange(socket, REQUEST, pace).await.is_ok_and(|reply| is_version(&reply.head)) {
+    if !exchange(socket, REQUEST, pace).await.is_ok_and(|reply| is_kuboard(&reply.head)) {
         return Contact::None;
     }
     let login = format!("GET {LOGIN_PATH} HTTP/1.0\r\nHost: {socket}\r\n\r\n");
@@ -62,8 +62,10 @@ async fn visit_at(socket: SocketAddr, pace: Pace) -> Contact {
     }
 }
 
-fn is_version(head: &str) -> bool {
-    head.split(' ').nth(1) == Some("200") && !head.contains("text/html")
+/// HAProxy adds its cookie to each answer of a replica.
+fn is_kuboard(head: &str) -> bool {
+    let is_version = head.split(' ').nth(1) == Some("200") && !head.contains("text/html");
+    is_version || head.contains("KUBOARD_REPLICA=")
 }
 
 /// Behind a bastion or NAT, another machine may have the address of a host in our network.

@@ -12,6 +12,7 @@ use crate::facts::probe::{self, Section, printable, sections};
 use crate::facts::read::{is_complete, parts, read_sections};
 use crate::facts::requests::FactRequests;
 use crate::facts::script::{FILES, script_of};
+use crate::facts::signs::Sign;
 use crate::facts::traffic::Answer;
 use crate::host::session::{ClockSample, Session};
 use crate::host::{HostError, HostErrorKind};
@@ -207,7 +208,10 @@ impl Observation {
             host.late.remove(&Late::Resolver);
         }
         (host.pace, host.slow_login) = (session.pace(), slow_login(session));
-        facts.capabilities.network.answer_to_user = self.answer_to_user;
+        facts.capabilities.network.answer_to_user = match self.answer_to_user {
+            Some(Answer::Other) if Sign::VersionPage.other_answer(&facts).is_some() => Some(Answer::Ours),
+            answer => answer,
+        };
         // A slow host reads its clock late, which looks like an offset.
         let is_proven = |clock: &ClockSample| {
             self.pace == Pace::NORMAL

@@ -26,6 +26,7 @@ struct Replica {
     dropped: AtomicUsize,
     terminals: Mutex<Vec<TcpStream>>,
     pages: AtomicU16,
+    version: AtomicU16,
 }
 
 impl Replica {
@@ -37,6 +38,7 @@ impl Replica {
             dropped: AtomicUsize::new(0),
             terminals: Mutex::default(),
             pages: AtomicU16::new(200),
+            version: AtomicU16::new(200),
         });
         let serving = Arc::clone(&replica);
         thread::spawn(move || {
@@ -54,8 +56,16 @@ impl Replica {
             let head = head(&mut reader)?;
             let path = head.split(' ').nth(1)?;
             let (status, body) = match path {
+                _ if !head.to_lowercase().contains("\nhost: ") => (FAILS, "no host"),
                 "/sso/healthz" => (self.login.load(Ordering::SeqCst), "Health check"),
-                "/kuboard-resources/version.json" => (self.pages.load(Ordering::SeqCst), "{}"),
+                "/kuboard-resources/version.json" => (self.version.load(Ordering::SeqCst), "{}"),
+                "/" => (self.pages.load(Ordering::SeqCst), "page"),
+                "/sso/auth?without-etcd" => {
+                    // Kuboard would answer 400 after 5 s. This waits until HAProxy gives up.
+                    reader.read_line(&mut String::new()).ok()?;
+                    return None;
+                }
+                "/sso/auth?invalid" => (400, "error"),
                 "/sso/auth" | "/k8s-api" => (FAILS, "error"),
                 "/drop" => {
                     self.dropped.fetch_add(1, Ordering::SeqCst);
@@ -278,6 +288,32 @@ fn failed_login_moves_clients_and_other_errors_do_not() {
     assert_eq!(balancer.ask("GET", "/sso/auth", Some(0)), (FAILS, Some(0)));
     assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(1)));
     assert_eq!(balancer.serving(), [1]);
+}
+
+#[test]
+#[ignore = "needs HAProxy"]
+fn login_without_etcd_moves_clients_and_an_invalid_one_does_not() {
+    let printed = std::fs::read_to_string("tests/golden/haproxy/external.txt").unwrap();
+    let without_return = printed.split_once("\n# nginx").unwrap().0.replace("rise 24", "rise 100000");
+    let balancer = Balancer::run(&without_return, "-db");
+
+    assert_eq!(balancer.ask("GET", "/sso/auth?invalid", Some(0)), (400, Some(0)));
+    assert_eq!(balancer.serving(), [0, 1]);
+
+    assert_eq!(balancer.ask("GET", "/sso/auth?without-etcd", Some(0)), (504, None));
+    assert_eq!(balancer.serving(), [1]);
+}
+
+#[test]
+#[ignore = "needs HAProxy"]
+fn replica_without_the_version_page_serves_if_no_other_has_it() {
+    let balancer = Balancer::start();
+    let [first, second] = &balancer.replicas;
+
+    first.version.store(LACKS_THE_PAGE, Ordering::SeqCst);
+    until("only the second replica serves", || balancer.serving() == [1]);
+    second.version.store(303, Ordering::SeqCst);
+    until("both replicas serve", || balancer.serving() == [0, 1]);
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub const ENV_FILE: &str = "/etc/kuboard.env";
 /// The unit that starts the container at boot if Docker could not.
 pub const BOOT_UNIT: &str = units::BOOT.name;
 /// Manifest entry of a host on which a replica has worked: `yes`, or `REPLACED`.
-pub const SERVED: &str = "kuboard served";
+pub const SERVED: &str = crate::facts::manifest::SERVED;
 /// Value of [`SERVED`] after a working container was replaced, until the new one passes its check.
 pub const REPLACED: &str = "before";
 /// The network interface of a replica, where its proxy to etcd listens. Kubernetes' network plugins ignore interfaces with this prefix.

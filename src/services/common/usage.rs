@@ -4,6 +4,7 @@ use super::names::{ENV_FILE, SERVED};
 use crate::facts::Facts;
 use crate::facts::lineage::DataHistory;
 use crate::facts::manifest::Setting;
+use crate::facts::signs::Sign;
 use crate::inventory::Inventory;
 use crate::inventory::model::EnvValue;
 use crate::resource::HostName;
@@ -30,9 +31,11 @@ pub(crate) fn data_history<'f>(inventory: &'f Inventory, facts: &'f Facts) -> Da
     DataHistory::of(inventory, facts, users_prefix(inventory))
 }
 
-/// Whether etcd must contain users: Kuboard has worked, and its login type does not change.
+/// Whether etcd must contain users: Kuboard has worked and written them, and its login type does not change.
 pub fn users_are_expected(inventory: &Inventory, facts: &Facts) -> bool {
-    !hosts_that_served(inventory, facts).is_empty() && !changes_login_type(inventory, facts)
+    !hosts_that_served(inventory, facts).is_empty()
+        && !changes_login_type(inventory, facts)
+        && !Sign::AdminKey.is_lacking(facts)
 }
 
 /// Who checks passwords: `default` for Kuboard itself, or a service such as `ldap`.

@@ -8,6 +8,7 @@ use crate::facts::{Facts, Observed};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::services::common::usage::hosts_that_served;
+use crate::services::kuboard;
 use crate::services::questdb::{TABLE, USER, probe};
 use crate::shell::{Procedure, TITLE};
 
@@ -28,6 +29,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     let found = observed.health.audit_table.as_ref()?;
     if observed.questdb.as_ref()?.login != Observed::Known(true)
         || hosts_that_served(inventory, facts).is_empty()
+        || kuboard::lacks_table(inventory, facts)
     {
         return None;
     }

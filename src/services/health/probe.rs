@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use super::audit_table;
 use super::installed::former_questdb;
 use super::replica::targets;
+use crate::diagnosis::plain;
 use crate::facts::health::TableFault;
 use crate::facts::late::Late;
 use crate::facts::model::HostFacts;
@@ -102,4 +103,7 @@ fn read_table(output: &str, facts: &mut HostFacts) {
         (_, Some((_, error))) => Some(TableFault::Damaged(error.to_owned())),
         _ => Some(TableFault::Unknown),
     };
+    if facts.health.audit_table == Some(TableFault::Missing) {
+        facts.capabilities.kuboard.other_tables = output.lines().skip(1).take(10).map(plain).collect();
+    }
 }

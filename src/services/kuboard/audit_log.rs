@@ -1,7 +1,9 @@
 //! Kuboard's need for QuestDB. A running replica keeps working without it. Whether a replica can start without it is not known, so a
 //! stopped one is started, but a working one is not stopped. Kuboard creates its table only when it starts.
 
-use crate::facts::model::HostFacts;
+use crate::codes::KUBOARD_LOST_SIGN;
+use crate::facts::health::TableFault;
+use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{Text, choose, tr};
@@ -9,14 +11,18 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::earlier_plans;
 use crate::services::common::jobs::KUBOARD_AUDIT_TABLE_JOB;
 use crate::services::kuboard::plan::STAGE;
+use crate::services::questdb;
 use crate::shell::{Procedure, TITLE};
 
 const CODE: &str = "kuboard.audit-log-down";
 /// Manifest entry on QuestDB's host: a replica has started and created no table, so another restart would not help.
 const NO_TABLE: &str = "kuboard no-audit-table";
-const TABLE: &str = "kuboard.audit-table";
+/// Manifest entry on QuestDB's host: Kuboard has created the table, so its loss is a fault.
+pub(super) const HAD_TABLE: &str = "kuboard audit-table";
+pub(super) const TABLE: &str = "kuboard.audit-table";
 /// What to do if the host of the audit log stays down.
 pub(super) const ALTERNATIVES: Text = Text(
     "set kuboard.audit: disabled or change questdb.host",
@@ -89,29 +95,55 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
 /// Whether a replica must start after QuestDB, because QuestDB has no table of Kuboard.
 pub fn needs_table(builder: &PlanBuilder<'_>) -> bool {
     let observed = log_host(builder.inventory).and_then(|log| builder.facts.host(log));
-    observed.is_some_and(|observed| !has_tables(observed) && !observed.manifest.contains_key(NO_TABLE))
+    let needs =
+        observed.is_some_and(|observed| !has_table(observed) && !observed.manifest.contains_key(NO_TABLE));
+
+    needs && !lacks_table(builder.inventory, &builder.facts)
+}
+
+/// Whether Kuboard has created other tables or none, and has never created the expected one.
+pub(crate) fn lacks_table(inventory: &Inventory, facts: &Facts) -> bool {
+    let Some(observed) = log_host(inventory).and_then(|log| facts.host(log)) else { return false };
+    let has_started = has_tables(observed) || observed.manifest.contains_key(NO_TABLE);
+    let is_shown = facts.reached().any(|observed| observed.manifest.contains_key(HAD_TABLE));
+
+    observed.health.audit_table == Some(TableFault::Missing)
+        && has_started
+        && (!is_shown || inventory.accept.contains(KUBOARD_LOST_SIGN))
+}
+
+fn has_table(observed: &HostFacts) -> bool {
+    has_tables(observed) && observed.health.audit_table != Some(TableFault::Missing)
 }
 
 fn has_tables(observed: &HostFacts) -> bool {
     observed.questdb.as_ref().is_some_and(|questdb| questdb.has_tables)
 }
 
-/// Adds the job that waits for the table after the job `creator`, and records if it does not appear.
+/// Adds the job that waits for the table after the job `creator`, and records whether it appears.
 pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
     let Some(questdb) = builder.inventory.audit_log() else { return };
-    let exists = builder.observed.host(&questdb.host).is_some_and(has_tables);
+    let observed = builder.observed.host(&questdb.host);
+    let works =
+        observed.is_some_and(|observed| has_tables(observed) && observed.health.audit_table.is_none());
+
     let mut job = builder.job(KUBOARD_AUDIT_TABLE_JOB, STAGE, &questdb.host);
     job.after(creator);
     if creator.is_some() {
         let args = [
             ("data_dir", questdb.data_dir.clone()),
-            ("entry", NO_TABLE.to_owned()),
+            ("table", questdb::TABLE.to_owned()),
+            ("found", HAD_TABLE.to_owned()),
+            ("missing", NO_TABLE.to_owned()),
             (TITLE, tr!("check that Kuboard creates its audit table", "确认 Kuboard 创建了审计表")),
         ];
         let check = Procedure::new(TABLE, include_str!("audit_table.sh"), args);
         job.call(ResourceId::new("questdb", "table"), check, Reason::Missing, Risk::None, limits::UNIT);
-    } else if exists {
+    } else if works {
         job.forget(NO_TABLE, Reason::Needed(tr!("the table exists", "表已存在")));
+        if !observed.is_some_and(earlier_plans::is_before_1_3) {
+            job.record(HAD_TABLE, "yes");
+        }
     }
     job.done();
 }

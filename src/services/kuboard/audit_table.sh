@@ -1,10 +1,11 @@
-# Waits 15 s for a table that is not QuestDB's own, and records if there is none. Arguments: data_dir, entry.
+# Waits 15 s for Kuboard's table, and records the result. Arguments: data_dir, table, and the entries found and missing.
 tries=$((150 * pace))
-until [ -n "$(find "$data_dir/db" -mindepth 1 -maxdepth 1 -type d ! -name 'sys.*' ! -name 'telemetry*')" ]; do
+until [ -d "$data_dir/db/$table" ]; do
 	tries=$((tries - 1))
 	if [ "$tries" = 0 ]; then
-		record "$entry" yes
+		found=$missing
 		break
 	fi
 	sleep 0.1
 done
+record "$found" yes

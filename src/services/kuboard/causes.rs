@@ -2,7 +2,7 @@
 
 use super::causes_pull::pull_cause;
 use super::names::{CONTAINER, socket};
-use super::{audit_log, docker};
+use super::{audit_log, docker, signs};
 use crate::catalog::local_image;
 use crate::codes::{KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR};
 use crate::diagnosis::{Evidence, Reach, plain};
@@ -30,6 +30,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .or_else(|| crash_loop(evidence))
         .or_else(|| unreachable_services(evidence))
         .or_else(|| no_etcd(evidence))
+        .or_else(|| signs::cause(evidence))
 }
 
 fn engine(evidence: &Evidence) -> Option<Cause> {
@@ -223,8 +224,10 @@ pub(super) fn not_serving() -> Cause {
             "副本没有为用户提供服务，主机上也没有发现已知的原因。",
         ),
         tr!(
-            "read its log, remove the container, then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}",
-            "查看它的日志，删除容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker rm -f {CONTAINER}"
+            "it may still be starting, and the next `kuboard-ha up` waits for it again. Read its log:\n  docker logs --tail 100 {CONTAINER}\n\
+             if the log shows no progress, remove the container before that run:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
+            "它可能仍在启动，下一次 `kuboard-ha up` 会继续等待。查看它的日志：\n  docker logs --tail 100 {CONTAINER}\n\
+             如果日志没有进展，请先删除容器：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),
     )
 }

@@ -1,5 +1,8 @@
 //! The effects of steps on Kuboard's facts.
 
+use super::{audit_log, signs};
+use crate::facts::health::TableFault;
+use crate::facts::manifest::SIGNS;
 use crate::facts::model::{Docker, Facts, Observed};
 use crate::facts::probe::docker::ReplicaSetup;
 use crate::inventory::Inventory;
@@ -47,6 +50,10 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
+        Action::Call(call) if call.name == audit_log::TABLE => {
+            observed.manifest.insert(audit_log::HAD_TABLE.to_owned(), "yes".to_owned());
+            observed.health.audit_table.take_if(|fault| *fault == TableFault::Missing);
+        }
         Action::Call(call) => super::shutdown::effects(call, observed),
         Action::Container { spec, .. } => {
             let network = spec
@@ -71,6 +78,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
         Action::Await(probe) if probe.name == READY => {
+            observed.manifest.entry(SIGNS.to_owned()).or_insert_with(|| signs::expected(inventory));
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(true), Observed::Known(true));
             kuboard.login = kuboard.login.map(|_| true);

@@ -15,7 +15,7 @@ use crate::services::kuboard::state::is_in_use;
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
-    missing_agents, network, overlap, resolver,
+    missing_agents, network, overlap, resolver, signs,
 };
 use crate::services::{Service, etcd, etcd_proxy};
 
@@ -32,6 +32,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     agents::changed_addresses(builder);
     missing_agents::report(builder);
     resolver::report(builder);
+    signs::report(builder);
     let hosts: Vec<HostName> = inventory
         .kuboard
         .hosts

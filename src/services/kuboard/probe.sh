@@ -5,13 +5,22 @@
 
 # Any call would start a Docker that is stopped.
 is_recorded 'kuboard served' && is_active docker.service || container=
+
+# Signs that the replica did not show at its last check are not asked for.
+page=$version_path health_page=/sso/healthz
+if is_recorded 'kuboard signs'; then
+	signs=${manifest#*"${newline}kuboard signs "}
+	signs=${signs%%"$newline"*}
+	case $signs in *version=yes*) ;; *) page=/ ;; esac
+	case $signs in *health=yes*) ;; *) health_page= ;; esac
+fi
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
-capture 2 bash -c "$http_ask$opens$logs_in$connected"'
+capture 2 bash -c "$http_ask$opens$connected"'
 	try() { opens "$2" "$3" && echo "<$1>"; }
 	address=$1 http_port=$2 agent_port=$3 processes=$4
 	[ -z "$5" ] || try questdb "$5" "$6" &
-	image_port=$7 login_path=$8 container=$9
-	shift 9
+	image_port=$7 login_path=$8 container=$9 page=${10} health_page=${11}
+	shift 11
 	for member; do
 		at=${member#*=}
 		try "etcd ${member%%=*}" "${at%=*}" "${at##*=}" &
@@ -21,8 +30,8 @@ capture 2 bash -c "$http_ask$opens$logs_in$connected"'
 	ask_ports() {
 		try agent "$address" "$agent_port"
 		local status=$?
-		ask "$address" "$http_port" /kuboard-resources/version.json || status=$?
-		case ${answer#* } in *text/html*) ;; 200*) echo "<web>" ;; esac
+		ask "$address" "$http_port" "$page" || status=$?
+		case $page:${answer#* } in /:[1-4]*) echo "<web>" ;; *text/html*) ;; "$page":200*) echo "<web>" ;; esac
 		return "$status"
 	}
 	if ! ask_ports && [ -n "$container" ]; then
@@ -33,17 +42,20 @@ capture 2 bash -c "$http_ask$opens$logs_in$connected"'
 		done < <(exec docker port "$container")
 		[ -z "$is_published" ] || ask_ports
 	fi
-	logs_in
-	case $? in
-	0) echo "<login>" ;;
-	1)
+	# The login server writes to etcd every 15 s, and this page shows the last result.
+	answer=
+	[ -z "$health_page" ] || ask "$address" "$http_port" "$health_page"
+	case ${answer#* } in
+	200*"Health check passed"*) echo "<login>" ;;
+	5[0-9][0-9]*)
 		echo "<no login>"
 		# That report is up to 15 s old.
 		ask "$address" "$http_port" "$login_path"
 		case ${answer#* } in 30[23]*"req="*) echo "<login>" ;; esac
 		;;
 	esac
-	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" "$container" $etcd
+	wait' - "$address" "$http_port" "$agent_port" "$processes" "$questdb" "$questdb_port" "$image_port" "$login_path" "$container" \
+	"$page" "$health_page" $etcd
 
 say() {
 	case $captured in *"<$1>"*) printf '%s yes\n' "$1" ;; *) printf '%s no\n' "$1" ;; esac

@@ -1,5 +1,6 @@
 //! The jobs that bring one replica to the state in the inventory.
 
+use crate::facts::manifest::SIGNS;
 use crate::facts::model::{HostFacts, System};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -14,7 +15,7 @@ use crate::services::access::networks::why_default_bridge;
 use crate::services::access::outgoing;
 use crate::services::common::jobs::{KUBOARD_KEYS_JOB, PREPARE_JOB, READY_JOB, RUN_JOB};
 use crate::services::common::names::is_importing;
-use crate::services::common::units;
+use crate::services::common::{earlier_plans, units};
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, PAUSED, REPLACED,
     SERVED, container,
@@ -24,7 +25,7 @@ use crate::services::kuboard::requests::{keys, ready};
 use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
 use crate::services::kuboard::turn::Turn;
 use crate::services::kuboard::{
-    audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver,
+    audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver, signs,
 };
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
@@ -35,6 +36,14 @@ pub const STOP: &str = "kuboard.stop";
 /// Whether its host can connect to every etcd member.
 fn reaches_etcd(observed: &HostFacts) -> bool {
     observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.etcd.values().all(|open| *open))
+}
+
+/// Whether its container is young, and serves no pages yet.
+fn may_be_starting(observed: &HostFacts) -> bool {
+    let Some(replica) = &observed.kuboard else { return false };
+    let is_young = replica.agents.as_ref().is_some_and(|agents| agents.seconds < limits::READY.as_secs());
+
+    is_young && replica.web.known() != Some(&true)
 }
 
 /// The settings that all replicas share.
@@ -165,15 +174,20 @@ pub fn replace(
 
 /// Adds the wait until the replica works, and records that it has worked.
 fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: bool, serving: bool) {
-    if !working {
-        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, serving);
+    let has_signs = job.host().is_some_and(|observed| {
+        observed.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(observed)
+    });
+    if !working || !has_signs {
+        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, serving && !working);
+        signs::inform(&mut probe, job.observed());
         if job.inventory().audit_log().is_some_and(|questdb| job.facts().host(&questdb.host).is_none()) {
             probe.args.insert("questdb", String::new());
         }
         let reason = Reason::Needed(tr!("it must answer and accept logins", "它必须有响应并接受登录"));
         // After an outage of etcd, gRPC waits for up to 2 min before it connects again.
-        let recovers =
-            job.host().is_some_and(|observed| has_passed_check(observed) && reaches_etcd(observed));
+        let recovers = job.host().is_some_and(|observed| {
+            has_passed_check(observed) && reaches_etcd(observed) && !may_be_starting(observed)
+        });
         job.wait(
             ResourceId::new("kuboard", "replica"),
             probe,

@@ -1,5 +1,6 @@
 //! What to observe of a replica on its host, and the waits for a replica.
 
+use crate::codes::KUBOARD_LOST_SIGN;
 use crate::facts::probe::docker_settings;
 use crate::facts::requests::{DockerRequest, FactRequests, FileRequest, Probe};
 use crate::inventory::Inventory;
@@ -75,12 +76,14 @@ fn probe(inventory: &Inventory, host: &HostName) -> Probe {
     Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
-/// The wait until a replica works: its host can connect to etcd (`members`) and QuestDB, both its ports answer, and users can log in.
+/// The wait until a replica works: its host can connect to etcd (`members`) and QuestDB, both its ports answer, and it has lost no sign.
 /// If it replaces a `serving` replica, it must answer for a few seconds, so that balancers use it before the next one is replaced.
 pub fn ready(inventory: &Inventory, host: &HostName, members: &[HostName], serving: bool) -> Procedure {
     let mut args = arguments(inventory, host, members);
     let several = inventory.kuboard.hosts.len() > 1;
     args.insert("steady", if serving && several { BALANCER_DELAY } else { 0 }.to_string());
+    args.extend([("shown", String::new()), ("lacking", String::new())]);
+    args.insert("may_lose", inventory.accept.contains(KUBOARD_LOST_SIGN).to_string());
     args.insert(TITLE, tr!("this replica works", "这个副本可用"));
     let text = concat!(include_str!("waiting.sh"), include_str!("login.sh"), include_str!("ready.sh"));
     not_serving().explains(Procedure { name: READY, text, args, reader: None })
@@ -100,7 +103,7 @@ pub(crate) fn reconnected(inventory: &Inventory, member: &HostName) -> Procedure
 /// The wait until Kuboard has written its first keys to etcd, read from `members`.
 pub fn keys(inventory: &Inventory, host: &HostName, members: &[HostName]) -> Procedure {
     let mut args = arguments(inventory, host, members);
-    args.retain(|name, _| ["etcd", "login"].contains(name));
+    args.retain(|name, _| ["address", "http_port", "etcd", "login"].contains(name));
     args.insert(TITLE, tr!("Kuboard has written its first keys to etcd", "Kuboard 已把初始数据写入 etcd"));
     not_serving().explains(Procedure {
         name: "kuboard.keys",

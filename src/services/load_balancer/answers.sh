@@ -8,6 +8,8 @@ if [ "$kind" != kuboard ]; then
 fi
 answer=$(http_get "$address" "$port" /kuboard-resources/version.json) || answer=
 case $answer in
+# HAProxy adds this cookie to each answer of a replica.
+*'KUBOARD_REPLICA='*) ;;
 'HTTP/1.'[01]' 200'*text/html*) fail "$address port $port answers 200 with a foreign page" ;;
 'HTTP/1.'[01]' 200'*) ;;
 *'x-kuboard-ha: audit-log-down'*)

@@ -2,6 +2,7 @@
 
 use super::address::has_unapplied_address;
 use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT, bracketed};
+use crate::facts::signs::Sign;
 use crate::facts::traffic::Entrance;
 use crate::facts::{HostFacts, Observed, history};
 use crate::inventory::model::LoadBalancer;
@@ -18,6 +19,15 @@ pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     let set_up: Vec<_> = installed.with_file(path).collect();
     if set_up.is_empty() {
         return find_earlier_entrance(installed, wanted);
+    }
+
+    let may_lack_page = !Sign::VersionPage.other_answers(installed.observed).is_empty();
+    for (host, observed) in &set_up {
+        if observed.capabilities.balancer.lacks_version_page && !may_lack_page {
+            installed.correct(host, |observed| {
+                observed.balancer.get_or_insert_default().answers = Observed::Known(false)
+            });
+        }
     }
 
     let mut balancer = wanted.clone();

@@ -23,6 +23,8 @@ pub const SELF: &str = "self";
 
 /// The probe's word for an answer of HAProxy that says that the audit log is down.
 const REFUSES: &str = "refuses";
+/// Its word for an answer of a replica that is not the version page.
+const REPLICA: &str = "replica";
 
 /// What must answer at the floating address.
 pub(super) struct Public {
@@ -128,7 +130,8 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("live", value)) => observed.healthy = Observed::Known(value == "yes"),
             Some(("runs", value)) => observed.configuration = digest(value),
             Some(("answers", value)) => {
-                (observed.answers, observed.refuses) = (Observed::Known(value == "yes"), value == REFUSES);
+                (observed.answers, observed.refuses) = (Observed::Known(is_answer(value)), value == REFUSES);
+                facts.capabilities.balancer.lacks_version_page = value == REPLICA;
             }
             Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = entrance(value),
             Some(("verdict", value)) => facts.health.balancer = verdict(value),
@@ -172,12 +175,16 @@ fn read(output: &str, facts: &mut HostFacts) {
     facts.balancer = Some(observed);
 }
 
+fn is_answer(word: &str) -> bool {
+    word == "yes" || word == REPLICA
+}
+
 /// A socket and its answer: `10.0.0.40:80 yes`.
 fn entrance(text: &str) -> Option<Entrance> {
     let (socket, answer) = text.split_once(' ')?;
     let (address, port) = socket.rsplit_once(':')?;
     let socket = SocketAddr::new(address.parse().ok()?, port.parse().ok()?);
-    Some(Entrance { socket, answers: answer == "yes", refuses: answer == REFUSES })
+    Some(Entrance { socket, answers: is_answer(answer), refuses: answer == REFUSES })
 }
 
 /// The backend and the name of a server in a row of HAProxy's statistics, and why it gets no requests.

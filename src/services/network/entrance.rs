@@ -87,8 +87,8 @@ pub(super) fn untested<'f>(paths: &'f Paths<'f>, entrance: &Connection<'f>) -> O
         "没有机器能测试用户是否能访问 {socket}。{rules}，网络中的防火墙情况未知。"
     );
     let hint = tr!(
-        "while Kuboard runs, test it on the machine of a user:\n  curl http://{socket}/kuboard-resources/version.json",
-        "Kuboard 运行时，请在用户的机器上测试：\n  curl http://{socket}/kuboard-resources/version.json"
+        "while Kuboard runs, test it on the machine of a user:\n  curl -i http://{socket}/",
+        "Kuboard 运行时，请在用户的机器上测试：\n  curl -i http://{socket}/"
     );
     Some(Finding::on(host, Severity::Note, "firewall.untested", message).hint(hint))
 }

@@ -273,16 +273,16 @@ fn may_lose_work(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> bool {
     has_clients(builder) && has_data(builder, history).is_none()
 }
 
-/// Whether etcd works and has users or, without Kuboard, any key; `None` if that question got no answer.
+/// Whether etcd works and has users, or any key if those do not count; `None` if that question got no answer.
 fn has_data(builder: &PlanBuilder<'_>, history: &DataHistory<'_>) -> Option<bool> {
     let inventory = builder.inventory;
     if inventory.external_etcd.is_some() {
-        return history.present().map(|present| present.lineage > 0);
+        return history.present().map(|present| present.lineage > 0 || !history.counts_users());
     }
     let healthy = etcd::member_to_save(builder).filter(|(_, has_quorum)| *has_quorum);
     let member = healthy.and_then(|(host, _)| builder.observed.host(host)?.etcd.as_ref());
     member.map_or(Some(false), |etcd| {
-        let found = if inventory.kuboard.is_present() { &etcd.users } else { &etcd.stored };
+        let found = if history.counts_users() { &etcd.users } else { &etcd.stored };
         found.known().copied()
     })
 }

@@ -1,0 +1,132 @@
+//! What a missing sign of the image costs: a warning if this cluster has never shown it, and otherwise the run.
+
+use super::audit_log::lacks_table;
+use crate::codes::{KUBOARD_LOST_SIGN, KUBOARD_MISSING_SIGN};
+use crate::diagnosis::Evidence;
+use crate::event::Cause;
+use crate::facts::Facts;
+use crate::facts::signs::{SHOWN, Sign};
+use crate::inventory::Inventory;
+use crate::language::{choose, tr};
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{Finding, Severity};
+use crate::services::common::usage::users_prefix;
+use crate::services::questdb::TABLE;
+use crate::shell::Procedure;
+
+/// The words with which `ready.sh` reports a lost sign.
+const LOST: &str = " has worked in this cluster, but ";
+
+/// Tells the wait for a replica what the other replicas have shown.
+pub(super) fn inform(wait: &mut Procedure, facts: &Facts) {
+    wait.args.insert("shown", words(|sign| sign.is_shown(facts)));
+    wait.args.insert("lacking", words(|sign| sign.is_lacking(facts)));
+}
+
+fn words(is_meant: impl Fn(&Sign) -> bool) -> String {
+    Sign::ALL.into_iter().filter(is_meant).map(Sign::word).collect::<Vec<_>>().join(" ")
+}
+
+/// The record of a new replica that shows every sign.
+pub(super) fn expected(inventory: &Inventory) -> String {
+    let asked = Sign::ALL.into_iter().filter(|sign| *sign != Sign::AdminKey || inventory.etcd.is_present());
+    asked.map(|sign| format!("{}={SHOWN}", sign.word())).collect::<Vec<_>>().join(" ")
+}
+
+/// Adds one warning for all signs that the image does not show.
+pub(super) fn report(builder: &mut PlanBuilder<'_>) {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    if inventory.accept.contains(KUBOARD_LOST_SIGN) {
+        let message = choose(
+            "A new replica may fail a check that the earlier ones have passed.",
+            "新副本可能无法通过之前的副本都能通过的检查。",
+        );
+        builder.find(Finding::cluster(Severity::Blocked, KUBOARD_LOST_SIGN, message).lifted());
+    }
+
+    let mut losses: Vec<String> =
+        Sign::ALL.into_iter().filter_map(|sign| loss(sign, inventory, facts)).collect();
+    if lacks_table(inventory, facts) {
+        losses.push(loss_of_table(facts));
+    }
+    if losses.is_empty() {
+        return;
+    }
+
+    let message = tr!(
+        "Kuboard's image answers differently than kuboard-ha expects. {}",
+        "Kuboard 镜像的响应与 kuboard-ha 的预期不同。{}",
+        losses.join(choose(" ", ""))
+    );
+    let hint = tr!(
+        "log in at {} to confirm that Kuboard works, also after each upgrade",
+        "请登录 {} 确认 Kuboard 可用，每次升级后也请确认",
+        inventory.kuboard.url
+    );
+    builder.find(Finding::cluster(Severity::Warning, KUBOARD_MISSING_SIGN, message).hint(hint));
+}
+
+/// The request, its answer, and the check that is lost.
+fn loss(sign: Sign, inventory: &Inventory, facts: &Facts) -> Option<String> {
+    let answer = match *sign.other_answers(facts).first()? {
+        "none" => tr!("does not answer", "没有响应"),
+        "html" => tr!("answers with an HTML page", "返回 HTML 页面"),
+        status => tr!("answers {status}", "返回 {status}"),
+    };
+
+    Some(match sign {
+        Sign::VersionPage => tr!(
+            "GET /kuboard-resources/version.json {answer}, so HAProxy checks only `/` and cannot drain a replica.",
+            "GET /kuboard-resources/version.json {answer}，所以 HAProxy 只检查 `/`，也无法排空副本。"
+        ),
+        Sign::HealthPage => tr!(
+            "GET /sso/healthz {answer} without a passed check, so the health checks do not notice failing logins.",
+            "GET /sso/healthz {answer}，没有报告检查通过，所以健康检查无法发现登录失败。"
+        ),
+        Sign::LoginRedirect => tr!(
+            "GET /sso/auth {answer} without a redirect, so `up` cannot test a login.",
+            "GET /sso/auth {answer}，没有重定向，所以 `up` 无法测试登录。"
+        ),
+        Sign::AdminKey if sign.is_shown(facts) => return None,
+        Sign::AdminKey => tr!(
+            "Kuboard has written no key below {}, so a deletion of its data is not noticed.",
+            "Kuboard 没有在 {} 下写入任何键，所以无法发现数据被删除。",
+            users_prefix(inventory)
+        ),
+    })
+}
+
+fn loss_of_table(facts: &Facts) -> String {
+    let tables = facts.reached().flat_map(|observed| &observed.capabilities.kuboard.other_tables);
+    let tables: Vec<&str> = tables.map(String::as_str).collect();
+    let found = if tables.is_empty() { tr!("none", "无") } else { tables.join(", ") };
+
+    tr!(
+        "Kuboard has created no table {TABLE} (found: {found}), so the audit log is not checked and has no retention.",
+        "Kuboard 没有创建表 {TABLE}（现有的表：{found}），所以不会检查审计日志，保留期也不生效。"
+    )
+}
+
+/// The cause if a replica answers, but has lost a sign.
+pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
+    let (path, _) = evidence.output.last()?.split_once(LOST)?;
+    let message = tr!(
+        "The replica serves its page, but {path} no longer answers as it did in this cluster.",
+        "副本能提供页面，但 {path} 的响应与本集群之前的不同。"
+    );
+    let hint = tr!(
+        "if you have changed kuboard.image or kuboard.env, undo that and run `kuboard-ha up`
+         if you can log in at this replica, write `accept: [{KUBOARD_LOST_SIGN}]` for one run",
+        "如果修改过 kuboard.image 或 kuboard.env，请改回去，再执行 `kuboard-ha up`
+         如果能在这个副本上登录，请临时写上 `accept: [{KUBOARD_LOST_SIGN}]` 再执行一次"
+    );
+    Some(Cause::new(KUBOARD_LOST_SIGN, message, hint).temporary())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn script_has_the_words_of_the_cause() {
+        assert!(include_str!("ready.sh").contains(super::LOST));
+    }
+}
