@@ -2,6 +2,7 @@
 
 use super::Evidence;
 use super::evidence::{ContainerEvidence, UnitEvidence};
+use crate::codes::{CONTAINER_CRASH_LOOP, CONTAINER_EXITED};
 use crate::event::Cause;
 use crate::language::{choose, tr};
 
@@ -74,7 +75,7 @@ fn of_container(container: &ContainerEvidence, evidence: &Evidence) -> Option<Ca
         tr!("read its log: docker logs --tail 50 {name}", "查看它的日志：docker logs --tail 50 {name}");
     match container.state.as_str() {
         "exited" | "dead" => Some(Cause::new(
-            "container.exited",
+            CONTAINER_EXITED,
             tr!(
                 "The container {name} exited with status {}.",
                 "容器 {name} 已退出，退出码 {}。",
@@ -83,7 +84,7 @@ fn of_container(container: &ContainerEvidence, evidence: &Evidence) -> Option<Ca
             read_log,
         )),
         "restarting" if container.restarts >= LOOP => Some(Cause::new(
-            "container.crash-loop",
+            CONTAINER_CRASH_LOOP,
             tr!(
                 "The container {name} started {} times and exited each time, last with status {}.",
                 "容器 {name} 启动了 {} 次，每次都退出，最后的退出码是 {}。",

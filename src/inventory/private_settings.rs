@@ -14,6 +14,17 @@ pub(super) struct PrivateSettings {
     pub names_docker: bool,
     #[serde(rename = "load_balancer.failover")]
     pub failover: Failover,
+    #[serde(rename = "kuboard.hardening")]
+    pub hardening: Hardening,
+}
+
+/// Whether a replica has fewer rights than in Kuboard's manual.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Hardening {
+    #[default]
+    On,
+    Off,
 }
 
 /// What decides which balancer holds the floating address.
@@ -40,6 +51,10 @@ impl Inventory {
 
     pub(crate) fn uses_plain_vrrp(&self) -> bool {
         self.private().failover == Failover::Vrrp
+    }
+
+    pub(crate) fn hardens_replicas(&self) -> bool {
+        self.private().hardening == Hardening::On
     }
 
     /// For how many days audit records are kept; `None` is forever.

@@ -67,6 +67,7 @@ kuboard:
   http_port: 80
   agent_port: 10081
   memory_limit: 2GiB
+  hardening: "off"
   data_dir: /var/lib/kuboard
   audit: enabled
   admin_password: { env: KUBOARD_ADMIN_PASSWORD }

@@ -92,6 +92,7 @@ fn settings(first: &str, address: &Value) -> Vec<Value> {
         json!({ "questdb": { "heap": "512MiB" } }),
         json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.7" } }),
         json!({ "kuboard": { "data_dir": "/srv/kuboard" } }),
+        json!({ "kuboard": { "hardening": "off" } }),
         json!({ "kuboard": { "docker": "present" } }),
         json!({ "kuboard": { "audit": "enabled", "env": every["kuboard"]["env"] } }),
         json!({ "load_balancer": { "virtual_router_id": 77 } }),

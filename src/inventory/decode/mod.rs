@@ -19,7 +19,7 @@ use super::model::{Firewall, Inventory, Mirror, Optional, Packages, Transfer};
 use super::read::{Reading, SectionReader};
 use super::scalar;
 use super::tree::Node;
-use crate::inventory::private_settings::PrivateSettings;
+use crate::inventory::private_settings::{Hardening, PrivateSettings};
 use crate::language::choose;
 
 const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("present", Packages::Present)];
@@ -50,10 +50,13 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let load_balancer = root.section("load_balancer");
     let failover = load_balancer.as_ref().map(balancer::failover).unwrap_or_default();
     let load_balancer = load_balancer.map(|section| balancer::balancer(reading, section, &hosts));
-    let kuboard = kuboard::kuboard(reading, root.section_or_empty("kuboard"), &hosts, load_balancer.as_ref());
+    let kuboard = root.section_or_empty("kuboard");
+    let hardening =
+        kuboard.choice("hardening", &[("on", Hardening::On), ("off", Hardening::Off)], Hardening::On);
+    let kuboard = kuboard::kuboard(reading, kuboard, &hosts, load_balancer.as_ref());
     let mut kuboard = Optional::new(kuboard, root.node("kuboard").is_some());
     kuboard.private =
-        PrivateSettings { audit_days, failover, names_docker: kuboard.docker_archive.is_some() };
+        PrivateSettings { audit_days, failover, hardening, names_docker: kuboard.docker_archive.is_some() };
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
     let backup = backup::backup(reading, root.section_or_empty("backup"));
     let monitoring = root.section("monitoring").map(|section| monitoring::monitoring(reading, section));

@@ -4,7 +4,9 @@ use super::causes_pull::pull_cause;
 use super::names::{CONTAINER, socket};
 use super::{audit_log, docker, signs};
 use crate::catalog::local_image;
-use crate::codes::{KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR};
+use crate::codes::{
+    CONTAINER_CRASH_LOOP, CONTAINER_EXITED, KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR,
+};
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
@@ -16,6 +18,8 @@ use crate::services::common::units;
 
 /// The code for a server that waits for etcd at its start.
 pub(crate) const NO_ETCD: &str = "kuboard.no-etcd";
+const NOT_SERVING: &str = "kuboard.not-serving";
+const CRASH_LOOP: &str = "kuboard.crash-loop";
 /// What the image's entrypoint prints before it starts the server again. The container keeps running.
 const SERVER_ENDED: &str = "启动 kuboard-server 失败";
 
@@ -31,6 +35,19 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .or_else(|| unreachable_services(evidence))
         .or_else(|| no_etcd(evidence))
         .or_else(|| signs::cause(evidence))
+}
+
+/// Names `kuboard.hardening` if a cause only says that the replica does not start.
+pub(crate) fn suspect_hardening(inventory: &Inventory, mut cause: Cause) -> Cause {
+    let is_uncertain =
+        [NOT_SERVING, CRASH_LOOP, CONTAINER_EXITED, CONTAINER_CRASH_LOOP].contains(&cause.code.as_str());
+    if is_uncertain && inventory.hardens_replicas() {
+        cause.hint += choose(
+            "\nthe image may need more rights than it gets. To give it those of Kuboard's manual, set `kuboard.hardening: off`",
+            "\n镜像可能需要更多权限。要按 Kuboard 手册的权限运行，请设置 `kuboard.hardening: off`",
+        );
+    }
+    cause
 }
 
 fn engine(evidence: &Evidence) -> Option<Cause> {
@@ -195,7 +212,7 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
     let why = panic.map(|line| format!(" ({})", plain(line))).unwrap_or_default();
     server_loops(evidence).then(|| {
         Cause::new(
-            "kuboard.crash-loop",
+            CRASH_LOOP,
             tr!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory.", "Kuboard 的服务进程每次启动都崩溃{why}。容器仍在运行，每次尝试都会泄漏内存。"),
             tr!("read its log, and stop it until you have fixed the cause:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
         )
@@ -218,7 +235,7 @@ fn no_etcd(evidence: &Evidence) -> Option<Cause> {
 /// The cause if a replica does not work and the host shows no reason.
 pub(super) fn not_serving() -> Cause {
     Cause::new(
-        "kuboard.not-serving",
+        NOT_SERVING,
         choose(
             "The replica does not serve users, and its host shows no known cause.",
             "副本没有为用户提供服务，主机上也没有发现已知的原因。",

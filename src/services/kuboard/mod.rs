@@ -38,7 +38,7 @@ pub use adoption::{adopt, by_hand};
 pub use agents::{agent_addresses, agent_command, has_agent, lost_agents};
 pub(crate) use audit_log::lacks_table;
 pub use causes::cause;
-pub(crate) use causes::{NO_ETCD, missing_rules};
+pub(crate) use causes::{NO_ETCD, missing_rules, suspect_hardening};
 pub(crate) use causes_pull::{pull_cause, registry_unreachable};
 pub use check::retire;
 pub(crate) use docker_archive::folders as docker_folders;

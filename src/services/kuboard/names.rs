@@ -73,13 +73,18 @@ pub fn container(inventory: &Inventory, host: &HostName, system: &System) -> Con
         "max-size=50m",
         "--log-opt",
         "max-file=3",
-        "--security-opt=no-new-privileges",
-        PROCESS_LIMIT,
-        KILLED_FIRST,
-        STOP_LIMIT,
     ];
     let mut options: Vec<String> = options.map(str::to_owned).to_vec();
-    options.extend(DROPPED_CAPABILITIES.map(|capability| format!("--cap-drop={capability}")));
+    let key = format!("{}/secrets/{}", manual::state(inventory), SecretId::AGENT_KEY);
+    let mut mounts = vec![(key.as_str(), KEY_IN_CONTAINER)];
+    if inventory.hardens_replicas() {
+        options.extend(
+            ["--security-opt=no-new-privileges", PROCESS_LIMIT, KILLED_FIRST, STOP_LIMIT].map(str::to_owned),
+        );
+        options.extend(DROPPED_CAPABILITIES.map(|capability| format!("--cap-drop={capability}")));
+        mounts.push((ADMIN_FILE, ADMIN_FILE_IN_CONTAINER));
+    }
+
     // There is no default: the image's need for many clusters is unknown, and killing a replica closes open terminals.
     options.extend(kuboard.memory_limit.map(|bytes| format!("--memory={bytes}")));
     if has_tcp_settings_per_container(&system.kernel) {
@@ -87,8 +92,7 @@ pub fn container(inventory: &Inventory, host: &HostName, system: &System) -> Con
     }
     options.push(format!("{NETWORK_OPTION}{}", etcd_proxy::NETWORK));
     let mut volumes = vec![format!("{}:/data{label}", kuboard.data_dir)];
-    let key = format!("{}/secrets/{}", manual::state(inventory), SecretId::AGENT_KEY);
-    for (source, target) in [(key.as_str(), KEY_IN_CONTAINER), (ADMIN_FILE, ADMIN_FILE_IN_CONTAINER)] {
+    for (source, target) in mounts {
         if selinux {
             volumes.push(format!("{source}:{target}:ro,Z"));
         } else {

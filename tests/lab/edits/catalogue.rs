@@ -133,6 +133,7 @@ fn settings(layout: Layout, values: &Values) -> Vec<Edit> {
                 "hosts": { layout.replicas()[1]: { "agent_address": values.address(41) } },
             }),
         ),
+        ("no hardening", json!({ "kuboard": { "hardening": "off" } })),
         ("a strict audit log", json!({ "kuboard": { "audit": "strict" } })),
         ("another port of the balancer", json!({ "load_balancer": { "port": 8000 } })),
         (
