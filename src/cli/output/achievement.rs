@@ -5,9 +5,9 @@ use crate::language::{choose, tr};
 use crate::plan::model::{Action, ContainerChange, Job, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
 use crate::services::common::jobs::{
-    BACKUP_INSTALL_JOB, BALANCER_ADDRESS_JOB, ETCD_CONFIGURE_JOB, ETCD_FORM_JOB, ETCD_SETTLE_JOB,
-    KUBOARD_AUDIT_TABLE_JOB, KUBOARD_KEYS_JOB, KUBOARD_NETWORK_JOB, OUTGOING_JOB, PREPARE_JOB,
-    QUESTDB_PREPARE_JOB, READY_JOB, RECOVERY_JOB, SCHEDULE_JOB, admit_job,
+    BACKUP_INSTALL_JOB, BALANCER_ADDRESS_JOB, BASELINE_JOB, ETCD_CONFIGURE_JOB, ETCD_FORM_JOB,
+    ETCD_SETTLE_JOB, KUBOARD_AUDIT_TABLE_JOB, KUBOARD_KEYS_JOB, KUBOARD_NETWORK_JOB, OUTGOING_JOB,
+    PREPARE_JOB, QUESTDB_PREPARE_JOB, READY_JOB, RECOVERY_JOB, SCHEDULE_JOB, admit_job,
 };
 use crate::shell::TITLE;
 
@@ -41,6 +41,7 @@ fn by_name(job: &str) -> Option<&'static str> {
         BALANCER_ADDRESS_JOB => choose("floating address answers", "浮动地址已可访问"),
         BACKUP_INSTALL_JOB => choose("backups configured", "已配置备份"),
         SCHEDULE_JOB => choose("backups scheduled", "已启用定时备份"),
+        BASELINE_JOB => choose("lineage of the data recorded", "已记录数据的来源"),
         OUTGOING_JOB => choose("rules for local connections updated", "已更新本机连接的规则"),
         RECOVERY_JOB => choose("automatic restarts configured", "已配置自动重启"),
         _ => return None,

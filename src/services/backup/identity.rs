@@ -9,7 +9,7 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
-use crate::services::backup::{SCRIPT, STAGE, audit_log, members};
+use crate::services::backup::{SCRIPT, STAGE, TIMER, audit_log, members};
 use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::services::common::usage::{data_history, users_prefix};
 use crate::services::etcd;
@@ -97,6 +97,7 @@ pub(super) fn read_baseline(job: &mut JobBuilder<'_, '_>, generation: u64) {
     let args = [
         ("script", SCRIPT.to_owned()),
         ("entry", BASELINE.to_owned()),
+        ("timer", TIMER.to_owned()),
         ("generation", generation.to_string()),
         ("prefix", users_prefix(inventory).to_owned()),
         (TITLE, tr!("the lineage of the data is recorded", "已记录数据的来源")),

@@ -30,7 +30,7 @@ use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::common::jobs::{BACKUP_INSTALL_JOB, SCHEDULE_JOB};
+use crate::services::common::jobs::{BACKUP_INSTALL_JOB, BASELINE_JOB, SCHEDULE_JOB};
 use crate::services::common::timers::{install, script_file, start};
 use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
@@ -98,7 +98,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     last::effects(step, host, facts);
 }
 
-/// Adds the jobs that schedule backups on the etcd hosts. The timers start last, so that the first backup contains users.
+/// Adds the jobs that schedule backups on the etcd hosts. The timers start once etcd works, whatever the replicas do.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
     if let Some(request) = builder.goal.restore()
         && let Some(agents) = request.source.archive().and_then(|archive| archive.agents.as_ref())
@@ -127,7 +127,7 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
     }
     for host in hosts(builder) {
         let mut job = builder.job("backup.retry", STAGE, &host);
-        job.after([&JobId::new(SCHEDULE_JOB, &host)]);
+        job.after([&JobId::new(BASELINE_JOB, &host)]);
         let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
         if failure.is_some_and(|failure| !failure.is_temporary()) {
             let procedure = script_call(
@@ -267,13 +267,17 @@ fn schedule(
     identity.record_installation(&mut job);
     let installed = job.done();
     let mut job = builder.job(SCHEDULE_JOB, STAGE, host);
-    job.after([&installed]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::ReplicaReady);
-    identity.record_baseline(&mut job, host);
+    job.after([&installed]).after_milestone(Milestone::StoreReady);
     start(
         &mut job,
         TIMER,
         &tr!("to take a backup every {} h", "以便每 {} 小时备份一次", inventory.backup.every),
     );
+    let scheduled = job.done();
+
+    let mut job = builder.job(BASELINE_JOB, STAGE, host);
+    job.after([&scheduled]).after_milestone(Milestone::ReplicaReady);
+    identity.record_baseline(&mut job, host);
     job.done();
 }
 

@@ -14,6 +14,7 @@ pub(crate) const PREPARE_JOB: &str = "kuboard.prepare";
 pub(crate) const RUN_JOB: &str = "kuboard.run";
 pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
+pub(crate) const BASELINE_JOB: &str = "backup.baseline";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
 pub(crate) const OUTGOING_JOB: &str = "access.outgoing";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
