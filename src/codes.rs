@@ -53,6 +53,7 @@ pub(crate) const LIFTED_BLOCK: &str = "inventory.lifted-block";
 pub(crate) const LOAD_BALANCER_ROUTER_ID_DERIVED: &str = "load_balancer.router-id-derived";
 pub(crate) const MOVING_DONE: &str = "moving.done";
 pub(crate) const MOVING_PLAN: &str = "moving.plan";
+pub(crate) const MOVING_UNFINISHED: &str = "moving.unfinished";
 pub(crate) const ONLY_REPAIR: &str = "plan.only-repair";
 pub(crate) const PORT_TAKEN: &str = "port.taken";
 pub(crate) const QUESTDB_BEGINS_EMPTY: &str = "questdb.begins-empty";

@@ -37,15 +37,16 @@ impl From<BundleError> for CliError {
 impl From<OperationError> for CliError {
     fn from(error: OperationError) -> Self {
         match *error.0 {
-            ErrorCause::Refused { kind, message, causes, hints } => {
+            ErrorCause::Refused { kind, message, causes } => {
                 let exit = match kind {
                     RefusalKind::Usage => Exit::Usage,
                     RefusalKind::Blocked => Exit::Blocked,
                     RefusalKind::Unreachable => Exit::Unreachable,
                     RefusalKind::Local => Exit::Unexpected,
                 };
-                Self { causes, hints, ..Self::new(exit, message) }
+                Self { causes, ..Self::new(exit, message) }
             }
+            ErrorCause::Hinted { error, hint } => Self::from(error).hint(hint),
             ErrorCause::Host(host, error) => Self::host(&host, &error),
             ErrorCause::Run(error) => error.into(),
             ErrorCause::Interrupted => Self::new(

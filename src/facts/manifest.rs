@@ -15,6 +15,7 @@
 //! | `imported CLUSTER` | the import of a Kubernetes cluster |
 //! | `restart-after-import HOST` | that the replica on this other host must still restart |
 //! | `moving container` | the former name and restart policy of a migrated container |
+//! | `moving origin` | on the new members: the old host with its container or pod, then `finished` |
 //! | `drained HOST` | on a balancer: who has drained the replica on that host. It is `up`, or the id of an `exec --rolling` |
 //! | `selinux haproxy_connect_any` | the value of this boolean before the first `up` |
 //! | `docker root` | Docker's data directory, if it was empty when `up` installed the archive |
@@ -38,6 +39,7 @@ pub(crate) const CLUSTER_ID: &str = "etcd cluster-id";
 pub(crate) const SERVED: &str = "kuboard served";
 pub(crate) const SIGNS: &str = "kuboard signs";
 pub(crate) const MIGRATED_CONTAINER: &str = "moving container";
+pub(crate) const MIGRATION_ORIGIN: &str = "moving origin";
 pub(crate) const IMPORTED: &str = "imported ";
 pub(crate) const DRAINED: &str = "drained ";
 pub(crate) const SELINUX_BOOLEAN: &str = "selinux haproxy_connect_any";

@@ -217,6 +217,10 @@ impl<'a> PlanBuilder<'a> {
         self.jobs.iter().flat_map(|job| &job.steps).map(|step| step.risk).max().unwrap_or(Risk::None)
     }
 
+    pub(crate) fn has_steps(&self) -> bool {
+        self.jobs.iter().any(|job| !job.steps.is_empty())
+    }
+
     /// All jobs so far.
     pub fn job_ids(&self) -> Vec<JobId> {
         self.jobs.iter().map(|job| job.id.clone()).collect()

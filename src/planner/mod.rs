@@ -141,6 +141,13 @@ pub(crate) fn deployment(inventory: &Inventory, facts: &Facts) -> Plan {
     Plan { stages, jobs }
 }
 
+/// The plan that records on the new hosts where a migration comes from.
+pub(crate) fn record_origin(inventory: &Inventory, facts: &Facts, origin: &moving::Origin) -> Plan {
+    let mut builder = new_builder(inventory, facts, &Goal::Converge);
+    origin.record(&mut builder);
+    finish(builder).plan
+}
+
 /// Plans the rest from the predicted facts, so that an operation is refused before its first change and not halfway.
 fn check_rest(builder: &mut PlanBuilder<'_>, plan_rest: fn(&mut PlanBuilder<'_>)) {
     // A host that is left out can keep replicas from restarting with new secrets.
@@ -181,6 +188,8 @@ fn converge(builder: &mut PlanBuilder<'_>) {
         }
     }
     down::report_start(builder);
+    moving::report_unfinished(builder);
+    moving::end_migration(builder);
 }
 
 /// Plans every part of a deployment, in this order. Jobs of different services run at the same time where they do not depend on each other.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes::{
     BACKUP_RESTORE, BACKUP_RESTORED_BEFORE, ETCD_CERTIFICATE_EXPIRES, ETCD_DATA_LOST, ETCD_SLOW_DISK,
-    EXAMPLE_RECIPIENT, HOST_LATE, KUBOARD_PUBLIC_AGENT_KEY, LIFTED_BLOCK, MOVING_DONE, QUESTDB_DELETES,
-    UNIT_FROZEN,
+    EXAMPLE_RECIPIENT, HOST_LATE, KUBOARD_PUBLIC_AGENT_KEY, LIFTED_BLOCK, MOVING_DONE, MOVING_UNFINISHED,
+    QUESTDB_DELETES, UNIT_FROZEN,
 };
 use crate::facts::Facts;
 use crate::language::{choose, tr};
@@ -85,6 +85,7 @@ pub fn is_always_shown(finding: &Finding) -> bool {
         ETCD_CERTIFICATE_EXPIRES,
         ETCD_SLOW_DISK,
         MOVING_DONE,
+        MOVING_UNFINISHED,
         UNIT_FROZEN,
         HOST_LATE,
         super::late::SLOW,

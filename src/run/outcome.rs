@@ -3,10 +3,11 @@
 use std::fmt;
 
 use super::apply::{FailedStep, LeaseError};
+use crate::codes::MOVING_UNFINISHED;
 use crate::facts::Facts;
 use crate::host::HostError;
 use crate::language::{choose, tr};
-use crate::plan::model::{Plan, Planning, Risk};
+use crate::plan::model::{Finding, Plan, Planning, Risk};
 use crate::plan::title::step_title;
 use crate::resource::HostName;
 
@@ -30,6 +31,11 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// The finding with the way back, if the run has left a migration unfinished.
+    pub(crate) fn rollback(&self) -> Option<&Finding> {
+        self.planning.findings.iter().find(|finding| finding.code == MOVING_UNFINISHED)
+    }
+
     /// A run that a finding ends before it applies anything.
     pub(crate) fn blocked(planning: Planning, facts: Facts) -> Self {
         let result = RunResult::Blocked;

@@ -73,7 +73,26 @@ fn one_container_becomes_a_cluster() {
         let now = stored(&lab.exec(OLD, "docker exec kuboard etcdctl get --prefix /kind/ -w json"));
         assert_eq!(now, before);
     });
+    course.must("a migration that fails prints the rollback", |lab| fails_and_rolls_back(lab, &before));
     course.end();
+}
+
+/// The new replicas cannot start, after the old container has stopped.
+fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
+    lab.exec(OLD, "docker rm kuboard-ha");
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { STANDIN_MODE: writes-config }\n");
+    let failed = lab.run(&["up", "--yes", "--again", "-o", "plain", "--restore", OLD]).exits(6);
+    let status = lab.run(&["status"]).exits(0);
+
+    let (_, hint) = status.stdout.split_once("# changes in the new cluster are lost\n").unwrap();
+    let lines = hint.lines().map(str::trim);
+    for command in lines.take_while(|line| line.starts_with("docker ") || line.starts_with("systemctl ")) {
+        failed.says(command);
+        lab.exec(OLD, command);
+    }
+
+    cold::wait_for_login(lab.address(OLD), 80);
+    assert_eq!(stored(&lab.exec(OLD, "docker exec kuboard etcdctl get --prefix /kind/ -w json")), *before);
 }
 
 /// The commands of the manual, with some users and clusters.

@@ -209,7 +209,8 @@ pub(super) fn report(
     console: &Console,
     start: Instant,
 ) -> Result<Exit, CliError> {
-    if let Some(error) = other_run(outcome) {
+    if let Some(mut error) = other_run(outcome) {
+        error.hints.extend(outcome.rollback().and_then(|finding| finding.hint.clone()));
         return Err(error);
     }
     // The hosts have changed, so a closed output must not change the exit code.

@@ -31,6 +31,11 @@ const REMAINING_STEPS: usize = 10;
 
 /// The summary, ending with a line end. `duration` is the time of the whole run, such as `41 s`.
 pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> String {
+    let rollback = outcome.rollback().map(|finding| findings_view(std::slice::from_ref(finding), canvas));
+    result(site, outcome, duration, canvas) + &rollback.unwrap_or_default()
+}
+
+fn result(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> String {
     let cluster = canvas.paint(Tone::Strong, &site.inventory.cluster);
     let changes = match outcome.changed {
         0 => tr!("nothing was changed", "没有任何变更"),

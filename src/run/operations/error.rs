@@ -16,7 +16,10 @@ pub struct OperationError(pub(crate) Box<ErrorCause>);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ErrorCause {
     #[error("{message}")]
-    Refused { kind: RefusalKind, message: String, causes: Vec<String>, hints: Vec<String> },
+    Refused { kind: RefusalKind, message: String, causes: Vec<String> },
+    /// An error with what to do next.
+    #[error("{error}")]
+    Hinted { error: OperationError, hint: String },
     #[error("{}", tr!("cannot use {}", "无法使用 {}", _0))]
     Host(HostName, #[source] HostError),
     #[error(transparent)]
@@ -40,7 +43,7 @@ pub(crate) enum RefusalKind {
 
 impl OperationError {
     pub(crate) fn new(kind: RefusalKind, message: impl Into<String>) -> Self {
-        ErrorCause::Refused { kind, message: message.into(), causes: Vec::new(), hints: Vec::new() }.into()
+        ErrorCause::Refused { kind, message: message.into(), causes: Vec::new() }.into()
     }
 
     /// Adds the messages of `source` and its sources to a refusal.
@@ -51,12 +54,9 @@ impl OperationError {
         self
     }
 
-    /// Adds what to do next to a refusal.
-    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
-        if let ErrorCause::Refused { hints, .. } = &mut *self.0 {
-            hints.push(hint.into());
-        }
-        self
+    /// Adds what to do next.
+    pub(crate) fn hint(self, hint: impl Into<String>) -> Self {
+        ErrorCause::Hinted { error: self, hint: hint.into() }.into()
     }
 }
 

@@ -5,6 +5,7 @@ use super::old_host::OldHost;
 use super::preview::Preview;
 use super::restore::{RestoreOptions, unknown_source};
 use super::{BackupFile, Ending, OperationError, Phase, Platform, RefusalKind};
+use crate::codes::MOVING_UNFINISHED;
 use crate::facts::Facts;
 use crate::facts::backup::Backup;
 use crate::inventory::Inventory;
@@ -13,7 +14,7 @@ use crate::plan::goal::{BackupArchive, Goal, RestoreSource};
 use crate::plan::model::Planning;
 use crate::planner::is_conflict;
 use crate::resource::{HostName, Sha256Digest};
-use crate::run::Outcome;
+use crate::run::{Outcome, RunResult};
 use crate::services::backup;
 use crate::services::moving::{self, MigrationDecision};
 
@@ -48,28 +49,52 @@ pub(super) async fn run(
     mut old: OldHost,
     options: &RestoreOptions<'_>,
 ) -> Result<Ending, OperationError> {
-    let CheckedMigration { decision, facts, planning } = check(platform, inventory, &old, options).await?;
+    let result = migrate(platform, inventory, &mut old, options).await;
+    let rollback = match old.origin() {
+        Some(origin) if old.may_be_stopped => origin.finding(inventory),
+        _ => return result,
+    };
+
+    let mut ending = result.map_err(|error| error.hint(rollback.hint.clone().unwrap_or_default()))?;
+    if !ending.outcome.is_success() {
+        let findings = &mut ending.outcome.planning.findings;
+        findings.retain(|finding| finding.code != rollback.code);
+        findings.push(rollback);
+    }
+    Ok(ending)
+}
+
+async fn migrate(
+    platform: &mut impl Platform,
+    inventory: &Inventory,
+    old: &mut OldHost,
+    options: &RestoreOptions<'_>,
+) -> Result<Ending, OperationError> {
+    let CheckedMigration { decision, facts, planning } = check(platform, inventory, old, options).await?;
     if planning.is_blocked() {
-        return Ok(Ending { phase: old.phase, outcome: Outcome::blocked(planning, facts), moved: None });
+        let outcome = Outcome::blocked(planning, facts);
+        return Ok(Ending { phase: old.phase.clone(), outcome, moved: None });
     }
     if let MigrationDecision::Done(finding) = decision {
         // An interrupted run has not printed the rollback yet.
-        let moved = fetch(platform, inventory, &old).await?.map(|(_, moved)| moved);
+        let moved = fetch(platform, inventory, old).await?.map(|(_, moved)| moved);
         let phase = Phase { findings: vec![finding], ..Phase::new(inventory, Goal::Converge) };
         return finish(platform, phase, moved).await;
     }
     if decision == MigrationDecision::Start {
-        let prepared = preparation(inventory, &old).finish(platform).await?;
+        let prepared = preparation(inventory, old).finish(platform).await?;
         if !prepared.outcome.is_success() {
             return Ok(prepared);
         }
     }
+    let was_stopped = std::mem::replace(&mut old.may_be_stopped, true);
     let stopped = old.phase.clone().finish(platform).await?;
     if !stopped.outcome.is_success() {
+        old.may_be_stopped = was_stopped || stopped.outcome.result != RunResult::Declined;
         return Ok(stopped);
     }
     old.facts = stopped.outcome.facts;
-    let (phase, moved) = restoration(platform, inventory, &old, options).await?;
+    let (phase, moved) = restoration(platform, inventory, old, options).await?;
     finish(platform, phase, Some(moved)).await
 }
 
@@ -132,7 +157,7 @@ pub(super) async fn check(
         preview.add("deploy", choose("Start the new cluster", "启动新集群"), &deployment, &mut predicted);
     }
     let mut planning = preview.into_planning();
-    planning.findings.retain(|finding| !is_conflict(finding, &old.name));
+    planning.findings.retain(|finding| !is_conflict(finding, &old.name) && finding.code != MOVING_UNFINISHED);
     if let MigrationDecision::Refuse(finding) = &decision {
         planning.findings.insert(0, finding.clone());
     }
@@ -144,7 +169,7 @@ pub(super) async fn check(
 
 /// Installs what the new hosts need while the old Kuboard still serves.
 fn preparation(inventory: &Inventory, old: &OldHost) -> Phase {
-    Phase::new(inventory, Goal::Prepare { beside: Some(old.name.clone()) })
+    Phase { origin: old.origin(), ..Phase::new(inventory, Goal::Prepare { beside: Some(old.name.clone()) }) }
 }
 
 /// Fetches the data of the stopped Kuboard, and returns the phase that restores it.

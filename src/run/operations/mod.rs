@@ -24,7 +24,9 @@ use crate::host::cancel::Cancel;
 use crate::inventory::Inventory;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Plan, Planning};
+use crate::planner::record_origin;
 use crate::resource::HostName;
+use crate::services::moving::Origin;
 
 pub(crate) use backup_file::BackupFile;
 pub use error::OperationError;
@@ -65,13 +67,22 @@ pub struct Phase {
     pub findings: Vec<Finding>,
     /// The archives that its plans upload.
     pub(crate) files: OpenFiles,
+    /// The origin of a migration, which its hosts record last.
+    pub(crate) origin: Option<Origin>,
 }
 
 impl Phase {
     /// A phase that the user has not confirmed.
     pub fn new(inventory: &Inventory, goal: Goal) -> Self {
         let inventory = inventory.clone();
-        Self { inventory, goal, is_confirmed: false, findings: Vec::new(), files: OpenFiles::new() }
+        Self {
+            inventory,
+            goal,
+            is_confirmed: false,
+            findings: Vec::new(),
+            files: OpenFiles::new(),
+            origin: None,
+        }
     }
 
     /// Whether it runs on the host of the old Kuboard instead of the cluster.
@@ -86,7 +97,7 @@ impl Phase {
         operator: &mut impl Operator,
         cancel: &Cancel,
     ) -> Result<Outcome, RunError> {
-        let mut hosts = PhaseHosts { cluster, applies_once: self.goal == Goal::BackUp, is_applied: false };
+        let mut hosts = PhaseHosts { cluster, phase: self, is_applied: false };
         converge(&mut hosts, operator, cancel).await
     }
 
@@ -108,10 +119,10 @@ pub struct Ending {
     pub moved: Option<Moved>,
 }
 
-/// Hosts that may get only one plan: no fact shows that a backup was taken for this run, so it would be planned again and again.
+/// Adds to each plan what only the phase knows.
 struct PhaseHosts<'c, C> {
     cluster: &'c mut C,
-    applies_once: bool,
+    phase: &'c Phase,
     is_applied: bool,
 }
 
@@ -122,7 +133,13 @@ impl<C: Cluster> Cluster for PhaseHosts<'_, C> {
 
     fn plan(&self, facts: &Facts) -> Planning {
         let mut planning = self.cluster.plan(facts);
-        if self.applies_once && self.is_applied {
+        if let Some(origin) = &self.phase.origin
+            && planning.plan.is_empty()
+        {
+            planning.plan = record_origin(&self.phase.inventory, facts, origin);
+        }
+        // No fact shows that a backup was taken for this run, so it would be planned again and again.
+        if self.phase.goal == Goal::BackUp && self.is_applied {
             planning.plan = Plan::default();
             planning.findings.retain(|finding| !finding.blocks());
         }

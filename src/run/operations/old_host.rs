@@ -18,6 +18,8 @@ pub(super) struct OldHost {
     /// Stops the old Kuboard and saves its data.
     pub phase: Phase,
     pub facts: Facts,
+    /// Whether its Kuboard was found stopped, or this run has tried to stop it.
+    pub may_be_stopped: bool,
 }
 
 impl OldHost {
@@ -44,7 +46,9 @@ impl OldHost {
         let (name, inventory) = only(inventory, login);
         let phase = Phase::new(&inventory, Goal::MoveOut);
         let facts = platform.observe(&phase).await?;
-        Ok(Self { name, phase, facts })
+        let existing = facts.host(&name).and_then(|observed| observed.existing.as_ref());
+        let may_be_stopped = existing.is_some_and(|kuboard| kuboard.is_single() && !kuboard.running);
+        Ok(Self { name, phase, facts, may_be_stopped })
     }
 
     /// The host of the inventory that has one of its addresses.
@@ -60,6 +64,10 @@ impl OldHost {
 
     pub fn kuboard(&self) -> Option<&ExistingKuboard> {
         self.observed()?.existing.as_ref()
+    }
+
+    pub fn origin(&self) -> Option<moving::Origin> {
+        Some(moving::Origin::of(&self.name, self.observed()?))
     }
 
     pub fn is_movable(&self) -> bool {

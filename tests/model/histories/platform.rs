@@ -151,6 +151,7 @@ impl Connected<'_> {
                 site.jobs.push(job.id.to_string());
             }
             site.steps_left -= 1;
+            site.steps_taken += 1;
             site.failure =
                 site.step(&job.host, step).err().map(|why| format!("{} {}: {why}", job.id, step.resource));
             outcome.changed += 1;

@@ -3,12 +3,14 @@
 use std::path::Path;
 
 use kuboard_ha::facts::HostState;
+use kuboard_ha::plan::model::Finding;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::RunResult;
 use kuboard_ha::run::operations::restore::{RestoreOptions, dry_run};
 use kuboard_ha::status::Verdict;
 use serde_json::json;
 use world::events::apply_event;
+use world::sampling;
 
 use super::rules::Command::{self, Abandon, Accept, Backup, RestoreAgain, Rotate, Up};
 use super::rules::{History, Setup};
@@ -308,6 +310,32 @@ fn the_same_command_continues_a_migration_after_each_phase() {
         let keys = history.site.saved.values().next().unwrap().secrets.values();
         assert!(keys.into_iter().all(|key| history.secrets().contains(key)), "agents must keep their key");
     }
+}
+
+#[test]
+fn every_failure_after_the_stop_of_the_old_container_names_the_rollback() {
+    let names_rollback = |findings: &[Finding]| {
+        let mut hints = findings.iter().filter_map(|finding| finding.hint.as_ref());
+        hints.any(|hint| hint.contains("docker rename kuboard-before-ha kuboard\n"))
+    };
+    let mut whole = History::of(Setup::Managed.bare());
+    let outcome = whole.run(&restore(OLD));
+    assert!(!names_rollback(&outcome.planning.findings) && !names_rollback(&whole.status().findings));
+
+    // The last step records that the migration is finished.
+    let steps = sampling::subset("failures of a migration", 8, 1..whole.site.steps_taken);
+    let checked = sampling::in_parallel(&steps, |step| {
+        let mut history = History::of(Setup::Managed.bare());
+        history.site.steps_left = *step;
+        let outcome = history.run(&restore(OLD));
+
+        let is_stopped =
+            !history.site.old.host(&HostName::new(OLD)).unwrap().existing.as_ref().unwrap().running;
+        assert!(!is_stopped || names_rollback(&outcome.planning.findings), "up, after step {step}");
+        assert!(!is_stopped || names_rollback(&history.status().findings), "status, after step {step}");
+        is_stopped
+    });
+    assert!(checked.contains(&true));
 }
 
 #[test]

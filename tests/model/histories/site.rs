@@ -94,6 +94,7 @@ pub struct Site {
     pub heeds: &'static [&'static str],
     /// The number of steps after which the run is killed.
     pub steps_left: usize,
+    pub steps_taken: usize,
     /// The run is killed when this job starts.
     pub killed_at: Option<&'static str>,
     /// The number of steps after which another member becomes the leader.
@@ -146,6 +147,7 @@ impl Site {
             yes: true,
             heeds: &[],
             steps_left: usize::MAX,
+            steps_taken: 0,
             killed_at: None,
             steps_to_election: None,
             observes_as_up: false,

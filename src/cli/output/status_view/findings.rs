@@ -7,6 +7,7 @@ use super::{Omit, View};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::login_view::is_login;
 use crate::cli::output::text::Canvas;
+use crate::codes::MOVING_UNFINISHED;
 use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::planner::shown::is_always_shown;
@@ -16,6 +17,7 @@ impl View<'_> {
     /// Prints findings that block, and urgent warnings. Other warnings are only counted.
     pub(super) fn findings(&self, text: &mut String) {
         let is_shown = |finding: &&Finding| match finding {
+            _ if finding.code == MOVING_UNFINISHED => true,
             _ if is_login(finding) => self.needs_login(),
             _ if self.status.is_separate_blocker(finding) => self.omit < Omit::Blockers,
             _ => is_urgent(finding) && self.omit < Omit::Warnings,

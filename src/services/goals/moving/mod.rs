@@ -5,6 +5,7 @@ mod decision;
 mod findings;
 mod inventory;
 mod read;
+mod rollback;
 #[cfg(test)]
 mod tests;
 
@@ -26,6 +27,8 @@ use crate::shell::{Procedure, TITLE};
 pub(crate) use decision::{MigrationDecision, decide};
 pub(crate) use findings::other_installation;
 pub use inventory::{ObservedMachine, inventory};
+pub use rollback::way_back;
+pub(crate) use rollback::{Origin, end_migration, report_unfinished};
 
 /// The name that the old container gets.
 pub const KEPT: &str = "kuboard-before-ha";
@@ -103,33 +106,6 @@ pub fn is_movable(observed: &HostFacts) -> bool {
         && !observed.manifest.contains_key(etcd::CLUSTER_ID)
 }
 
-/// Commands that return to the old container on this host, which may also be part of the new cluster.
-pub fn way_back(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Vec<String> {
-    let mut commands = Vec::new();
-    if inventory.load_balancer.as_ref().is_some_and(|balancer| balancer.hosts.contains(host)) {
-        commands.push("systemctl disable --now keepalived haproxy".to_owned());
-    }
-    if inventory.kuboard.hosts.contains(host) {
-        commands.push("systemctl disable kuboard-boot".to_owned());
-        commands.push("docker update --restart=no kuboard".to_owned());
-        commands.push("docker stop kuboard".to_owned());
-        commands.push("docker rename kuboard kuboard-ha".to_owned());
-    }
-    let is_safe = |(name, policy): &(&str, &str)| read::is_plain(name) && read::is_plain(policy);
-    match observed.manifest.get(MIGRATED_CONTAINER).and_then(|entry| entry.split_once(' ')).filter(is_safe) {
-        Some((name, policy)) => commands.extend([
-            format!("docker rename {KEPT} {name}"),
-            format!("docker update --restart={policy} {name}"),
-            format!("docker start {name}"),
-        ]),
-        None => commands.push(match observed.existing.as_ref().and_then(|found| found.pod_settings.as_ref()) {
-            Some(pod) => format!("mv {} /etc/kubernetes/manifests/", pod.manifest),
-            None => tr!("# start the old Kuboard again; for a static pod, move its manifest to /etc/kubernetes/manifests", "# 重新启动旧的 Kuboard；如果是静态 Pod，把它的 manifest 移到 /etc/kubernetes/manifests"),
-        }),
-    }
-    commands
-}
-
 fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts, found: &ExistingKuboard) {
     let name = backup_name(host, found);
     let container = found.container.as_ref().filter(|container| found.running || container.name != KEPT);
@@ -200,12 +176,9 @@ fn install_etcd(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<(Strin
 fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingContainer, after: &JobId) {
     let mut job = builder.job("moving.stop", STAGE, host);
     job.after([after]);
-    let ExistingContainer { name, restart, .. } = container;
+    let name = &container.name;
     if name != KEPT {
-        job.record(
-            MIGRATED_CONTAINER,
-            &format!("{name} {}", if restart.is_empty() { "no" } else { restart }),
-        );
+        job.record(MIGRATED_CONTAINER, &format!("{name} {}", policy(container)));
     }
     let title = tr!("stop the container {name}, and keep it as {KEPT}", "停止容器 {name}，并保留为 {KEPT}");
     let args = [("container", name.clone()), ("kept", KEPT.to_owned()), (TITLE, title)];
@@ -213,6 +186,10 @@ fn stop(builder: &mut PlanBuilder<'_>, host: &HostName, container: &ExistingCont
     let reason = Reason::Needed(tr!("the new cluster takes its place", "由新集群接替"));
     job.call(ResourceId::new("container", name), stop, reason, Risk::Replace, limits::UNIT);
     job.done();
+}
+
+fn policy(container: &ExistingContainer) -> &str {
+    if container.restart.is_empty() { "no" } else { &container.restart }
 }
 
 fn copy(builder: &mut PlanBuilder<'_>, host: &HostName, found: &ExistingKuboard) {
