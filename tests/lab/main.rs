@@ -43,6 +43,7 @@ mod health;
 mod hostile_values;
 mod hosts_in_use;
 mod image;
+mod image_modes;
 mod inventory;
 mod kubernetes;
 mod lab;
