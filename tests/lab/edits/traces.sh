@@ -21,9 +21,11 @@ for secret in "$state"/secrets/*; do
 	[ ! -f "$secret" ] || printf 'secret %s %s\n' "${secret##*/}" "$(head -n 1 "$secret")"
 done
 
-systemctl list-units --type=service,timer --state=active,failed --plain --no-legend | awk '{ print "unit", $1, $3 }'
+# The unit that waits for the disks is active from the next boot on.
+systemctl list-units --type=service,timer --state=active,failed --plain --no-legend |
+	awk '!($1 == "kuboard-ha-disks.service" && $3 == "active") { print "unit", $1, $3 }'
 # Docker's resolver and containerd choose their ports at random.
 ss -ltunpH | awk '$5 !~ /^127\.0\.0\.11:/ && !/"containerd"/ { print "port", $1, $5 }'
-iptables-save | awk '/^\*/ { table = $1 } /^-A/ { print "rule", table, $0 } /^:/ && $2 == "-" { print "chain", table, $1 }'
+iptables-save | awk '/^\*/ { table = $1 } /^-A/ && !/ 127\.0\.0\.11\// { print "rule", table, $0 } /^:/ && $2 == "-" { print "chain", table, $1 }'
 docker ps -a --format 'container {{.Names}} {{.Image}} {{.State}}'
 docker network ls --format 'network {{.Name}}'
