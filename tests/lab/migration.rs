@@ -84,7 +84,7 @@ fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
     let failed = lab.run(&["up", "--yes", "--again", "-o", "plain", "--restore", OLD]).exits(6);
     let status = lab.run(&["status"]).exits(0);
 
-    let (_, hint) = status.stdout.split_once("# changes in the new cluster are lost\n").unwrap();
+    let (_, hint) = status.stdout.split_once("# and its changes are lost\n").unwrap();
     let lines = hint.lines().map(str::trim);
     for command in lines.take_while(|line| line.starts_with("docker ") || line.starts_with("systemctl ")) {
         failed.says(command);
