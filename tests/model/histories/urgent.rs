@@ -166,6 +166,7 @@ fn cross(site: &Site, (code, fault, refuses): &Block, emergency: Emergency, kill
         "backup.before-change",
         "backup.save-member",
         "backup.schedule",
+        "backup.baseline",
         "kuboard.stop",
         "kuboard.resume",
     ];
