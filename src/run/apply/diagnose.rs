@@ -13,7 +13,7 @@ use crate::limits::{self, Pace};
 use crate::plan::model::{Action, Job, UnitChange};
 use crate::profile::{Folder, Profile};
 use crate::resource::HostName;
-use crate::services::{self, Service};
+use crate::services::{self, Service, etcd};
 
 /// The time from the start of a wait until its first diagnosis. An earlier one would slow down a normal start of QuestDB.
 const FIRST: Duration = Duration::from_secs(5);
@@ -35,7 +35,43 @@ pub(super) async fn collect(
     let observation = session.gather(&script, limits::CHECK).await.ok()?;
     let mut evidence = diagnosis::read(&profile, &observation.text, output);
     evidence.observed.system.clock_offset = session.clock().map_or(0, |clock| clock.offset_ms);
+    keep_relevant(&mut evidence, job, step);
     Some(evidence)
+}
+
+/// Drops the evidence about units, containers and neighbours that a step does not need. Before a service is installed, they are all missing.
+fn keep_relevant(evidence: &mut Evidence, job: &Job, step: usize) {
+    let Some(action) = job.steps.get(step).map(|step| &step.action) else { return };
+    let changed = changed_units(job, step);
+    evidence.units.retain(|unit| unit.load != "not-found" || changed.contains(&&unit.name));
+
+    match action {
+        Action::Await(_) => return,
+        Action::Unit { change: UnitChange::DaemonReload, .. } => evidence.units.clear(),
+        // The start of a member ends only when it has joined its peers.
+        Action::Unit { unit, change: UnitChange::Start | UnitChange::Restart, .. } if unit == etcd::UNIT => {
+            return;
+        }
+        Action::Unit { .. } | Action::Image { .. } | Action::Container { .. } => {}
+        // The script of a package may have started its service.
+        Action::Package { .. } => evidence.units.retain(|unit| !unit.earlier.is_empty()),
+        Action::Call(_) => evidence.units.retain(|unit| unit.active == "active"),
+        _ => evidence.units.clear(),
+    }
+    evidence.reach.clear();
+    if !job.steps[step].resource.as_str().starts_with("container:") {
+        evidence.container = None;
+    }
+}
+
+/// The units that a job has changed up to this step.
+fn changed_units(job: &Job, step: usize) -> Vec<&String> {
+    let actions = job.steps.iter().take(step + 1).map(|step| &step.action);
+    let units = actions.filter_map(|action| match action {
+        Action::Unit { unit, change, .. } if *change != UnitChange::DaemonReload => Some(unit),
+        _ => None,
+    });
+    units.collect()
 }
 
 /// Explains a failed step. A wait may know its cause without evidence.
@@ -74,11 +110,9 @@ fn profile(inventory: &Inventory, job: &Job, step: usize) -> Profile {
         || Profile { title: choose("this step", "这个步骤"), ..Profile::default() },
         |service| service.profile(inventory, &job.host),
     );
-    for step in job.steps.iter().take(step + 1) {
-        match &step.action {
-            Action::Unit { change: UnitChange::DaemonReload, .. } => {}
-            Action::Unit { unit, .. } if !profile.units.contains(unit) => profile.units.push(unit.clone()),
-            _ => {}
+    for unit in changed_units(job, step) {
+        if !profile.units.contains(unit) {
+            profile.units.push(unit.clone());
         }
     }
     let path = match job.steps.get(step).map(|step| &step.action) {
@@ -153,6 +187,68 @@ impl StuckDetector {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::diagnosis::testing::{printed, reached};
+    use crate::diagnosis::{Reach, UnitEvidence};
+    use crate::inventory::sample::manual;
+    use crate::plan::goal::Goal;
+    use crate::plan::model::Step;
+    use crate::services::load_balancer::tests::bare;
+
+    /// What a host shows before anything is installed, after a step has printed an unknown error.
+    fn on_new_host(profile: Profile) -> Evidence {
+        let mut evidence = printed(profile.clone(), "error 4711");
+        for name in profile.units {
+            evidence.units.push(UnitEvidence {
+                name,
+                load: "not-found".to_owned(),
+                ..UnitEvidence::default()
+            });
+        }
+        for need in profile.needs {
+            evidence.reach.push(reached(
+                need.host.as_str(),
+                &need.address.to_string(),
+                need.port,
+                Reach::Refused,
+            ));
+        }
+        evidence
+    }
+
+    #[test]
+    fn unknown_error_of_a_step_gets_no_cause_that_the_step_does_not_need() {
+        let inventory = manual();
+        let plan = crate::planner::plan(&inventory, &bare(&inventory), &Goal::Converge).plan;
+        let path = || "/etc/x".to_owned();
+        let later_kinds = [
+            Action::Adopt { path: path() },
+            Action::Remove { path: path() },
+            Action::SetAside { path: path() },
+            Action::Forget { entry: path() },
+        ];
+
+        let mut kinds = std::collections::HashSet::new();
+        for mut job in plan.jobs {
+            let last = job.steps.last().unwrap().clone();
+            job.steps.extend(later_kinds.clone().map(|action| Step { action, ..last.clone() }));
+            for (index, step) in job.steps.iter().enumerate() {
+                let mut evidence = on_new_host(profile(&inventory, &job, index));
+                keep_relevant(&mut evidence, &job, index);
+                let cause = explain(&inventory, &job, index, Some(&evidence)).cause;
+
+                let is_needed = cause.as_ref().is_none_or(|cause| match &step.action {
+                    Action::Await(_) if cause.code != "unit.missing" => true,
+                    Action::Await(_) | Action::Unit { .. } => {
+                        changed_units(&job, index).iter().any(|unit| cause.message.contains(*unit))
+                    }
+                    _ => false,
+                });
+                assert!(is_needed, "{} {}: {cause:?}", job.id, step.resource);
+                kinds.insert(std::mem::discriminant(&step.action));
+            }
+        }
+        assert_eq!(kinds.len(), 20, "each kind of step");
+    }
 
     fn permanent(code: &str) -> Cause {
         Cause::new(code, "m", "h")
