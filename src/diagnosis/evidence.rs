@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use super::Profile;
 use super::script::{CONTAINER, KERNEL, OWNERS, PROGRAMS, REACH, UNITS};
 use crate::facts::model::HostFacts;
-use crate::facts::probe::{paths, printable, sections};
+use crate::facts::probe::{immutable, paths, printable, sections};
 use crate::facts::requests::FactRequests;
 use crate::resource::HostName;
 
@@ -223,6 +223,7 @@ pub fn read(profile: &Profile, text: &str, output: &str) -> Evidence {
             OWNERS => evidence.owners = lines.iter().filter_map(|line| owned(line)).collect(),
             PROGRAMS => evidence.programs = programs(&lines),
             REACH => evidence.reach = lines.iter().filter_map(|line| reached(line)).collect(),
+            immutable::PROBE => immutable::read(&lines.join("\n"), &mut evidence.observed),
             paths::PROBE => paths::read(&lines.join("\n"), &mut evidence.observed),
             _ => {}
         }

@@ -33,6 +33,7 @@ pub fn general(evidence: &Evidence) -> Option<Cause> {
         .or_else(|| disk::cause(evidence))
         .or_else(|| machine::denied(evidence))
         .or_else(|| path::cause(evidence))
+        .or_else(|| path::immutable(evidence))
         .or_else(|| program::cause(evidence))
         .or_else(|| port::cause(evidence))
         .or_else(|| disk::owner(evidence))

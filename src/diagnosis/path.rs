@@ -1,4 +1,4 @@
-//! Parent directories that the user of a service cannot enter.
+//! Parent directories that the user of a service cannot enter, and paths that nobody can change.
 
 use std::collections::BTreeSet;
 
@@ -47,4 +47,10 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     doors(profile)
         .into_iter()
         .find_map(|(user, directory)| closed(&evidence.observed, profile.title, user, directory))
+}
+
+pub(super) fn immutable(evidence: &Evidence) -> Option<Cause> {
+    let line = evidence.printed(&["operation not permitted", "cannot open /etc/", "cannot lock /etc/"])?;
+    evidence.observed.capabilities.files.immutable.iter().find(|path| line.contains(*path))?;
+    evidence.observed.immutable_files()
 }

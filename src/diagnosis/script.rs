@@ -1,5 +1,6 @@
 //! The script that collects evidence on a host: the usual facts and a few more probes.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::Profile;
@@ -53,6 +54,8 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
     if !needs.is_empty() {
         probes.push(probe(REACH, include_str!("reach.sh"), &[("needs", needs.join(" "))]));
     }
+    let folders = profile.folders.iter().flat_map(|folder| Path::new(&folder.path).ancestors());
+    probes.push(facts::probe::immutable::with(&folders.filter_map(Path::to_str).collect::<Vec<_>>()));
     let doors = super::path::doors(profile);
     if !doors.is_empty() {
         probes.push(facts::probe::paths::probe(&[].into(), &doors));

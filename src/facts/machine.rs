@@ -28,6 +28,8 @@ pub(crate) struct Files {
     /// The directories that can grow, on disks that are short of space.
     pub directory_sizes: Vec<DirectorySize>,
     pub ownership: Ownership,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub immutable: BTreeSet<String>,
     /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
     pub edited: BTreeMap<String, String>,
 }

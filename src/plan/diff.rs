@@ -42,6 +42,7 @@ impl JobBuilder<'_, '_> {
         if self.host().and_then(|host| host.users.get(name)) == Some(&true) {
             return false;
         }
+        self.needs_account_files();
         let action = Action::User { name: name.to_owned(), home: home.to_owned() };
         self.step(ResourceId::new("user", name), action, Reason::Missing, Risk::None, limits::QUICK);
         true

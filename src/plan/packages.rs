@@ -9,7 +9,17 @@ use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, Severity};
 use crate::resource::ResourceId;
 
+/// These packages add a user or a group.
+const WITH_ACCOUNTS: [&str; 2] = ["docker.io", "haproxy"];
+
 impl JobBuilder<'_, '_> {
+    /// Blocks the plan if the host cannot get another user.
+    pub(super) fn needs_account_files(&mut self) {
+        if let Some(cause) = self.host().and_then(HostFacts::immutable_files) {
+            self.find(Severity::Blocked, &cause.code, cause.message, cause.hint);
+        }
+    }
+
     /// Packages of the distribution, by their Debian names. Any version is accepted. Returns whether a step was added.
     pub fn packages(&mut self, names: &[&str], why: &str) -> bool {
         let Some(host) = self.host() else { return false };
@@ -22,6 +32,10 @@ impl JobBuilder<'_, '_> {
         for cause in obstacles {
             self.find(Severity::Blocked, &cause.code, cause.message, cause.hint);
         }
+        if missing.iter().any(|name| WITH_ACCOUNTS.contains(&name.as_str())) {
+            self.needs_account_files();
+        }
+
         let resource = ResourceId::new("package", missing.join("+"));
         let action = Action::Package { names: missing };
         self.step(resource, action, Reason::Needed(why.to_owned()), Risk::None, limits::INSTALL);

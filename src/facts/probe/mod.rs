@@ -5,6 +5,7 @@ pub mod docker;
 pub(crate) mod docker_settings;
 pub mod files;
 pub mod http;
+pub(crate) mod immutable;
 pub mod network;
 pub(crate) mod node;
 pub mod parts;

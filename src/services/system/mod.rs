@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::manifest::SELINUX_BOOLEAN;
 use crate::facts::model::{Facts, HostFacts};
-use crate::facts::probe::node;
+use crate::facts::probe::{immutable, node};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
@@ -28,7 +28,7 @@ const SET_BOOLEAN: &str = "selinux.boolean";
 
 /// Adds what to observe.
 pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
-    requests.probes.push(node::probe());
+    requests.probes.extend([node::probe(), immutable::accounts()]);
     if runs_haproxy(inventory, host) || Service::LoadBalancer.hosts(inventory).contains(host) {
         let args = [("boolean", HAPROXY_BOOLEAN.to_owned())];
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);
