@@ -7,6 +7,7 @@ use super::script::{CONTAINER, KERNEL, OWNERS, PROGRAMS, REACH, UNITS};
 use crate::facts::model::HostFacts;
 use crate::facts::probe::{immutable, paths, printable, sections};
 use crate::facts::requests::FactRequests;
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// Everything that was collected.
@@ -179,6 +180,20 @@ impl Evidence {
         wide
     }
 
+    /// A further line for a hint, if the units have files of others.
+    pub(crate) fn suspect_additions(&self) -> String {
+        let files: Vec<&str> =
+            self.observed.capabilities.files.unit_additions.keys().map(String::as_str).collect();
+        if files.is_empty() {
+            return String::new();
+        }
+        tr!(
+            "\nthe cause may also be in these files, which kuboard-ha did not write: {}",
+            "\n原因也可能在这些不是由 kuboard-ha 写入的文件中：{}",
+            files.join(", ")
+        )
+    }
+
     /// The number of automatic restarts, of all units and the container.
     pub fn attempts(&self) -> u32 {
         let containers = self.container.iter().map(|container| container.restarts);
@@ -217,7 +232,11 @@ pub fn read(profile: &Profile, text: &str, output: &str) -> Evidence {
     for section in sections(&text).into_iter().filter(|section| section.name == "probe") {
         let lines = section.lines;
         match section.argument {
-            UNITS => evidence.units = units(&lines),
+            UNITS => {
+                evidence.units = units(&lines);
+                evidence.observed.capabilities.files.unit_additions =
+                    lines.iter().filter_map(|line| addition(line)).collect();
+            }
             CONTAINER => evidence.container = container(&lines),
             KERNEL => evidence.kernel = lines.iter().map(|line| (*line).to_owned()).collect(),
             OWNERS => evidence.owners = lines.iter().filter_map(|line| owned(line)).collect(),
@@ -262,6 +281,11 @@ fn units(lines: &[&str]) -> Vec<UnitEvidence> {
         }
     }
     units
+}
+
+fn addition(line: &str) -> Option<(String, Vec<String>)> {
+    let mut words = line.strip_prefix("addition ")?.split_whitespace().map(str::to_owned);
+    Some((words.next()?, words.collect()))
 }
 
 fn container(lines: &[&str]) -> Option<ContainerEvidence> {

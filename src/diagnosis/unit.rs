@@ -19,7 +19,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
     let read_log = tr!(
         "read its log:\n  journalctl -u {name} -n 50 --no-pager",
         "查看它的日志：\n  journalctl -u {name} -n 50 --no-pager"
-    );
+    ) + &evidence.suspect_additions();
     if evidence.says(&["failed to determine user credentials"]) && unit.status == 217 {
         return Some(Cause::new(
             "unit.user",

@@ -28,6 +28,9 @@ pub(crate) struct Files {
     /// The directories that can grow, on disks that are short of space.
     pub directory_sizes: Vec<DirectorySize>,
     pub ownership: Ownership,
+    /// The drop-ins and environment files of a failed service that kuboard-ha did not write, each with its settings for etcd.
+    #[serde(skip)]
+    pub unit_additions: BTreeMap<String, Vec<String>>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub immutable: BTreeSet<String>,
     /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.

@@ -271,10 +271,7 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "etcd.setting",
         tr!("etcd rejects a setting: {}.", "etcd 拒绝了一项设置：{}。", plain(line)),
-        choose(
-            "correct etcd.settings in the inventory, then run up again",
-            "更正清单中的 etcd.settings，再次执行 `up`",
-        ),
+        super::drop_in::hint_for_setting(evidence, line),
     ))
 }
 

@@ -2,6 +2,7 @@
 
 use super::member_view::MemberView;
 use super::{ENV_FILE, config};
+use crate::diagnosis::Evidence;
 use crate::inventory::Inventory;
 use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
@@ -57,6 +58,28 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
         files.join(" ")
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.drop-in", message).hint(hint))
+}
+
+/// Where to correct the setting that etcd rejects with this line.
+pub(super) fn hint_for_setting(evidence: &Evidence, line: &str) -> String {
+    // etcd names either the variable or its flag.
+    let line = line.to_uppercase().replace('-', "_");
+    let mut files = evidence.observed.capabilities.files.unit_additions.iter();
+    let origin =
+        files.find(|(_, names)| names.iter().any(|name| line.contains(name.trim_start_matches("ETCD"))));
+
+    match origin {
+        Some((file, _)) => tr!(
+            "the setting comes from {file}, which kuboard-ha did not write. Remove it there, and use etcd.settings instead. Then run this, and `kuboard-ha up`:\n  systemctl daemon-reload",
+            "这项设置来自 {file}，该文件不是 kuboard-ha 写入的。请从中删除它，改用 etcd.settings。然后执行下面的命令和 `kuboard-ha up`：\n  systemctl daemon-reload"
+        ),
+        None => {
+            tr!(
+                "correct etcd.settings in the inventory, then run up again",
+                "更正清单中的 etcd.settings，再次执行 `up`"
+            ) + &evidence.suspect_additions()
+        }
+    }
 }
 
 /// The drop-ins of the unit, without those of kuboard-ha and those for all services, which come from the distribution.
