@@ -55,6 +55,7 @@ pub(crate) const MOVING_DONE: &str = "moving.done";
 pub(crate) const MOVING_PLAN: &str = "moving.plan";
 pub(crate) const MOVING_UNFINISHED: &str = "moving.unfinished";
 pub(crate) const ONLY_REPAIR: &str = "plan.only-repair";
+pub(crate) const PACKAGE_LOCKED: &str = "package.locked";
 pub(crate) const PORT_TAKEN: &str = "port.taken";
 pub(crate) const QUESTDB_BEGINS_EMPTY: &str = "questdb.begins-empty";
 pub(crate) const QUESTDB_DATA_MISSING: &str = "questdb.data-missing";

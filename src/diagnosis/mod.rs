@@ -11,6 +11,7 @@ mod evidence;
 mod lines;
 pub mod machine;
 mod memory;
+mod packages;
 pub(crate) mod path;
 pub mod port;
 mod program;
@@ -29,7 +30,8 @@ pub use crate::profile::Profile;
 /// The most likely cause among those that any service may have. If there is none, [`fallback_cause`] is the
 /// fallback.
 pub fn general(evidence: &Evidence) -> Option<Cause> {
-    memory::cause(evidence)
+    packages::cause(evidence)
+        .or_else(|| memory::cause(evidence))
         .or_else(|| disk::cause(evidence))
         .or_else(|| machine::denied(evidence))
         .or_else(|| path::cause(evidence))

@@ -56,6 +56,8 @@ pub(crate) enum Offer {
     BreaksSshd,
     /// No source that answers has the package.
     Missing,
+    /// The package manager has not finished in time, or has printed nothing.
+    Unanswered,
     /// The package manager was not asked, or gave no clear answer.
     Unknown,
 }

@@ -42,6 +42,16 @@ pub(crate) fn read(output: &str) -> BTreeMap<String, Offer> {
     offers
 }
 
+/// Like [`read`], for the packages that were `asked` for. If the script did not end, a package may still exist under another name.
+pub(crate) fn read_asked(output: &str, asked: &BTreeSet<&str>, has_ended: bool) -> BTreeMap<String, Offer> {
+    let mut offers = read(output);
+    offers.retain(|_, offer| has_ended || *offer != Offer::Missing);
+    for package in asked {
+        offers.entry((*package).to_owned()).or_insert(Offer::Unanswered);
+    }
+    offers
+}
+
 /// The sources that the package manager could not read: URLs for apt, and ids for dnf.
 pub(crate) fn broken_sources(output: &str) -> BTreeSet<String> {
     let source = |line: &str| {
@@ -73,6 +83,7 @@ fn offer(name: &str, text: &str, runtimes: &[&str]) -> Offer {
     match version(name, text) {
         Some(version) => Offer::Version(without_epoch(version).to_owned()),
         None if NOT_FOUND.iter().any(|words| text.contains(words)) => Offer::Missing,
+        None if text.trim().is_empty() => Offer::Unanswered,
         None => Offer::Unknown,
     }
 }
@@ -154,6 +165,19 @@ mod tests {
             ("Error: Failed to download metadata for repo 'appstream'", Offer::Missing),
         ] {
             assert_eq!(read(&format!("@@ p p\n{text}\n"))["p"], expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn late_simulation_is_no_answer() {
+        let first_name = "@@ p p\nNo match for argument: p\n";
+        for (output, has_ended, expected) in [
+            ("", false, Offer::Unanswered),
+            (first_name, false, Offer::Unanswered),
+            (first_name, true, Offer::Missing),
+            ("@@ p p\n\n", true, Offer::Unanswered),
+        ] {
+            assert_eq!(read_asked(output, &["p"].into(), has_ended)["p"], expected, "{output}");
         }
     }
 

@@ -24,6 +24,8 @@ has_dead_source() {
 }
 
 runtimes=$(for runtime in containerd runc; do ! command -v "$runtime" >/dev/null 2>&1 || echo "$runtime"; done)
+# kubeasz keeps its runtime outside of the PATH.
+[ "$(systemctl show -p LoadState containerd.service 2>/dev/null)" != LoadState=loaded ] || runtimes="$runtimes containerd"
 printf '%s\n' "$runtimes"
 
 if command -v apt-get >/dev/null 2>&1; then

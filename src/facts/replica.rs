@@ -21,12 +21,27 @@ pub(crate) struct Kuboard {
     pub replica: Option<ReplicaSetup>,
     /// Whether the user `admin` has the password from Kuboard's manual.
     pub has_public_password: bool,
+    /// Observed only on a host without `docker.service`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unpackaged_docker: Option<UnpackagedDocker>,
     /// The tables in QuestDB, if Kuboard's audit table is not among them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub other_tables: BTreeSet<String>,
     /// The names that the replica needs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, Resolution>,
+}
+
+/// A `docker` command that no package of the distribution owns.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum UnpackagedDocker {
+    Snap,
+    Copied {
+        path: String,
+        /// The unit in which its daemon runs.
+        unit: Option<String>,
+    },
 }
 
 /// The addresses of a name.

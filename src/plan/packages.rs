@@ -30,7 +30,8 @@ impl JobBuilder<'_, '_> {
         }
         let obstacles: Vec<Cause> = missing.iter().filter_map(|name| obstacle(host, name)).collect();
         for cause in obstacles {
-            self.find(Severity::Blocked, &cause.code, cause.message, cause.hint);
+            let severity = if cause.permanent { Severity::Blocked } else { Severity::Unknown };
+            self.find(severity, &cause.code, cause.message, cause.hint);
         }
         if missing.iter().any(|name| WITH_ACCOUNTS.contains(&name.as_str())) {
             self.needs_account_files();
@@ -49,7 +50,9 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
     let install = host.system.install_command(name);
     let broken = host.capabilities.network.broken_sources.iter().cloned().collect::<Vec<_>>().join(", ");
     match host.offer(package) {
-        Offer::Version(_) | Offer::Unknown => None,
+        // Its version decides between the package and the static archive.
+        Offer::Unanswered if package == "docker.io" => Some(no_offer_of_docker(&host.system)),
+        Offer::Version(_) | Offer::Unknown | Offer::Unanswered => None,
         Offer::Conflicts(others) => Some(Cause::new(
             "package.conflict",
             tr!(
@@ -90,6 +93,23 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
             other_source(&host.system, name),
         )),
     }
+}
+
+fn no_offer_of_docker(system: &System) -> Cause {
+    let refresh = match system.package_manager.as_deref() {
+        Some(manager @ ("dnf" | "yum")) => format!("{manager} makecache"),
+        Some("zypper") => "zypper refresh".to_owned(),
+        _ => "apt-get update".to_owned(),
+    };
+    let message = choose(
+        "The package manager did not say in time which Docker it offers. `up` installs none on a guess.",
+        "包管理器没有及时告知它提供哪个版本的 Docker。`up` 不会凭猜测安装。",
+    );
+    let hint = tr!(
+        "its sources may be slow. Load their lists on the host, then run the same command again:\n  {refresh}",
+        "软件源可能很慢。请先在主机上下载软件源的索引，再执行同一条命令：\n  {refresh}"
+    );
+    Cause::new("docker.no-offer", message, hint).temporary()
 }
 
 /// The most likely of the names that `package_names` in steps.sh tries.

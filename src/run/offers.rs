@@ -12,7 +12,7 @@ use crate::plan::model::{Action, Plan};
 use crate::planner::deployment;
 use crate::resource::HostName;
 
-/// Adds the offers to the facts. Those of a host that does not answer in time stay unknown.
+/// Adds the offers to the facts.
 pub(super) async fn ask(
     sessions: &mut BTreeMap<HostName, Session>,
     inventory: &Inventory,
@@ -29,17 +29,17 @@ pub(super) async fn ask(
             packages.retain(|package| asked.insert((*package).to_owned()));
             if !packages.is_empty() {
                 let script = offers::script(&packages);
-                questions.push(async move { (host, session.gather(&script, limits::READY).await) });
+                questions.push(async move { (host, packages, session.gather(&script, limits::READY).await) });
             }
         }
         if questions.is_empty() {
             return;
         }
-        for (host, answer) in join_all(questions).await {
-            if let (Some(observed), Ok(answer)) = (facts.host_mut(host), answer) {
-                observed.capabilities.offers.extend(offers::read(&answer.text));
-                observed.capabilities.network.broken_sources.extend(offers::broken_sources(&answer.text));
-            }
+        for (host, packages, answer) in join_all(questions).await {
+            let Some(observed) = facts.host_mut(host) else { continue };
+            let (text, has_ended) = answer.map(|answer| (answer.text, answer.rc == 0)).unwrap_or_default();
+            observed.capabilities.offers.extend(offers::read_asked(&text, &packages, has_ended));
+            observed.capabilities.network.broken_sources.extend(offers::broken_sources(&text));
         }
     }
 }

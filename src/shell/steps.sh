@@ -369,12 +369,14 @@ apt_add() {
 	case " $* " in *' docker.io '*) command -v docker >/dev/null 2>&1 || apt_install docker-cli ;; esac
 }
 
-# apt_install NAME... : repairs an interrupted dpkg and refreshes the package lists only if the first try fails.
+# apt_install NAME... : repairs an interrupted dpkg and refreshes the package lists only if the first try fails. An existing
+# configuration file stays. DEBIAN_FRONTEND does not answer the question of dpkg about it.
 apt_install() {
 	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-	set -- apt-get -q -y --no-remove --no-install-recommends -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 install "$@"
+	set -- apt-get -q -y --no-remove --no-install-recommends -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 \
+		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install "$@"
 	"$@" && return
-	patiently dpkg --configure -a
+	patiently dpkg --force-confdef --force-confold --configure -a
 	apt_said=$(patiently apt-get -q -o Acquire::Retries=3 update 2>&1) || true
 	(patiently "$@") && return
 
@@ -395,13 +397,23 @@ patiently() {
 	until patient_output=$("$@" 2>&1); do
 		case $patient_output in
 		*"ould not get lock"* | *"nable to lock"* | *"nable to acquire the dpkg"* | *"locked by another"*) ;;
-		*) patient_turns=0 ;;
+		*) fail "$patient_output" ;;
 		esac
 		patient_turns=$((patient_turns - 1))
-		[ "$patient_turns" -gt 0 ] || fail "$patient_output"
+		[ "$patient_turns" -gt 0 ] || fail "$patient_output${newline}the package manager is locked by $(package_locker || echo 'another process')"
 		sleep 2
 	done
 	printf '%s\n' "$patient_output"
+}
+
+# package_locker : prints the process that holds a lock of dpkg or apt, or fails.
+package_locker() {
+	while read -r _ _ _ _ locker _; do
+		[ -n "$(find "/proc/$locker/fd" \( -lname '/var/lib/dpkg/lock*' -o -lname '/var/*/apt/*/lock' \) -print -quit 2>/dev/null)" ] || continue
+		printf '%s (process %s)\n' "$(cat "/proc/$locker/comm")" "$locker"
+		return 0
+	done </proc/locks
+	return 1
 }
 
 # rpm_install NAME DNF_OPTION [ZYPPER_OPTION] : uses the package manager of RHEL, SUSE and compatible systems. dnf skips broken sources.
@@ -416,6 +428,19 @@ rpm_install() {
 # rpm_simulate NAME : prints what the installation would do.
 rpm_simulate() { rpm_install "$1" --assumeno --dry-run 2>&1 || true; }
 
+# refuse_old_docker NAME SIMULATION : dnf breaks the row of a long name, so this reads words and not lines.
+refuse_old_docker() {
+	old_docker=$(printf '%s\n' "$2" | tr -s ' \n' '\n' | awk -v name="$1" '
+		$0 == name { row = NR }
+		row && NR == row + 2 && /^[0-9:]+\./ {
+			sub(/^[0-9]+:/, "")
+			split($0, part, /[^0-9]/)
+			if (part[1] * 10000 + part[2] * 100 + part[3] < 201010) print
+			exit
+		}')
+	[ -z "$old_docker" ] || fail "$1 $old_docker is too old, so it was not installed. See: kuboard-ha explain docker.no-offer"
+}
+
 # rpm_add NAME... : rpm replaces obsoleted packages and has no option against that, so this simulates first.
 rpm_add() {
 	for package in "$@"; do
@@ -425,6 +450,7 @@ rpm_add() {
 			! breaks_sshd "$package_plan" || fail "installing $candidate would upgrade OpenSSL without sshd. See: kuboard-ha explain package.breaks-sshd"
 			! printf '%s\n' "$package_plan" | sed '/^Upgrading/,/^[A-Z]/{/^ /d;}' | grep -E '^ +replacing |^Removing|^Downgrading|to be REMOVED' ||
 				fail "installing $candidate would remove or replace other packages"
+			[ "$package" != docker.io ] || refuse_old_docker "$candidate" "$package_plan"
 			keeping_sshd rpm_install "$candidate" -y && package_added=yes && break
 		done
 		[ -n "$package_added" ] ||

@@ -10,6 +10,9 @@ elif [ -e /etc/kubernetes/kubelet.conf ] && [ -d /usr/local/bin/kube-scripts ]; 
 	echo 'node kubekey'
 elif [ -e /etc/kubernetes/kubelet.conf ] || command -v kubeadm >/dev/null || command -v kubelet >/dev/null; then
 	echo 'node kubeadm'
+elif [ -e /etc/kubernetes/kubelet.kubeconfig ] || [ -f /etc/systemd/system/kubelet.service ]; then
+	# kubeasz keeps its programs outside of the PATH.
+	echo 'node kubeadm'
 fi
 
 if [ -e /etc/kubernetes/manifests/etcd.yaml ]; then

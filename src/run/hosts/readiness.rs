@@ -7,6 +7,8 @@ use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::Hosts;
+use crate::codes::PACKAGE_LOCKED;
+use crate::diagnosis::plain;
 use crate::event::{Event, Silent};
 use crate::facts::HostState;
 use crate::host::session::Session;
@@ -189,6 +191,11 @@ impl Hosts<'_> {
         let lock = other_run.map(|holder| {
             tr!("locked by another run: {}", "已被另一次运行锁定：{}", holder.describe(session.time()))
         });
+        // A run that needs no package can go ahead when the time is over.
+        let holder = why.trim().strip_prefix("packages ").map(plain);
+        let lock = lock
+            .or(holder
+                .map(|holder| tr!("the package manager is locked by {holder}", "包管理器被 {holder} 锁定")));
         Ok(Answer { session, boot: boot.to_owned(), obstacle: obstacle(why.trim()), lock })
     }
 }
@@ -216,20 +223,24 @@ fn obstacle(word: &str) -> Option<HostError> {
     Some(HostError::new(HostErrorKind::Login, message).hint(hint))
 }
 
-/// Whether the run has met another run or lost a host, if only for a moment.
+/// Whether the run has met another run or a lock, or has lost a host, if only for a moment.
 fn was_disturbed(ending: &Result<Outcome, RunError>) -> bool {
     match ending {
         Err(RunError { kind: RunErrorKind::Leases(errors), .. }) => {
             errors.iter().any(|error| matches!(error, LeaseError::Locked { .. }))
         }
         Err(_) => false,
-        Ok(Outcome { facts, replan_reasons, .. }) => {
+        Ok(Outcome { facts, replan_reasons, failed, .. }) => {
             let is_disturbed = |(host, state): (&HostName, &HostState)| {
                 let is_lost = matches!(state, HostState::Unreachable { answered: false, .. })
                     && !facts.without.contains(host);
                 is_lost || facts.host(host).is_some_and(|observed| observed.lease.is_some())
             };
             facts.hosts.iter().any(is_disturbed)
+                || failed
+                    .iter()
+                    .filter_map(|step| step.cause.as_ref())
+                    .any(|cause| cause.code == PACKAGE_LOCKED)
                 || replan_reasons
                     .iter()
                     .any(|reason| !matches!(reason, ReplanReason::PreconditionFailed { .. }))

@@ -12,4 +12,6 @@ if [ -e /run/nologin ] || echo "$jobs" | grep -q 'shutdown\.target'; then
 	echo boot
 elif echo "$jobs" | grep -Eq " cloud-(init[a-z-]*|config|final)\\.service +start +$phase"; then
 	echo cloud-init
+elif holder=$(package_locker); then
+	echo "packages $holder"
 fi

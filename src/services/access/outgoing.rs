@@ -287,7 +287,9 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_chan
         return;
     }
 
-    if rules_change && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown) {
+    if rules_change
+        && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown | Offer::Unanswered)
+    {
         job.packages(
             &["nftables"],
             choose(

@@ -7,6 +7,7 @@ use crate::diagnosis::machine::other_architecture;
 use crate::event::Cause;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
+use crate::facts::replica::UnpackagedDocker;
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
 use crate::inventory::sources::CN_IMAGE;
@@ -18,7 +19,7 @@ use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
 use crate::services::common::earlier_plans;
 use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, SERVED};
 use crate::services::kuboard::plan::STAGE;
-use crate::shell::{Procedure, TITLE};
+use crate::shell::{Procedure, TITLE, word};
 
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
@@ -97,28 +98,49 @@ fn without_answer(host: &HostName, observed: &HostFacts, is_ours: bool) -> Optio
             Some(Finding::on(host, Severity::Unknown, "docker.silent", message).hint(hint))
         }
         _ if is_ours => None,
-        None => {
-            let message = tr!(
-                "The host has a docker command but no {DOCKER_UNIT}, so containers would not start at boot.",
-                "主机上有 docker 命令，但没有 {DOCKER_UNIT}，所以容器不会在开机时启动。"
-            );
-            let hint = tr!(
-                "if nothing else needs it, remove the package with that command, such as podman-docker. `kuboard-ha up` then \
-                 installs Docker:\n  # its containers stop, and their volumes may be deleted\n  {}",
-                "如果没有其他用途，请删除提供该命令的软件包（例如 podman-docker）。之后 `kuboard-ha up` 会安装 Docker：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
-                observed.system.remove_command("docker")
-            );
-            Some(Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint))
-        }
+        None => Some(without_service(host, observed)),
         Some(_) => outdated(host, &observed.system, observed.capabilities.programs.get("dockerd")?),
     }
 }
 
+fn without_service(host: &HostName, observed: &HostFacts) -> Finding {
+    let (origin, removal) = match &observed.capabilities.kuboard.unpackaged_docker {
+        Some(UnpackagedDocker::Snap) => (
+            tr!("Docker is installed as a snap", "Docker 是以 snap 方式安装的"),
+            "snap remove docker".to_owned(),
+        ),
+        Some(UnpackagedDocker::Copied { path, unit }) => {
+            let stop: String =
+                unit.iter().map(|unit| format!("systemctl disable --now {} && ", word(unit))).collect();
+            let origin = tr!("No package owns {path}", "{path} 不属于任何软件包");
+            (origin, format!("{stop}mv {0} {0}.unused", word(path)))
+        }
+        None => (
+            tr!(
+                "The docker command comes from a package such as podman-docker",
+                "docker 命令来自 podman-docker 之类的软件包"
+            ),
+            observed.system.remove_command("docker"),
+        ),
+    };
+
+    let message = tr!(
+        "{origin}, and the host has no {DOCKER_UNIT}. kuboard-ha supports only a Docker that runs as this unit.",
+        "{origin}，而且主机上没有 {DOCKER_UNIT}。kuboard-ha 只支持以这个单元运行的 Docker。"
+    );
+    let hint = tr!(
+        "choose another host. Or remove this Docker if nothing else needs it, and `kuboard-ha up` installs one:\n  \
+         # its containers stop, and their volumes may be deleted\n  {removal}",
+        "请换一台主机。如果这个 Docker 没有其他用途，也可以删除它，由 `kuboard-ha up` 重新安装：\n  # 它的容器会停止，数据卷可能被删除\n  {removal}"
+    );
+    Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint)
+}
+
 fn outdated(host: &HostName, system: &System, version: &str) -> Option<Finding> {
     let hint = tr!(
-        "upgrade Docker on the host (docs.docker.com/engine/install). If no other container needs it, you can remove it \
+        "upgrade Docker on the host (docs.docker.com/engine/install). If it comes from a package and no other container needs it, you can remove it \
          instead, and `kuboard-ha up` installs a newer one:\n  # its containers stop, and their volumes may be deleted\n  {}",
-        "升级主机上的 Docker（docs.docker.com/engine/install）。如果没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
+        "升级主机上的 Docker（docs.docker.com/engine/install）。如果它来自软件包，且没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
         system.remove_command("docker")
     );
     is_too_old(version).then(|| Finding::of(Some(host), Severity::Blocked, too_old(version)).hint(hint))

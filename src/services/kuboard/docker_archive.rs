@@ -98,7 +98,7 @@ fn unusable_package(observed: &HostFacts) -> Option<String> {
         Offer::Version(text) => ProgramVersion::parse(&text)
             .filter(|version| *version < MIN_VERSION)
             .map(|_| old(text.split(['-', '+']).next().unwrap_or(&text))),
-        Offer::Unknown | Offer::BreaksSshd => {
+        Offer::Unknown | Offer::Unanswered | Offer::BreaksSshd => {
             outdated_docker(&observed.system.os, &observed.system.os_version).map(old)
         }
     }

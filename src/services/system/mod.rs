@@ -6,6 +6,7 @@ use crate::facts::capabilities::ProgramVersion;
 use crate::facts::manifest::SELINUX_BOOLEAN;
 use crate::facts::model::{Facts, HostFacts};
 use crate::facts::probe::{immutable, node};
+use crate::facts::replica::UnpackagedDocker;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
@@ -59,6 +60,12 @@ fn read(output: &str, facts: &mut HostFacts) {
             capabilities.selinux_booleans.insert(name.to_owned(), state == "on");
         } else if name == "exporter" {
             capabilities.balancer.haproxy_exporter = text.parse().ok();
+        } else if name == "docker-from" {
+            let mut words = text.split_whitespace().map(str::to_owned);
+            capabilities.kuboard.unpackaged_docker = words.next().map(|path| match path.as_str() {
+                "snap" => UnpackagedDocker::Snap,
+                _ => UnpackagedDocker::Copied { path, unit: words.next() },
+            });
         } else if name == "missing-module" {
             capabilities.missing_module = Some(text.to_owned());
         } else if let Some(version) =

@@ -74,3 +74,17 @@ fn version_of_docker_is_not_read_as_octal() {
         }
     });
 }
+
+#[test]
+fn dnf_installs_no_docker_that_is_too_old() {
+    in_every_shell(|scratch| {
+        let install = |version: &str| {
+            let plan = format!(r"Installing:\n docker-engine\n   x86_64 {version} OS 39 M\n");
+            scratch.run(&format!("offered=docker-engine plan='{plan}'\n{DNF}add_packages docker.io"))
+        };
+
+        assert!(install("2:18.09.0-300.oe2203").unwrap_err().contains("18.09.0-300.oe2203 is too old"));
+        assert!(!scratch.path("installed").exists());
+        install("3:20.10.10-3.el8").unwrap();
+    });
+}
