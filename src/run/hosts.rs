@@ -2,6 +2,7 @@
 
 mod observation;
 pub(super) mod readiness;
+mod refusals;
 #[cfg(test)]
 mod tests;
 

@@ -14,6 +14,9 @@ use super::master::{Connection, Login};
 use crate::language::tr;
 use crate::shell::quote;
 
+/// Hosts that connect later share a refusal for this time, because a bastion may count failed logins.
+const REFUSAL_LASTS: Duration = Duration::from_secs(20);
+
 /// The connections to bastions. Copies share them.
 #[derive(Clone, Default)]
 pub(super) struct Bastions(Arc<Mutex<BTreeMap<BastionKey, Slot>>>);
@@ -61,6 +64,11 @@ impl Bastions {
             // Hosts that waited for an attempt share its result, so a dead bastion costs one attempt and not one per
             // host.
             Some((ended, Err(error))) if *ended >= asked => return Err(error.clone()),
+            Some((ended, Err(error)))
+                if error.kind == HostErrorKind::Login && ended.elapsed() < REFUSAL_LASTS =>
+            {
+                return Err(error.clone());
+            }
             Some((_, Ok(connection))) if broken == Some(connection.session.control_socket()) => false,
             Some((_, Ok(connection))) => {
                 let check = connection.session.check();

@@ -53,8 +53,11 @@ impl LoginHints<'_> {
             HostErrorKind::NoSuchName => {
                 tr!("check the address of the host, or `ssh.host`, in the inventory:\n  getent hosts {host}", "请检查清单中主机的地址或 `ssh.host`：\n  getent hosts {host}")
             }
-            HostErrorKind::Refused => tr!("sshd does not listen on {port}. Check `ssh.port`, and check sshd on the console of the host:\n  systemctl \
-                 status ssh sshd\nthen try:{}", "sshd 没有监听 {port}。请检查 `ssh.port`，并在主机的控制台上检查 sshd：\n  systemctl status ssh sshd\n然后测试：{}",
+            HostErrorKind::Refused => tr!(
+                "either sshd does not listen on {port}, or a firewall or fail2ban rejects this machine. Check `ssh.port`. On the console \
+                 of the host:\n  systemctl status ssh sshd; fail2ban-client status sshd\nthen try:{}",
+                "可能是 sshd 没有监听 {port}，也可能是防火墙或 fail2ban 拒绝了本机。请检查 `ssh.port`，并在主机的控制台上执行：\n  \
+                 systemctl status ssh sshd; fail2ban-client status sshd\n然后测试：{}",
                 command("-v")
             ),
             HostErrorKind::ConnectionClosed => tr!("sshd may be starting, have too many connections (`MaxStartups`) or block this address (/etc/hosts.deny). To connect to fewer \

@@ -289,7 +289,11 @@ impl Hosts<'_> {
                 "if the machine is new or still boots, add `--wait 10m`",
                 "如果机器刚创建或仍在启动，请加上 `--wait 10m`",
             );
-            error.hint = Some(error.hint.map_or_else(|| wait.to_owned(), |hint| format!("{wait}\n{hint}")));
+            error.hint = Some(match error.hint {
+                Some(hint) if error.kind.may_be_up() => format!("{hint}\n{wait}"),
+                Some(hint) => format!("{wait}\n{hint}"),
+                None => wait.to_owned(),
+            });
         }
         ObservedHost { session: None, state: given_up::unreachable(error) }
     }

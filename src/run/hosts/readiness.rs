@@ -7,6 +7,7 @@ use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::Hosts;
+use super::refusals::Refusals;
 use crate::codes::PACKAGE_LOCKED;
 use crate::diagnosis::plain;
 use crate::event::{Event, Silent};
@@ -28,12 +29,13 @@ pub(crate) struct Patience {
     left: Duration,
     /// The last boot that was seen of each host.
     boots: BTreeMap<HostName, String>,
+    refusals: BTreeMap<HostName, Refusals>,
     say: Box<dyn Fn(&str) + Send + Sync>,
 }
 
 impl Patience {
     pub(crate) fn new(left: Duration, say: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        Self { left, boots: BTreeMap::new(), say: Box::new(say) }
+        Self { left, boots: BTreeMap::new(), refusals: BTreeMap::new(), say: Box::new(say) }
     }
 
     /// Says one line for each reason.
@@ -121,7 +123,7 @@ impl Hosts<'_> {
         let (started, allowed) = (Instant::now(), patience.left);
         let mut pause = FIRST_PAUSE;
         loop {
-            let Survey { obstacles, locks, has_rebooted } = self.survey(&mut patience.boots).await;
+            let Survey { obstacles, locks, has_rebooted } = self.survey(patience, started + allowed).await;
             patience.left = allowed.saturating_sub(started.elapsed());
             if obstacles.is_empty() && locks.is_empty() {
                 return if has_rebooted || pause > FIRST_PAUSE {
@@ -130,9 +132,11 @@ impl Hosts<'_> {
                     Readiness::AtOnce
                 };
             }
-            if patience.left.is_zero()
-                || obstacles.iter().any(|(host, error)| !self.fleet.may_pass(host, error))
-            {
+            let is_lasting = obstacles.iter().any(|(host, error)| {
+                !self.fleet.may_pass(host, error)
+                    && !patience.refusals.get(host).is_some_and(Refusals::deserves_second_attempt)
+            });
+            if patience.left.is_zero() || is_lasting {
                 patience.left = Duration::ZERO;
                 for (host, error) in obstacles {
                     self.sessions.remove(&host);
@@ -148,21 +152,30 @@ impl Hosts<'_> {
         }
     }
 
-    async fn survey(&mut self, boots: &mut BTreeMap<HostName, String>) -> Survey {
+    async fn survey(&mut self, patience: &mut Patience, deadline: Instant) -> Survey {
+        let Patience { boots, refusals, .. } = patience;
+        let pending =
+            refusals.iter().filter_map(|(host, refusals)| Some((host.clone(), refusals.pending()?.clone())));
+        let mut survey = Survey { obstacles: pending.collect(), ..Survey::default() };
+        survey.obstacles.retain(|host, _| self.fleet.names().any(|name| name == host));
+
         let mut open = std::mem::take(&mut self.sessions);
         let this = &*self;
-        let questions = self.fleet.names().map(|host| {
+        let questions = self.fleet.names().filter(|host| !survey.obstacles.contains_key(*host)).map(|host| {
             let session = open.remove(host);
             async move { (host.clone(), this.ask(host, session).await) }
         });
         let questions: Vec<_> = questions.collect();
         let answers: Vec<_> = stream::iter(questions).buffer_unordered(self.options.parallel).collect().await;
 
-        let mut survey = Survey::default();
         for (host, answer) in answers {
             match answer {
-                Err(error) => drop(survey.obstacles.insert(host, error)),
+                Err(error) => {
+                    let error = refusals.entry(host.clone()).or_default().record(error, deadline);
+                    survey.obstacles.insert(host, error);
+                }
                 Ok(Answer { session, boot, obstacle, lock }) => {
+                    refusals.remove(&host);
                     survey.has_rebooted |=
                         boots.insert(host.clone(), boot.clone()).is_some_and(|last| last != boot);
                     survey.obstacles.extend(obstacle.map(|error| (host.clone(), error)));

@@ -96,6 +96,41 @@ async fn later_phases_try_only_a_host_that_has_answered() {
     }
 }
 
+fn failing(kind: HostErrorKind, message: &str, times: usize) -> Vec<Vec<Act>> {
+    vec![vec![Act::Refuse(HostError::new(kind, message))]; times]
+}
+
+/// Waits twice, as an operation with two phases does. Returns the number of attempts and the last error.
+async fn wait_for(minutes: u64, transcripts: Vec<Vec<Act>>) -> (usize, String) {
+    let cluster = OneHost::new(Goal::Converge, transcripts);
+    let mut patience = readiness::Patience::new(Duration::from_mins(minutes), |_| ());
+    cluster.hosts().await_ready(&mut patience).await;
+    let mut hosts = cluster.hosts();
+    hosts.await_ready(&mut patience).await;
+
+    let state = format!("{:?}", hosts.observe().await.hosts[&etcd3()]);
+    (cluster.attempts(), state)
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_repeats_a_refused_login_too_rarely_for_a_ban() {
+    let denied = failing(HostErrorKind::Login, "permission denied", 99);
+    for (minutes, attempts) in [(1, 2), (5, 3), (10, 3), (12, 3), (30, 4)] {
+        assert_eq!(wait_for(minutes, denied.clone()).await.0, attempts, "{minutes} min");
+    }
+    assert_eq!(wait_for(10, [vec![silent()], denied].concat()).await.0, 1 + 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_connection_after_a_refused_login_names_a_ban() {
+    let denied = failing(HostErrorKind::Login, "permission denied", 1);
+    let closed = failing(HostErrorKind::Refused, "connection refused", 99);
+
+    let (_, state) = wait_for(2, [denied, closed.clone()].concat()).await;
+    assert!(state.contains("permission denied") && state.contains("may have banned"), "{state}");
+    assert!(!wait_for(2, closed).await.1.contains("banned"));
+}
+
 #[tokio::test(start_paused = true)]
 async fn long_commands_reconnect_without_waiting() {
     for goal in [Goal::Converge, Goal::Exec(Box::new(reboot()))] {
