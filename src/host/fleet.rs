@@ -141,7 +141,8 @@ impl Fleet {
             }
             let pauses = error.kind.pauses();
             let no_answer = matches!(error.kind, HostErrorKind::Silent | HostErrorKind::Unreachable);
-            let gives_up = no_answer && !self.limits.insists && !self.is_slow();
+            let has_had_full_time = started.elapsed() >= limits::LOGIN;
+            let gives_up = no_answer && (has_had_full_time || !(self.limits.insists || self.is_slow()));
             let pause = pauses.get(attempt - 1).filter(|_| !gives_up);
             sink.emit(Event::HostUnreachable {
                 host: name.clone(),

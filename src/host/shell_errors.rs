@@ -12,7 +12,7 @@ use crate::language::{choose, tr};
 /// The connection ended before `hello`.
 pub(super) fn ended(login: &LoginOutput, stderr: &str) -> HostError {
     let output = last_lines(&format!("{}\n{stderr}", login.lines.join("\n")), 3);
-    if let Some(error) = refused_account(&output) {
+    if let Some(error) = other_user(&output).or_else(|| refused_account(&output)) {
         return with_user(error, login);
     }
     if login.user.is_some() {
@@ -168,6 +168,18 @@ fn sudo_rule(rule: &str) -> String {
     )
 }
 
+/// cloud-init gives the key of root a command that names the user of the image (`disable_root_opts`).
+fn other_user(output: &str) -> Option<HostError> {
+    let (user, _) = output.split_once("Please login as the user \"")?.1.split_once('"')?;
+    let message = tr!("this cloud image allows logins only as {user}", "这个云镜像只允许以 {user} 登录");
+    let hint = tr!(
+        "set `ssh.user` in the inventory. kuboard-ha then uses sudo:\n  ssh: {{ user: {user} }}",
+        "请在清单中设置 `ssh.user`，kuboard-ha 会使用 sudo：\n  ssh: {{ user: {user} }}"
+    );
+    // An image without a default user has this word.
+    (is_safe(user) && user != "NONE").then(|| HostError::new(HostErrorKind::Shell, message).hint(hint))
+}
+
 /// What PAM prints in place of running the shell or sudo.
 fn refused_account(output: &str) -> Option<HostError> {
     let has = |words: &str| output.to_lowercase().contains(words);
@@ -267,6 +279,9 @@ fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
 /// The login shell ran the command, but it did not give a root shell.
 fn no_root_shell(output: &str) -> HostError {
     if let Some((kind, meaning, hint)) = refused_by_sudo(output) {
+        // sudo quotes the whole start script.
+        let output =
+            output.split_once(" -c ").map_or_else(|| output.to_owned(), |(start, _)| format!("{start}'"));
         return HostError::new(kind, format!("{meaning}: {output}")).hint(hint);
     }
     if output.is_empty() {
@@ -328,6 +343,7 @@ mod tests {
         ] {
             let error = no_root_shell(output);
             assert_eq!(error.kind, kind, "{output}");
+            assert!(!error.message.contains(" -c "), "{error:?}");
             assert!(error.message.contains(meaning) && error.hint.is_some(), "{error:?}");
         }
         assert_eq!(no_root_shell("").kind, HostErrorKind::Disconnected);

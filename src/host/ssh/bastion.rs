@@ -114,6 +114,7 @@ pub(super) fn login<'a>(jump: &'a str, before: Option<&'a str>, host: &Login<'a>
         jump: before,
         bastion: None,
         is_public: false,
+        is_bastion: true,
         ..host.clone()
     }
 }

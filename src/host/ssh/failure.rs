@@ -83,6 +83,10 @@ impl<'a> Log<'a> {
             .is_some_and(|(methods, _)| methods.split(',').any(|offered| offered == method))
     }
 
+    pub(super) fn has_revoked_key(self) -> bool {
+        REVOKED.iter().any(|words| self.has(words))
+    }
+
     /// The login user.
     pub(super) fn user(self) -> Option<&'a str> {
         self.after("Authenticating to ")?.split('\'').nth(1)
@@ -112,7 +116,13 @@ impl<'a> Log<'a> {
 
     /// The last key that the server accepted.
     pub(super) fn accepted_key(self) -> Option<&'a str> {
-        self.lines().filter_map(|line| line.strip_prefix("debug1: Server accepts key: ")).map(name).last()
+        let (before, rest) = self.0.rsplit_once("debug1: Server accepts key: ")?;
+        // Up to 7.8, this line names only the algorithm.
+        if rest.starts_with("pkalg ") {
+            Self(before).offered_keys().pop()
+        } else {
+            Self(rest).lines().next().map(name)
+        }
     }
 
     /// Why this bastion could not connect to `target`. The log is that of the connection to the bastion.
@@ -146,17 +156,23 @@ fn key(offer: &str) -> Option<&str> {
     Some(name(offer.split_once("public key: ")?.1))
 }
 
+/// Up to 7.8, the name follows the fingerprint: `RSA SHA256:… /root/.ssh/id`.
 fn name(key: &str) -> &str {
-    match key.find(" SHA256:") {
-        Some(end) => key[..end].rsplit_once(' ').map_or(&key[..end], |(name, _)| name),
-        None => key,
+    let Some((before, after)) = key.split_once(" SHA256:") else { return key };
+    match (before.rsplit_once(' '), after.split_once(' ')) {
+        (Some((name, _)), _) | (None, Some((_, name))) => name,
+        (None, None) => before,
     }
 }
+
+/// For `@revoked` in `known_hosts`, and for `RevokedHostKeys`.
+const REVOKED: [&str; 2] = ["REVOKED HOST KEY", "revoked by file"];
 
 /// Messages of ssh and the kinds of error they mean. The first match counts, so causes come before their consequences.
 const MEANINGS: &[(&str, HostErrorKind)] = &[
     ("REMOTE HOST IDENTIFICATION HAS CHANGED", HostKeyChanged),
-    ("revoked host key", HostKeyChanged),
+    (REVOKED[0], HostKeyChanged),
+    (REVOKED[1], HostKeyChanged),
     ("Host key verification failed", HostKeyUnknown),
     ("Too many authentication failures", Login),
     ("Permission denied", Login),
@@ -249,7 +265,7 @@ fn explain(log: Log<'_>) -> LoginFailure {
     };
     let key = log.host_key().map_or_else(String::new, |key| format!(": {key}"));
     let what = match kind {
-        HostKeyChanged if line.contains("revoked") => {
+        HostKeyChanged if log.has_revoked_key() => {
             tr!("the host key is revoked{key}", "主机密钥已被吊销{key}")
         }
         HostKeyChanged => {

@@ -24,6 +24,7 @@ fn read_through(log: &str, bastion: Option<&str>) -> LoginFailure {
         bastion: None,
         persist: std::time::Duration::ZERO,
         is_public: false,
+        is_bastion: false,
         deadlines: &Deadlines::default(),
     };
     classify(log, bastion, &LoginHints(&login))
@@ -250,4 +251,16 @@ fn forwarding_errors_of_the_bastion_are_shown() {
     assert_eq!(read_through(host, Some(old)).kind, Refused);
     // Without an error of the bastion, the message of ssh itself counts.
     assert_eq!(read_through(host, Some("")).kind, ConnectionClosed);
+}
+
+#[test]
+fn keys_of_old_clients_have_their_paths() {
+    for offer in ["public key: RSA SHA256:Yq3 /home/a b/id", "RSA public key: /home/a b/id"] {
+        let log =
+            format!("debug1: Offering {offer}\ndebug1: Server accepts key: pkalg rsa-sha2-512 blen 279\n");
+        assert_eq!(
+            (Log(&log).offered_keys(), Log(&log).accepted_key()),
+            (vec!["/home/a b/id"], Some("/home/a b/id"))
+        );
+    }
 }

@@ -1,6 +1,7 @@
 //! Hints for failed logins, with commands to paste.
 
 use super::super::HostErrorKind;
+use super::bastion;
 use super::failure::Log;
 use super::master::{Login, key_option};
 use super::refusal::Refusal;
@@ -34,6 +35,11 @@ impl LoginHints<'_> {
                     command("-o StrictHostKeyChecking=ask")
                 )
             }
+            HostErrorKind::HostKeyChanged if log.has_revoked_key() => tr!(
+                "this machine lists the key as revoked, so ssh never accepts it. Give the host a new key, add that to known_hosts, then try:{}",
+                "本机把这个密钥列为已吊销，ssh 不会接受它。请为主机生成新密钥并加入 known_hosts，然后测试：{}",
+                command("")
+            ),
             HostErrorKind::HostKeyChanged => {
                 let file = log
                     .known_hosts_entry()
@@ -97,6 +103,17 @@ impl LoginHints<'_> {
         };
         let copy = self.copy_command(log);
         match refusal {
+            Refusal::NoKey | Refusal::Keys | Refusal::OnlyPasswords | Refusal::SecondMethod
+                if self.0.is_bastion =>
+            {
+                tr!(
+                    "a bastion never gets `ssh.password`, so it must accept a key alone. Check its user in `ssh.proxy_jump`. Set \
+                 `ssh.identity_file`, and allow that key on the bastion:\n  {copy}\nthen try:\n  {}",
+                    "`ssh.password` 不会发给跳板机，所以它必须允许只用密钥登录。请检查 `ssh.proxy_jump` 中的用户，设置 \
+                 `ssh.identity_file`，并把该密钥复制到跳板机：\n  {copy}\n然后测试：\n  {}",
+                    self.command("-o BatchMode=yes")
+                )
+            }
             Refusal::ExpiredAccount => tr!(
                 "renew it, as root on the host:\n  chage -E -1 {user}",
                 "请在主机上以 root 身份为账号续期：\n  chage -E -1 {user}"
@@ -185,7 +202,7 @@ impl LoginHints<'_> {
                 .filter(|key| key.starts_with('/'))
                 .map(|key| format!("-i {} ", word(key))),
             login.port.filter(|port| *port != 22).map(|port| format!("-p {port} ")),
-            login.jump.map(|jump| format!("-o ProxyJump={} ", word(jump))),
+            login.jump.map(|jump| self.through(jump, "-o ProxyJump=") + " "),
         ];
         let user = login.user.or(log.user()).map_or_else(String::new, |user| format!("{user}@"));
         format!(
@@ -197,6 +214,25 @@ impl LoginHints<'_> {
 
     /// An ssh command that a user can run for the same login.
     fn command(&self, options: &str) -> String {
+        self.connection(options) + " true"
+    }
+
+    /// The option that leads through the bastions. ssh passes `-F` on to a jump host, but not `-i`.
+    fn through(&self, jump: &str, plain: &str) -> String {
+        if self.0.identity_file.is_none() {
+            return format!("{plain}{}", word(jump));
+        }
+        let (before, last) =
+            jump.rsplit_once(',').map_or((None, jump), |(before, last)| (Some(before), last));
+        let proxy = LoginHints(&bastion::login(last, before, self.0)).connection("");
+
+        format!(
+            "-o ProxyCommand={}",
+            word(&proxy.replace('%', "%%").replacen("ssh", r#"ssh -W "[%h]:%p""#, 1))
+        )
+    }
+
+    fn connection(&self, options: &str) -> String {
         let login = self.0;
         let mut words = vec!["ssh".to_owned()];
         words.extend((!options.is_empty()).then(|| options.to_owned()));
@@ -210,11 +246,10 @@ impl LoginHints<'_> {
             words.extend(["-p".to_owned(), port.to_string()]);
         }
         if let Some(jump) = login.jump {
-            words.extend(["-J".to_owned(), word(jump)]);
+            words.push(self.through(jump, "-J "));
         }
         let user = login.user.map_or_else(String::new, |user| format!("{user}@"));
         words.push(word(&format!("{user}{}", login.host)));
-        words.push("true".to_owned());
         words.join(" ")
     }
 }

@@ -46,6 +46,7 @@ pub(super) struct Login<'a> {
     pub(super) persist: Duration,
     /// Whether nothing confidential will pass through the connection.
     pub(super) is_public: bool,
+    pub(super) is_bastion: bool,
     /// The time limits.
     pub(super) deadlines: &'a Deadlines,
     pub(super) earlier: &'a EarlierLogins,

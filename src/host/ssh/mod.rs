@@ -82,6 +82,7 @@ impl SshTransport {
             bastion: None,
             persist: self.settings.persist.unwrap_or_default(),
             is_public: self.is_public,
+            is_bastion: false,
             deadlines,
             earlier: &self.earlier,
         }

@@ -8,6 +8,7 @@
 mod bastions;
 mod deadlines;
 mod fleets;
+mod hints;
 mod logins;
 mod persistent;
 mod relay;
