@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::proxy;
 use crate::inventory::release::{DOCKER, IMAGE};
 use crate::inventory::sources::other_sources;
 use crate::language::{choose, tr};
@@ -14,7 +15,7 @@ use crate::resource::Sha256Digest;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The download failed. The bytes received so far are kept for the next attempt.
-    #[error("{}", tr!("cannot download {what} from {url}: {failure}{}", "无法从 {url} 下载 {what}：{failure}{}", kept_note(*kept)))]
+    #[error("{}", tr!("cannot download {what} from {url}{}: {failure}{}", "无法从 {url} 下载 {what}{}：{failure}{}", proxy::note(url), kept_note(*kept)))]
     Fetch {
         /// The title of the archive.
         what: String,
@@ -27,7 +28,7 @@ pub enum Error {
     },
     /// The source has something other than the expected archive. A download is removed; a user's file is not
     /// changed.
-    #[error("{}", tr!("{what} from {origin} is not the expected archive: {damage}", "来自 {origin} 的 {what} 不是预期的安装包：{damage}"))]
+    #[error("{}", tr!("{what} from {origin}{} is not the expected archive: {damage}", "来自 {origin}{} 的 {what} 不是预期的安装包：{damage}", proxy::note(origin)))]
     Damaged {
         /// The title of the archive.
         what: String,
@@ -73,7 +74,7 @@ pub enum FetchFailure {
     #[error("{}", tr!("the server has no such file (404)", "服务器上没有这个文件（404）"))]
     NotFound,
     /// Another error status.
-    #[error("{}", tr!("the server answered {status}", "服务器返回了 {status}"))]
+    #[error("{}", tr!("the answer has status {status}", "响应的状态码是 {status}"))]
     Status {
         /// The HTTP status.
         status: u16,
@@ -87,7 +88,7 @@ pub enum FetchFailure {
         why: String,
     },
     /// The proxy from the environment refused.
-    #[error("{}", tr!("the proxy refused the request: {why}", "代理拒绝了请求：{why}"))]
+    #[error("{}", tr!("the proxy did not pass the request on: {why}", "代理没有转发请求：{why}"))]
     Proxy {
         /// The root cause.
         why: String,
@@ -271,8 +272,19 @@ impl Error {
     /// What to do next.
     pub fn hint(&self) -> String {
         match self {
+            Self::Damaged { origin, .. } => proxy::hint(origin, None, self.own_hint()),
+            _ => self.own_hint(),
+        }
+    }
+
+    fn own_hint(&self) -> String {
+        match self {
             Self::Fetch { failure, url, what, .. } => {
-                format!("{}\n{}", failure.hint(url, section(what)), other_sources(url))
+                format!(
+                    "{}\n{}",
+                    proxy::hint(url, Some(failure), failure.hint(url, section(what))),
+                    other_sources(url)
+                )
             }
             Self::Damaged { damage: Damage::Digest { .. }, origin, what } => tr!(
                 "compare the digest with the publisher's; if it is correct, write it to `{}.sha256`. To compute \

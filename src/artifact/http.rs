@@ -13,6 +13,7 @@ use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, Response, Stat
 
 use super::cache::FetchLimits;
 use super::error::FetchFailure;
+use super::proxy::Proxy;
 use crate::language::{choose, tr};
 
 const LARGEST_CA_FILE: u64 = 16 << 20;
@@ -83,7 +84,12 @@ impl Http {
         let (origin, headers) = (request.url().origin(), request.headers().clone());
 
         for _ in 0..=MOST_REDIRECTS {
-            let response = self.client.execute(request).await.map_err(failure)?;
+            let hop = request.url().origin().ascii_serialization();
+            let mut result = self.client.execute(request).await.map_err(failure);
+            if Proxy::of(&origin.ascii_serialization()).is_none() {
+                result = name_later_proxy(result, &hop);
+            }
+            let response = result?;
             let Some(url) = redirect(&response) else { return Ok(response) };
             let mut headers = headers.clone();
             if url.origin() != origin {
@@ -145,6 +151,26 @@ fn client_with_certificates(builder: ClientBuilder) -> Result<Client, String> {
 
 fn client_without_certificates(builder: ClientBuilder) -> Result<Client, FetchFailure> {
     builder.tls_certs_only([]).build().map_err(|error| FetchFailure::Tls { why: root_cause(&error) })
+}
+
+/// Errors name only the proxy of the first address, but a redirect may lead to a server that is not exempt.
+fn name_later_proxy(result: Result<Response, FetchFailure>, server: &str) -> Result<Response, FetchFailure> {
+    let Some(proxy) = Proxy::of(server) else { return result };
+    let failure = match result {
+        Ok(response) if matches!(response.status().as_u16(), 403 | 407 | 500..) => {
+            refusal(response.status(), response.headers())
+        }
+        Ok(response) => return Ok(response),
+        Err(failure) => failure,
+    };
+
+    let why = tr!(
+        "after a redirect to {server}{}: {failure}. To exempt that server: {}",
+        "重定向到 {server}{}之后：{failure}。排除该服务器：{}",
+        proxy.note(),
+        proxy.bypass()
+    );
+    Err(if failure.is_retryable() { FetchFailure::Connect { why } } else { FetchFailure::Proxy { why } })
 }
 
 fn redirect(response: &Response) -> Option<Url> {

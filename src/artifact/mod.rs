@@ -14,6 +14,7 @@ mod image;
 pub(crate) mod layout;
 mod listing;
 mod part;
+pub(crate) mod proxy;
 pub(crate) mod registry;
 mod tar_writer;
 mod unpack;

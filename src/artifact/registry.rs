@@ -15,6 +15,7 @@ use super::error::{Error, FetchFailure};
 use super::fetch::remote;
 use super::http::{Http, HttpResponse};
 use super::layout::{ImageManifest, ImagePlatform, LARGEST_DOCUMENT, PulledImage};
+use super::proxy;
 use crate::catalog::image_registry;
 use crate::event::EventSink;
 use crate::inventory::sources::other_sources;
@@ -32,6 +33,15 @@ pub(crate) struct RegistryAccess {
     pub login: Option<(String, Secret<String>)>,
     /// Whether to use HTTP without TLS.
     pub plain_http: bool,
+}
+
+impl RegistryAccess {
+    /// The address of the registry of an image.
+    pub(crate) fn url(&self, image: &str) -> String {
+        let scheme = if self.plain_http { "http" } else { "https" };
+        let reference = image.parse::<Reference>();
+        format!("{scheme}://{}", reference.as_ref().map_or("", Reference::resolve_registry))
+    }
 }
 
 /// Why an image is not available.
@@ -67,15 +77,16 @@ fn reason(failure: &FetchFailure) -> String {
 }
 
 impl PullError {
-    /// What to do next.
-    pub(crate) fn hint(&self, image: &str) -> String {
+    /// What to do next. `url` is that of the registry.
+    pub(crate) fn hint(&self, image: &str, url: &str) -> String {
         let failure = match self {
             Self::Registry(failure) | Self::Layer(Error::Fetch { failure, .. }) => failure,
             Self::Invalid(_) | Self::Layer(Error::Damaged { .. }) => {
-                return tr!(
+                let direct = tr!(
                     "check the image in its registry:\n  docker pull {image}",
                     "请检查仓库中的镜像：\n  docker pull {image}"
                 );
+                return proxy::hint(url, None, direct);
             }
             Self::Layer(error) => return error.hint(),
         };
@@ -107,7 +118,7 @@ impl PullError {
             }
             other => other.hint(image, ""),
         };
-        format!("{first}\n{}", other_sources(image))
+        format!("{}\n{}", proxy::hint(url, Some(failure), first), other_sources(image))
     }
 }
 

@@ -9,6 +9,7 @@ use super::{BundleError, BundleErrorKind, archives, pin};
 use crate::artifact::bundle::{BundleContent, BundleEntry, BundleFault, BundleIndex};
 use crate::artifact::counted::{ByteProgress, CountedStream};
 use crate::artifact::layout::full_name;
+use crate::artifact::proxy;
 use crate::artifact::registry::{PullError, RegistryAccess, RemoteImage};
 use crate::artifact::{self, image_names};
 use crate::catalog::image_tag;
@@ -80,9 +81,10 @@ impl CollectedArchives {
     ) -> Result<(), BundleError> {
         let name = &inventory.kuboard.image;
         let source = inventory.mirrored_image().unwrap_or_else(|| name.clone());
-        let message = tr!("cannot pull the image {source}", "无法拉取镜像 {source}");
+        let url = access.url(&source);
+        let message = tr!("cannot pull the image {source}{}", "无法拉取镜像 {source}{}", proxy::note(&url));
         let failed = |error: PullError| {
-            BundleError::new(BundleErrorKind::Content, &message, error.hint(&source)).because(&error)
+            BundleError::new(BundleErrorKind::Content, &message, error.hint(&source, &url)).because(&error)
         };
         let remote = RemoteImage::open(&source, access, &store.cache).await.map_err(failed)?;
         self.image_digest = Some(remote.digest());

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::server::{Bench, Reply, Server, artifact, payload};
 
@@ -17,7 +18,7 @@ async fn download_needs_no_variable() {
     if let Ok(source) = std::env::var(SOURCE) {
         match Bench::new().fetch(&artifact(source, &payload())).await {
             Ok(bytes) => println!("outcome: {} bytes", bytes.len()),
-            Err(error) => println!("outcome: {}: {error}", error.kind()),
+            Err(error) => println!("outcome: {}: {error}; {:?}", error.kind(), error.hint()),
         }
     } else {
         let server = server().await;
@@ -67,6 +68,57 @@ async fn refusing_proxy_is_reported() {
         let output = outcome(source, &variables).await;
         assert!(output.starts_with("proxy: "), "{output}");
     }
+}
+
+#[tokio::test]
+async fn errors_name_the_proxy_and_the_entry_that_bypasses_it() {
+    let (direct, forbidding) = (server().await, Server::start(|_, _| Reply::status("403 Forbidden")).await);
+    let with_page = Server::start(|_, _| Reply::whole(b"<html>blocked</html>")).await;
+    let source = format!("http://{}/a", direct.address);
+
+    for (variable, proxy) in [
+        ("http_proxy", format!("http://{}", forbidding.address)),
+        ("HTTP_PROXY", format!("http://{}", with_page.address)),
+        ("all_proxy", "socks5://127.0.0.1:1".to_owned()),
+    ] {
+        let with_login = proxy.replace("://", "://ana:poison@");
+        let output = outcome(&source, &[(variable, &with_login), ("no_proxy", "127.0.*")]).await;
+        assert!(output.contains(&format!("through the proxy {proxy} ({variable})")), "{output}");
+        assert!(output.contains("export no_proxy=127.0.0.1,$no_proxy"), "{output}");
+        assert!(!output.contains("poison") && !output.contains("set https_proxy"), "{output}");
+        assert_eq!(
+            outcome(&source, &[(variable, &proxy), ("no_proxy", "127.0.0.1,127.0.*")]).await,
+            "300000 bytes"
+        );
+    }
+
+    let unused = [("https_proxy", "http://127.0.0.1:1")];
+    assert!(!outcome(&format!("http://{}/a", forbidding.address), &unused).await.contains("proxy"));
+}
+
+#[tokio::test]
+async fn socks_proxy_carries_a_download() {
+    let server = server().await;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = format!("socks5h://{}", listener.local_addr().unwrap());
+    // RFC 1928: no login, and then a connection to the name.
+    let relay = async {
+        let (mut client, _) = listener.accept().await.unwrap();
+        for (length, answer) in
+            [(3, &[5, 0][..]), (7 + "mirror.invalid".len(), &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0])]
+        {
+            client.read_exact(&mut vec![0; length]).await.unwrap();
+            client.write_all(answer).await.unwrap();
+        }
+        let mut target = tokio::net::TcpStream::connect(server.address.to_string()).await.unwrap();
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut target).await;
+        std::future::pending().await
+    };
+
+    let variables = [("all_proxy", proxy.as_str())];
+    let output = tokio::select! { output = outcome("http://mirror.invalid/a", &variables) => output, never = relay => never };
+
+    assert_eq!(output, "300000 bytes");
 }
 
 #[tokio::test]
