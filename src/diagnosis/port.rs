@@ -5,10 +5,17 @@ use std::net::{IpAddr, Ipv4Addr};
 use super::Evidence;
 use crate::codes::PORT_TAKEN;
 use crate::event::Cause;
+use crate::inventory::ports::Port;
 use crate::language::{choose, tr};
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
+    taken_among(&[], port, at, by, title)
+}
+
+/// Like [`taken`]. The hint names the setting, if one of `ports` has that number.
+pub(crate) fn taken_among(ports: &[Port], port: u16, at: &str, by: &str, title: &str) -> Cause {
+    let way = way_around(ports.iter().find(|own| own.number == port));
     Cause::new(
         PORT_TAKEN,
         tr!(
@@ -16,10 +23,20 @@ pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
             "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
         ),
         tr!(
-            "choose another port in the inventory, or another host. To see who uses the port: ss -ltnp 'sport = :{port}'",
-            "请在清单中另选端口或主机。查看谁在使用该端口：ss -ltnp 'sport = :{port}'"
+            "{way}. To see who uses the port: ss -ltnp 'sport = :{port}'",
+            "{way}。查看谁在使用该端口：ss -ltnp 'sport = :{port}'"
         ),
     )
+}
+
+/// What to do about a port that is taken.
+pub(crate) fn way_around(port: Option<&Port>) -> String {
+    match port.and_then(Port::setting) {
+        Some(key) => {
+            tr!("choose another port with {key}, or another host", "请用 {key} 另选端口，或者另选主机")
+        }
+        None => tr!("free the port, or choose another host", "请释放该端口，或者另选主机"),
+    }
 }
 
 /// Docker's message about a port that it has already published.
@@ -109,7 +126,7 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
     if holder.is_none() && line.contains(ALLOCATED) {
         return Some(allocated(port, &at));
     }
-    Some(taken(port, &at, by, profile.title))
+    Some(taken_among(&profile.ports, port, &at, by, profile.title))
 }
 
 /// The cause for a port that Docker has reserved for another container.

@@ -64,6 +64,11 @@ pub enum Callers {
 }
 
 impl Port {
+    /// The key that sets the number, as the user writes it; `None` if the number is fixed.
+    pub(crate) fn setting(&self) -> Option<String> {
+        (self.name.is_none() || self.key == METRICS_KEY).then(|| self.key.replace('/', "."))
+    }
+
     /// The other hosts that connect to this port of `host`; empty if anyone may.
     pub fn calling_hosts<'i>(&self, inventory: &'i Inventory, host: &HostName) -> BTreeSet<&'i HostName> {
         let Callers::Services(services) = self.callers else { return BTreeSet::new() };
