@@ -182,8 +182,8 @@ fn why(state: &MemberState) -> Option<String> {
             choose("it is a member of the cluster, but its data is gone", "是集群的成员，但数据已丢失")
         }
         MemberState::LostRaftLog => choose(
-            "it restarted with an empty data directory and lost its Raft log",
-            "以空的数据目录重启，丢失了 Raft 日志",
+            "it restarted with empty or older data and lost its Raft log",
+            "以空的或较旧的数据重启，丢失了 Raft 日志",
         ),
         MemberState::New => choose("it is not a member of the cluster yet", "还不是集群的成员"),
         MemberState::JoinInterrupted => {

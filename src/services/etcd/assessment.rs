@@ -58,7 +58,7 @@ pub enum MemberState {
     Pending,
     /// The cluster lists it, but its data is gone.
     Wiped,
-    /// It restarted with an empty data directory and lost its Raft log, so it panics on each start.
+    /// It restarted with empty or older data and lost its Raft log, so it panics on each start.
     LostRaftLog,
     /// It is not a member yet.
     New,

@@ -44,8 +44,8 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.amnesiac",
             tr!(
-                "The member restarted with an empty {dir} and lost its Raft log.",
-                "成员在 {dir} 为空的情况下重启，丢失了 Raft 日志。"
+                "The member restarted with an empty or older {dir} and lost its Raft log.",
+                "成员在 {dir} 为空或较旧的情况下重启，丢失了 Raft 日志。"
             ),
             mount,
         ));

@@ -279,8 +279,8 @@ pub(super) fn replacement_reason(state: &MemberState) -> String {
     match state {
         MemberState::Wiped => choose("its data is gone", "它的数据已丢失"),
         MemberState::LostRaftLog => choose(
-            "it restarted with an empty data directory and lost its Raft log",
-            "它以空的数据目录重启，丢失了 Raft 日志",
+            "it restarted with empty or older data and lost its Raft log",
+            "它以空的或较旧的数据重启，丢失了 Raft 日志",
         ),
         MemberState::Removed => choose("its data belongs to a removed member", "它的数据属于已移除的成员"),
         MemberState::DiskChanged => {

@@ -14,10 +14,12 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::retire::Role;
+use crate::profile::overlap;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
 use crate::services::common::directories::DataDirectory;
+use crate::services::common::usage::hosts_that_served;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
@@ -38,11 +40,23 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
         "容器 {CONTAINER}（镜像 {}）不是 kuboard-ha 创建的，它可能正在使用，所以不会被替换。",
         found.image
     );
-    let hint = tr!(
-        "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {host}\nif it is no longer needed, run this on the \
-         host, then `kuboard-ha up`:\n  # users of this container are disconnected\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
-        "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
+    let set_aside = tr!(
+        "if it is no longer needed, run this on the host, then `kuboard-ha up`:\n  # users of this container are disconnected\n  \
+         docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old",
+        "如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  \
+         docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
     );
+    let hint = if hosts_that_served(builder.inventory, builder.observed).is_empty() {
+        tr!(
+            "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {host}\n{set_aside}",
+            "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n{set_aside}"
+        )
+    } else {
+        tr!(
+            "{set_aside}\nonly if it has data of its own, which is to replace that of this cluster:\n  kuboard-ha up --restore {host}",
+            "{set_aside}\n仅当它有自己的数据，并且要用来替换本集群的数据时：\n  kuboard-ha up --restore {host}"
+        )
+    };
     builder.find(Finding::on(host, Severity::Blocked, KUBOARD_FOREIGN_CONTAINER, message).hint(hint));
 }
 
@@ -171,7 +185,10 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
     };
     let is_open = |service: Service, there: &HostName, port: u16| {
         builder.observed.host(there).is_some_and(|observed| {
-            let listens = observed.listeners.iter().any(|socket| socket.port == port);
+            let listens = observed
+                .listeners
+                .iter()
+                .any(|socket| socket.port == port && overlap(socket.ip, inventory.address(there)));
             listens && service.admits_now(observed, &inventory.address(host).into())
         })
     };

@@ -79,7 +79,7 @@ pub fn wiped_and_restarted(lab: &Lab) {
     assert!(panics, "there was an election in each attempt");
     assert_eq!(old, id(lab, "node-2"), "the member must keep its id");
     let status = expect_verdict(lab, "formed", 0);
-    expect_reason(&status, "node-2", "restarted with an empty data directory");
+    expect_reason(&status, "node-2", "restarted with empty or older data");
     expect_blocked(lab, &MEMBERS, &[]);
     let before = backups(lab);
     up_repairs(lab, &["--yes"], start_writer(&etcd(lab), "amnesiac-replaced"));
