@@ -103,8 +103,42 @@ fn is_emptied(observed: &HostFacts, directory: &str) -> bool {
         .any(|emptied| Path::new(directory).starts_with(emptied))
 }
 
-/// Adds the finding about a data directory that the tools of Kubernetes empty. It blocks only a member that has no data there yet.
+/// Adds the findings about what a reset of a node takes from the members.
 pub(super) fn report_reset(builder: &mut PlanBuilder<'_>) {
+    report_emptied_directory(builder);
+    report_removed_unit(builder);
+}
+
+/// KubeKey and kubespray remove `etcd.service` by its name from each node, whatever its role.
+fn report_removed_unit(builder: &mut PlanBuilder<'_>) {
+    let inventory = builder.inventory;
+    let removes_unit = |host: &&HostName| {
+        builder.observed.host(host).is_some_and(|observed| {
+            matches!(
+                observed.capabilities.kubernetes.installer,
+                Some(Installer::Kubekey | Installer::Kubespray)
+            ) && !is_emptied(observed, &inventory.etcd.data_dir)
+        })
+    };
+    let hosts: Vec<&str> = inventory.etcd.hosts.iter().filter(removes_unit).map(HostName::as_str).collect();
+    if hosts.is_empty() || inventory.accept.contains(RESET) {
+        return;
+    }
+
+    let message = tr!(
+        "A reset with KubeKey or kubespray removes the unit of etcd from {}. The data stays.",
+        "用 KubeKey 或 kubespray 重置节点时，{} 上 etcd 的 systemd 单元会被删除，数据会保留。",
+        hosts.join(", ")
+    );
+    let hint = tr!(
+        "run `kuboard-ha up` after each reset or removal of a node. `accept: [{RESET}]` hides this warning",
+        "每次重置或移除节点后，请执行 `kuboard-ha up`。`accept: [{RESET}]` 可以隐藏这条警告"
+    );
+    builder.find(Finding::cluster(Severity::Warning, RESET, message).hint(hint));
+}
+
+/// It blocks only a member that has no data in that directory yet.
+fn report_emptied_directory(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let directory = &inventory.etcd.data_dir;
     let mut views = MemberView::all(inventory, builder.observed);
