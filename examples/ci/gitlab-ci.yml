@@ -28,7 +28,6 @@ default:
 
 variables:
   KUBOARD_HA_INVENTORY: inventory.yaml
-  REPLACE: "false"                      # start the job `up` with true if the plan ends with --yes
 
 proposal:
   stage: check
@@ -56,9 +55,18 @@ up:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
       when: manual                      # start this after you have read the plan
   script:
-    - if [ "$REPLACE" = true ]; then set -- --yes; else set --; fi
-    - kuboard-ha up --plan plan.json --wait 10m "$@" < /dev/null
+    - kuboard-ha up --plan plan.json --wait 10m < /dev/null
     - kuboard-ha status --check
+
+replace:
+  stage: up
+  resource_group: kuboard
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
+      when: manual                      # start this before `up` if the plan ends with --yes
+      allow_failure: true               # otherwise every pipeline would wait for this job
+  script:
+    - kuboard-ha up --plan plan.json --wait 10m --yes < /dev/null
 
 nightly:
   stage: watch

@@ -67,7 +67,7 @@ pub fn gitlab(lab: &Lab) {
         let lines: Vec<&str> = lines.into_iter().flatten().map(|line| line.as_str().unwrap()).collect();
         format!("SSH_PRIVATE_KEY=../id_ed25519 SSH_KNOWN_HOSTS=../known_hosts\n{}", lines.join("\n"))
     };
-    replace(lab, "node-2", &job("check"), &job("up"));
+    replace(lab, "node-2", &job("check"), &job("up"), &[&job("replace"), &job("up")]);
 }
 
 /// With text variables, and a shell for each step.
@@ -90,11 +90,12 @@ pub fn github(lab: &Lab) {
             ["install", "ssh", name].map(step).concat()
         )
     };
-    replace(lab, "node-3", &job("show the plan"), &job("up"));
+    let up = |is_confirmed: bool| format!("REPLACE={is_confirmed}\n{}", job("up"));
+    replace(lab, "node-3", &job("show the plan"), &up(false), &[&up(true)]);
 }
 
 /// The runner has no binary, no key and no known host, and its HOME is not that of /etc/passwd.
-fn replace(lab: &Lab, host: &str, plan: &str, up: &str) {
+fn replace(lab: &Lab, host: &str, plan: &str, unconfirmed: &str, confirmed: &[&str]) {
     lab.hosts_do("rm", &[host]);
     lab.boot_all();
     shell(
@@ -115,6 +116,8 @@ fn replace(lab: &Lab, host: &str, plan: &str, up: &str) {
     );
 
     assert!(shell(lab, &format!("{runner}\n{plan}"), 0).contains("--plan plan.json --yes"));
-    shell(lab, &format!("{runner} REPLACE=false\n{up}"), 5);
-    shell(lab, &format!("{runner} REPLACE=true\n{up}"), 0);
+    shell(lab, &format!("{runner}\n{unconfirmed}"), 5);
+    for job in confirmed {
+        shell(lab, &format!("{runner}\n{job}"), 0);
+    }
 }
