@@ -21,6 +21,7 @@ mod checks;
 mod client_certificate;
 mod cluster_import;
 mod cold;
+mod company_hosts;
 mod course;
 mod debian_releases;
 mod distributions;

@@ -2,7 +2,7 @@
 
 mod examples;
 mod runner;
-mod waits;
+pub mod waits;
 
 use std::process::Command;
 
