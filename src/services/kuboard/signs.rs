@@ -115,9 +115,9 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         "副本能提供页面，但 {path} 的响应与本集群之前的不同。"
     );
     let hint = tr!(
-        "if you have changed kuboard.image or kuboard.env, undo that and run `kuboard-ha up`
+        "if you have changed kuboard.image or kuboard.env, undo that and run `kuboard-ha up`\n\
          if you can log in at this replica, write `accept: [{KUBOARD_LOST_SIGN}]` for one run",
-        "如果修改过 kuboard.image 或 kuboard.env，请改回去，再执行 `kuboard-ha up`
+        "如果修改过 kuboard.image 或 kuboard.env，请改回去，再执行 `kuboard-ha up`\n\
          如果能在这个副本上登录，请临时写上 `accept: [{KUBOARD_LOST_SIGN}]` 再执行一次"
     );
     Some(Cause::new(KUBOARD_LOST_SIGN, message, hint).temporary())
