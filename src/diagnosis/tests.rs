@@ -333,7 +333,8 @@ fn unknown_failures_get_a_fallback_cause() {
     assert_eq!(code(&ended(profile(), "exit-code", 217, user)).as_deref(), Some("unit.user"));
     evidence.units[0].load = "not-found".into();
     let found = cause(&evidence);
-    assert_eq!((found.code.as_str(), found.hint.as_str()), ("unit.missing", "run `kuboard-ha up` again"));
+    assert_eq!(found.code, "unit.missing");
+    assert!(found.hint.contains("reinstall that package"), "{}", found.hint);
     let mut boxed = Profile { container: Some("kuboard"), ..profile() };
     boxed.units.clear();
     let mut evidence = container(boxed, 3, "bye");

@@ -54,7 +54,9 @@ fn assert_chinese(text: &str) {
 #[track_caller]
 fn assert_one_screen(text: &str, last: &str) {
     let rows: usize = text.lines().map(|line| measure_text_width(line).div_ceil(80).max(1)).sum();
-    assert!(rows < 24 && text.lines().last().unwrap().trim_start().starts_with(last), "{rows} rows:\n{text}");
+    // After a refused key, waiting is the least likely remedy, so it follows the command.
+    let ending = text.lines().rfind(|line| !line.contains("--wait 10m")).unwrap();
+    assert!(rows < 24 && ending.trim_start().starts_with(last), "{rows} rows:\n{text}");
 }
 
 const FAILURES: [(&str, &str); 3] = [

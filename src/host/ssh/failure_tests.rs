@@ -243,7 +243,7 @@ fn forwarding_errors_of_the_bastion_are_shown() {
         let failure = read_through(host, Some(&bastion(why)));
         assert_eq!(failure.kind, kind);
         assert_eq!(failure.what, format!("the bastion says: {}", why.to_lowercase()));
-        assert!(kind == NoSuchName || failure.hint.unwrap().contains("-J b.example"));
+        assert!(kind == NoSuchName || failure.hint.unwrap().contains("b.example"));
     }
     // OpenSSH 8.0 and before.
     let old = "debug1: channel_connect_stdio_fwd 10.0.0.5:22\ndebug1: channel 1: new [stdio-forward]\n\

@@ -13,7 +13,7 @@ use crate::limits::{self, Pace};
 use crate::plan::model::{Action, Job, UnitChange};
 use crate::profile::{Folder, Profile};
 use crate::resource::HostName;
-use crate::services::{self, Service, etcd};
+use crate::services::{self, Service};
 
 /// The time from the start of a wait until its first diagnosis. An earlier one would slow down a normal start of QuestDB.
 const FIRST: Duration = Duration::from_secs(5);
@@ -44,14 +44,14 @@ fn keep_relevant(evidence: &mut Evidence, job: &Job, step: usize) {
     let Some(action) = job.steps.get(step).map(|step| &step.action) else { return };
     let changed = changed_units(job, step);
     evidence.units.retain(|unit| unit.load != "not-found" || changed.contains(&&unit.name));
+    // The start of a service can wait for its neighbours. That of a container runtime does not.
+    let start_waits = evidence.profile.container.is_none()
+        && evidence.units.iter().any(|unit| unit.sub == "start" || unit.result == "timeout");
 
     match action {
         Action::Await(_) => return,
         Action::Unit { change: UnitChange::DaemonReload, .. } => evidence.units.clear(),
-        // The start of a member ends only when it has joined its peers.
-        Action::Unit { unit, change: UnitChange::Start | UnitChange::Restart, .. } if unit == etcd::UNIT => {
-            return;
-        }
+        Action::Unit { .. } if start_waits => return,
         Action::Unit { .. } | Action::Image { .. } | Action::Container { .. } => {}
         // The script of a package may have started its service.
         Action::Package { .. } => evidence.units.retain(|unit| !unit.earlier.is_empty()),
@@ -189,9 +189,12 @@ mod tests {
     use super::*;
     use crate::diagnosis::testing::{printed, reached};
     use crate::diagnosis::{Reach, UnitEvidence};
+    use crate::facts::model::Observed;
+    use crate::inventory::release::etcd_artifact;
     use crate::inventory::sample::manual;
     use crate::plan::goal::Goal;
-    use crate::plan::model::Step;
+    use crate::plan::model::{ContainerChange, ContainerSpec, ImageSource, Step};
+    use crate::resource::{Arch, Sha256Digest};
     use crate::services::load_balancer::tests::bare;
 
     /// What a host shows before anything is installed, after a step has printed an unknown error.
@@ -215,22 +218,52 @@ mod tests {
         evidence
     }
 
+    /// Steps that not every job has.
+    fn further_actions(inventory: &Inventory) -> Vec<Action> {
+        let path = || "/etc/x".to_owned();
+        let artifact = etcd_artifact(&inventory.etcd, Arch::Amd64).unwrap();
+        let spec = ContainerSpec {
+            name: "x".to_owned(),
+            image: "x".to_owned(),
+            env_file: path(),
+            publish: Vec::new(),
+            volumes: Vec::new(),
+            options: Vec::new(),
+        };
+        vec![
+            Action::Stage { artifact: artifact.clone() },
+            Action::Unstage { sha256: Sha256Digest::of(b"archive") },
+            Action::Install { artifact, directory: path(), members: Vec::new(), program: None },
+            Action::Adopt { path: path() },
+            Action::Link { path: path(), target: path() },
+            Action::Remove { path: path() },
+            Action::SetAside { path: path() },
+            Action::User { name: "x".to_owned(), home: path() },
+            Action::Package { names: vec!["docker.io".to_owned()] },
+            Action::Sysctl { path: path(), settings: [].into() },
+            Action::Image { image: "x".to_owned(), source: ImageSource::Mirror { name: "x".to_owned() } },
+            Action::Container { spec, change: ContainerChange::Run },
+            Action::Record { entries: [].into() },
+            Action::Forget { entry: path() },
+        ]
+    }
+
     #[test]
     fn unknown_error_of_a_step_gets_no_cause_that_the_step_does_not_need() {
         let inventory = manual();
-        let plan = crate::planner::plan(&inventory, &bare(&inventory), &Goal::Converge).plan;
-        let path = || "/etc/x".to_owned();
-        let later_kinds = [
-            Action::Adopt { path: path() },
-            Action::Remove { path: path() },
-            Action::SetAside { path: path() },
-            Action::Forget { entry: path() },
-        ];
+        let mut facts = bare(&inventory);
+        for host in inventory.hosts.keys() {
+            let observed = facts.host_mut(host).unwrap();
+            observed.system.arch = Some(Arch::Amd64);
+            observed.docker = Observed::Known(None);
+        }
+        let plan = crate::planner::plan(&inventory, &facts, &Goal::Converge).plan;
+        let later_kinds = further_actions(&inventory);
 
         let mut kinds = std::collections::HashSet::new();
         for mut job in plan.jobs {
             let last = job.steps.last().unwrap().clone();
-            job.steps.extend(later_kinds.clone().map(|action| Step { action, ..last.clone() }));
+            job.steps.extend(later_kinds.iter().cloned().map(|action| Step { action, ..last.clone() }));
             for (index, step) in job.steps.iter().enumerate() {
                 let mut evidence = on_new_host(profile(&inventory, &job, index));
                 keep_relevant(&mut evidence, &job, index);
