@@ -206,6 +206,11 @@ fn job(what: &str, host: &str, after: &[&str], steps: Vec<Step>) -> Job {
 /// Waits for a file inside the step.
 const WAIT_FOR_FILE: &str = "until [ -e \"$root$word\" ]; do sleep 0.02; done";
 
+/// A time limit grows with the load of the machine.
+fn without_limit(error: &str) -> String {
+    regex::Regex::new(r" after \d+ s").unwrap().replace(error, "").into_owned()
+}
+
 #[tokio::test]
 async fn jobs_start_after_their_dependencies() {
     let sandbox = Sandbox::new(&["a", "b"]);
@@ -279,9 +284,9 @@ async fn failure_stops_only_dependent_jobs() {
     assert_eq!(sandbox.lines("log"), ["1", "2"]);
     assert_eq!(outcome.changed, 2);
     let mut errors: Vec<_> =
-        outcome.failed.iter().map(|f| (f.host.as_str(), f.step, f.error.as_str())).collect();
+        outcome.failed.iter().map(|f| (f.host.as_str(), f.step, without_limit(&f.error))).collect();
     errors.sort_unstable();
-    assert_eq!(errors, [("a", 1, "no space left"), ("c", 0, "timed out after 1 s")]);
+    assert_eq!(errors, [("a", 1, "no space left".to_owned()), ("c", 0, "timed out".to_owned())]);
     let bad = outcome.failed.iter().find(|failed| failed.host.as_str() == "a").unwrap();
     assert_eq!(bad.evidence, ["one", "two", "no space left"]);
     assert!(matches!(bad.kind, FailureKind::Status(1)));

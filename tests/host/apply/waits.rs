@@ -5,7 +5,7 @@ use kuboard_ha::plan::model::Action;
 use kuboard_ha::run::apply::FailureKind;
 use kuboard_ha::shell::Procedure;
 
-use super::{Sandbox, job, limited, step};
+use super::{Sandbox, job, limited, step, without_limit};
 
 #[tokio::test]
 async fn waiting_does_not_block_other_jobs() {
@@ -40,7 +40,7 @@ async fn timed_out_wait_reports_what_was_observed() {
     let outcome =
         sandbox.apply(vec![job("waits", "a", &[], vec![limited(1, sandbox.wait(probe, ""))])]).await;
     assert_eq!(outcome.failed.len(), 1);
-    assert_eq!(outcome.failed[0].error, "timed out after 1 s: 1 of 3 members answer");
+    assert_eq!(without_limit(&outcome.failed[0].error), "timed out: 1 of 3 members answer");
     assert_eq!(outcome.failed[0].evidence, ["member 1 is well"]);
     assert!(matches!(outcome.failed[0].kind, FailureKind::TimedOut));
 }
@@ -71,6 +71,6 @@ async fn wait_has_its_cause_if_a_slow_probe_passes_the_limit() {
         Procedure::new("test.call", "sleep 3.2; exit 1", cause.map(|(name, text)| (name, text.to_owned())));
     let outcome =
         sandbox.apply(vec![job("waits", "a", &[], vec![limited(3, step(Action::Await(probe)))])]).await;
-    assert_eq!(outcome.failed[0].error, "timed out after 3 s");
+    assert_eq!(without_limit(&outcome.failed[0].error), "timed out");
     assert_eq!(outcome.failed[0].cause.as_ref().map(|cause| cause.code.as_str()), Some("test.slow"));
 }
