@@ -74,7 +74,13 @@ fn remains(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Vec<
     if lacks_etcd {
         let files =
             vec![etcd::UNIT_FILE.to_owned(), Service::Etcd.access_file(), etcd::first_start_file(inventory)];
-        all.push(Remains::of(Service::Etcd, files, &[SecretId::ETCD_TOKEN]));
+        // With an external etcd, the hosts of the replicas keep the copies for the backups.
+        let is_of_members = |id: &&SecretId| {
+            inventory.etcd.is_present() && (id.is_copy() || id.as_str() == SecretId::ETCD_CA)
+        };
+        let mut secrets = vec![SecretId::ETCD_TOKEN];
+        secrets.extend(observed.secrets.keys().filter(is_of_members).map(SecretId::as_str));
+        all.push(Remains::of(Service::Etcd, files, &secrets));
     }
     if lacks_questdb {
         let files =
@@ -109,7 +115,7 @@ impl Remains {
 /// Whether every host that needs a secret has it, so that no other copy can be the last one.
 fn is_spare(builder: &PlanBuilder<'_>, id: &SecretId) -> bool {
     let service = match id.as_str() {
-        SecretId::ETCD_TOKEN => Service::Etcd,
+        _ if id.is_only_for_etcd_hosts() => Service::Etcd,
         SecretId::QUESTDB_PASSWORD => Service::Questdb,
         _ => Service::Kuboard,
     };

@@ -50,6 +50,23 @@ fn former_members_return_to_a_restored_or_stopped_cluster() {
 }
 
 #[test]
+fn member_that_leaves_while_uninstalled_keeps_no_copies_of_secrets() {
+    let (three, mut one) = (Layout::Together.first(), with_one_member());
+    // The round restores a backup of this host.
+    one["etcd"]["hosts"] = json!(["node-1"]);
+    let mut history = built(&three);
+    let backup_copies = |history: &History, host: &str| {
+        let facts = history.site.world.observe();
+        facts.host(&HostName::new(host)).unwrap().secrets.keys().filter(|id| id.is_copy()).count()
+    };
+    assert_eq!(backup_copies(&history, "node-2"), 4);
+
+    assert!(Round::without_accident(three, one, Start::Uninstalled, Operation::Restore).play(&mut history));
+
+    assert_eq!([backup_copies(&history, "node-1"), backup_copies(&history, "node-2")], [4, 0]);
+}
+
+#[test]
 fn former_members_with_tls_return_to_a_cluster_without_it() {
     let (mut three, one) = (Layout::Together.first(), with_one_member());
     three["etcd"]["tls"] = "peers".into();
