@@ -25,7 +25,7 @@ pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     for (host, observed) in &set_up {
         if observed.capabilities.balancer.lacks_version_page && !may_lack_page {
             installed.correct(host, |observed| {
-                observed.balancer.get_or_insert_default().answers = Observed::Known(false)
+                observed.balancer.get_or_insert_default().answers = Observed::Known(false);
             });
         }
     }

@@ -110,7 +110,7 @@ async fn socks_proxy_carries_a_download() {
             client.read_exact(&mut vec![0; length]).await.unwrap();
             client.write_all(answer).await.unwrap();
         }
-        let mut target = tokio::net::TcpStream::connect(server.address.to_string()).await.unwrap();
+        let mut target = tokio::net::TcpStream::connect(server.address.clone()).await.unwrap();
         let _ = tokio::io::copy_bidirectional(&mut client, &mut target).await;
         std::future::pending().await
     };
