@@ -10,12 +10,12 @@ use crate::language::{choose, tr};
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
-    taken_among(&[], port, at, by, title)
+    taken_with_key(None, port, at, by, title)
 }
 
-/// Like [`taken`]. The hint names the setting, if one of `ports` has that number.
-pub(crate) fn taken_among(ports: &[Port], port: u16, at: &str, by: &str, title: &str) -> Cause {
-    let way = way_around(ports.iter().find(|own| own.number == port));
+/// Like [`taken`]. The hint names the key that sets the port, if there is one.
+pub(crate) fn taken_with_key(key: Option<&str>, port: u16, at: &str, by: &str, title: &str) -> Cause {
+    let way = way_around(key);
     Cause::new(
         PORT_TAKEN,
         tr!(
@@ -30,8 +30,8 @@ pub(crate) fn taken_among(ports: &[Port], port: u16, at: &str, by: &str, title: 
 }
 
 /// What to do about a port that is taken.
-pub(crate) fn way_around(port: Option<&Port>) -> String {
-    match port.and_then(Port::setting) {
+pub(crate) fn way_around(key: Option<&str>) -> String {
+    match key {
         Some(key) => {
             tr!("choose another port with {key}, or another host", "请用 {key} 另选端口，或者另选主机")
         }
@@ -126,7 +126,8 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
     if holder.is_none() && line.contains(ALLOCATED) {
         return Some(allocated(port, &at));
     }
-    Some(taken_among(&profile.ports, port, &at, by, profile.title))
+    let key = profile.ports.iter().find(|own| own.number == port).and_then(Port::setting);
+    Some(taken_with_key(key.as_deref(), port, &at, by, profile.title))
 }
 
 /// The cause for a port that Docker has reserved for another container.

@@ -1,6 +1,6 @@
 //! What keeps Prometheus from reading the metrics of a host.
 
-use crate::diagnosis::port::{taken, unknown_process};
+use crate::diagnosis::port::{taken_with_key, unknown_process};
 use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::model::Firewall;
 use crate::inventory::{Inventory, Service};
@@ -32,7 +32,11 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
     let mut listeners = observed.listeners.iter().filter(|listener| !is_proxy(listener));
     let other = listeners.find(|listener| listener.port == port && overlap(listener.ip, address))?;
     let process = other.process.as_deref().unwrap_or(unknown_process());
-    Some(Finding::of(Some(host), Severity::Blocked, taken(port, &other.ip.to_string(), process, PROXY.get())))
+    Some(Finding::of(
+        Some(host),
+        Severity::Blocked,
+        taken_with_key(Some("monitoring.port"), port, &other.ip.to_string(), process, PROXY.get()),
+    ))
 }
 
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.

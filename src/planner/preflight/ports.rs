@@ -1,7 +1,7 @@
 //! Ports that another process already uses.
 
 use crate::codes::PORT_TAKEN;
-use crate::diagnosis::port::{taken_among, unknown_process, way_around};
+use crate::diagnosis::port::{taken_with_key, unknown_process, way_around};
 use crate::facts::model::{HostFacts, Listener};
 use crate::inventory::ports::Port;
 use crate::language::tr;
@@ -32,8 +32,13 @@ pub(super) fn find(host: &HostName, services: &[Placed], observed: &HostFacts, f
         });
         let Some(taken) = taken else { continue };
         let by = taken.process.as_deref().unwrap_or(unknown_process());
-        let cause =
-            taken_among(&placed.profile.ports, port.number, &taken.ip.to_string(), by, placed.profile.title);
+        let cause = taken_with_key(
+            port.setting().as_deref(),
+            port.number,
+            &taken.ip.to_string(),
+            by,
+            placed.profile.title,
+        );
         let finding = Finding::of(Some(host), Severity::Blocked, cause);
         if !findings.contains(&finding) {
             findings.push(finding);
@@ -57,7 +62,9 @@ fn container(host: &HostName, observed: &HostFacts, port: &Port) -> Option<Findi
         found.image,
         port.service.title()
     );
-    Some(Finding::on(host, Severity::Blocked, PORT_TAKEN, message).hint(way_around(Some(port))))
+    Some(
+        Finding::on(host, Severity::Blocked, PORT_TAKEN, message).hint(way_around(port.setting().as_deref())),
+    )
 }
 
 /// Whether Docker uses the port for a container with the name of a replica. Kuboard's own findings say who
