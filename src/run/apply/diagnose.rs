@@ -43,7 +43,8 @@ pub(super) async fn collect(
 fn keep_relevant(evidence: &mut Evidence, job: &Job, step: usize) {
     let Some(action) = job.steps.get(step).map(|step| &step.action) else { return };
     let changed = changed_units(job, step);
-    evidence.units.retain(|unit| unit.load != "not-found" || changed.contains(&&unit.name));
+    let needs_unit = matches!(action, Action::Unit { .. } | Action::Await(_));
+    evidence.units.retain(|unit| unit.load != "not-found" || needs_unit && changed.contains(&&unit.name));
     // The start of a service can wait for its neighbours. That of a container runtime does not.
     let start_waits = evidence.profile.container.is_none()
         && evidence.units.iter().any(|unit| unit.sub == "start" || unit.result == "timeout");
