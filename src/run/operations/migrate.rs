@@ -56,7 +56,9 @@ pub(super) async fn run(
     };
 
     let mut ending = result.map_err(|error| error.hint(rollback.hint.clone().unwrap_or_default()))?;
-    if !ending.outcome.is_success() {
+    // A pipeline repeats this command long after the migration, when a rollback would lose its work.
+    let is_repetition = !options.again && moving::is_finished(&ending.outcome.facts);
+    if !ending.outcome.is_success() && !is_repetition {
         let findings = &mut ending.outcome.planning.findings;
         findings.retain(|finding| finding.code != rollback.code);
         findings.push(rollback);

@@ -336,6 +336,11 @@ fn every_failure_after_the_stop_of_the_old_container_names_the_rollback() {
         is_stopped
     });
     assert!(checked.contains(&true));
+
+    let dead = json!({ "reached": null, "unreachable": { "why": "connection timed out" } });
+    whole.site.fault = Some(json!({ "hosts": { "node-3": dead } }));
+    let repeated = whole.execute(&restore(OLD));
+    assert!(!repeated.is_success() && !names_rollback(&repeated.planning.findings));
 }
 
 #[test]

@@ -147,6 +147,12 @@ pub(crate) fn end_migration(builder: &mut PlanBuilder<'_>) {
     }
 }
 
+/// Whether a successful run has followed the last migration.
+pub(crate) fn is_finished(facts: &Facts) -> bool {
+    facts.reached().any(|observed| observed.manifest.contains_key(MIGRATION_ORIGIN))
+        && facts.reached().all(|observed| open_record(observed).is_none())
+}
+
 fn open_record(observed: &HostFacts) -> Option<&String> {
     observed.manifest.get(MIGRATION_ORIGIN).filter(|record| *record != FINISHED)
 }
