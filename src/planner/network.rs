@@ -38,7 +38,7 @@ pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, Conn
         let listens = observed.listeners.iter().any(|listener| {
             listener.port == port && (listener.ip == address || listener.ip.is_unspecified())
         });
-        let is_published = kuboard::runs(observed)
+        let is_published = (kuboard::runs(observed) || may_restart(observed))
             && [inventory.kuboard.http_port, inventory.kuboard.agent_port].contains(&port);
         let is_from_container = connection.from == Origin::Replica(host);
         if is_published || listens && !is_from_container && (client == host || connection.is_published) {
@@ -56,6 +56,15 @@ pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, Conn
         }
     }
     all
+}
+
+/// Whether our container has not worked yet. If it crashes in a loop, each start takes its ports from the listener of the test.
+fn may_restart(observed: &HostFacts) -> bool {
+    let docker = observed.docker.known().and_then(Option::as_ref);
+    let container = docker.and_then(|docker| docker.containers.get(kuboard::CONTAINER));
+
+    container.is_some_and(|container| container.config.is_some())
+        && observed.manifest.get(kuboard::SERVED).is_none_or(|served| served != "yes")
 }
 
 /// The host that tests a connection. A host tests its own ports too, because NAT may take them.

@@ -354,6 +354,21 @@ fn only_connections_of_new_services_are_tested() {
 }
 
 #[test]
+fn ports_of_a_replica_that_crashes_in_a_loop_are_not_tested() {
+    let inventory = manual();
+    let mut facts = good(&inventory);
+    let crashed = ContainerFact { config: Some("label".to_owned()), ..ContainerFact::default() };
+    let containers = [("kuboard".to_owned(), crashed)].into();
+    // On a shared host, the test of the balancer uses the address and the port of the replica.
+    observed(&mut facts, "lb-1").docker = Observed::Known(Some(Docker { containers, ..Docker::default() }));
+
+    let all = requests(&inventory, &facts);
+
+    let tests_port = |host| all[&name(host)].listen.iter().any(|(_, port)| *port == 80);
+    assert_eq!(["lb-1", "lb-2"].map(tests_port), [false, true]);
+}
+
+#[test]
 fn foreign_services_and_clusters() {
     let unit = |fragment: &str| {
         changed("etcd1", |observed| {
