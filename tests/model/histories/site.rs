@@ -365,7 +365,10 @@ impl Site {
     fn call(&mut self, host: &HostName, call: &Procedure) -> Result<(), String> {
         let words: Vec<&str> =
             call.args.get("arguments").into_iter().flat_map(|words| words.split(' ')).collect();
+        let has_no_etcd = self.world.inventory.external_etcd.is_none() && !self.world.etcd.contains_key(host);
         match (call.name, &words[..]) {
+            // The content of the audit log is not simulated.
+            ("backup.take", _) if has_no_etcd => {}
             ("backup.take", ["take", reason, name @ ..]) => {
                 let name = name.first().copied();
                 let can_run = self.world.can_back_up(host, name.is_none());
