@@ -51,14 +51,12 @@ pub(super) async fn run(
 ) -> Result<Ending, OperationError> {
     let result = migrate(platform, inventory, &mut old, options).await;
     let rollback = match old.origin() {
-        Some(origin) if old.may_be_stopped => origin.finding(inventory),
+        Some(origin) if old.offers_rollback => origin.finding(inventory),
         _ => return result,
     };
 
     let mut ending = result.map_err(|error| error.hint(rollback.hint.clone().unwrap_or_default()))?;
-    // A pipeline repeats this command long after the migration, when a rollback would lose its work.
-    let is_repetition = !options.again && moving::is_finished(&ending.outcome.facts);
-    if !ending.outcome.is_success() && !is_repetition {
+    if !ending.outcome.is_success() {
         let findings = &mut ending.outcome.planning.findings;
         findings.retain(|finding| finding.code != rollback.code);
         findings.push(rollback);
@@ -73,6 +71,10 @@ async fn migrate(
     options: &RestoreOptions<'_>,
 ) -> Result<Ending, OperationError> {
     let CheckedMigration { decision, facts, planning } = check(platform, inventory, old, options).await?;
+    // A pipeline repeats this command long after the migration, when a rollback would lose its work.
+    old.offers_rollback =
+        old.kuboard().is_some_and(|kuboard| !kuboard.running) && moving::is_unfinished(&facts);
+
     if planning.is_blocked() {
         let outcome = Outcome::blocked(planning, facts);
         return Ok(Ending { phase: old.phase.clone(), outcome, moved: None });
@@ -89,10 +91,10 @@ async fn migrate(
             return Ok(prepared);
         }
     }
-    let was_stopped = std::mem::replace(&mut old.may_be_stopped, true);
+    let was_stopped = std::mem::replace(&mut old.offers_rollback, true);
     let stopped = old.phase.clone().finish(platform).await?;
     if !stopped.outcome.is_success() {
-        old.may_be_stopped = was_stopped || stopped.outcome.result != RunResult::Declined;
+        old.offers_rollback = was_stopped || stopped.outcome.result != RunResult::Declined;
         return Ok(stopped);
     }
     old.facts = stopped.outcome.facts;

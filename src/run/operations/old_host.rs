@@ -18,8 +18,8 @@ pub(super) struct OldHost {
     /// Stops the old Kuboard and saves its data.
     pub phase: Phase,
     pub facts: Facts,
-    /// Whether its Kuboard was found stopped, or this run has tried to stop it.
-    pub may_be_stopped: bool,
+    /// Whether an unfinished migration has stopped its Kuboard, or this run has tried to stop it.
+    pub offers_rollback: bool,
 }
 
 impl OldHost {
@@ -46,9 +46,7 @@ impl OldHost {
         let (name, inventory) = only(inventory, login);
         let phase = Phase::new(&inventory, Goal::MoveOut);
         let facts = platform.observe(&phase).await?;
-        let existing = facts.host(&name).and_then(|observed| observed.existing.as_ref());
-        let may_be_stopped = existing.is_some_and(|kuboard| kuboard.is_single() && !kuboard.running);
-        Ok(Self { name, phase, facts, may_be_stopped })
+        Ok(Self { name, phase, facts, offers_rollback: false })
     }
 
     /// The host of the inventory that has one of its addresses.

@@ -338,9 +338,11 @@ fn every_failure_after_the_stop_of_the_old_container_names_the_rollback() {
     assert!(checked.contains(&true));
 
     let dead = json!({ "reached": null, "unreachable": { "why": "connection timed out" } });
-    whole.site.fault = Some(json!({ "hosts": { "node-3": dead } }));
-    let repeated = whole.execute(&restore(OLD));
-    assert!(!repeated.is_success() && !names_rollback(&repeated.planning.findings));
+    for hosts in [json!({ "node-3": dead }), json!({ "node-1": dead, "node-2": dead, "node-3": dead })] {
+        whole.site.fault = Some(json!({ "hosts": hosts }));
+        let repeated = whole.execute(&restore(OLD));
+        assert!(!repeated.is_success() && !names_rollback(&repeated.planning.findings), "{hosts}");
+    }
 }
 
 #[test]

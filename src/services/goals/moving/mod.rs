@@ -28,7 +28,7 @@ pub(crate) use decision::{MigrationDecision, decide};
 pub(crate) use findings::other_installation;
 pub use inventory::{ObservedMachine, inventory};
 pub use rollback::way_back;
-pub(crate) use rollback::{Origin, end_migration, is_finished, report_unfinished};
+pub(crate) use rollback::{Origin, end_migration, is_unfinished, report_unfinished};
 
 /// The name that the old container gets.
 pub const KEPT: &str = "kuboard-before-ha";

@@ -147,10 +147,9 @@ pub(crate) fn end_migration(builder: &mut PlanBuilder<'_>) {
     }
 }
 
-/// Whether a successful run has followed the last migration.
-pub(crate) fn is_finished(facts: &Facts) -> bool {
-    facts.reached().any(|observed| observed.manifest.contains_key(MIGRATION_ORIGIN))
-        && facts.reached().all(|observed| open_record(observed).is_none())
+/// Whether a migration has begun, and no successful run has followed it.
+pub(crate) fn is_unfinished(facts: &Facts) -> bool {
+    Origin::recorded(facts).is_some()
 }
 
 fn open_record(observed: &HostFacts) -> Option<&String> {
