@@ -69,6 +69,8 @@ fn one_container_becomes_a_cluster() {
         for command in &way_back {
             lab.exec(OLD, command);
         }
+        // They also work on a container that has its old name, where the hint says to ignore errors.
+        lab.exec(OLD, &format!("docker rm kuboard-ha; set +e\n{}", way_back.join("\n")));
         cold::wait_for_login(lab.address(OLD), 80);
         let now = stored(&lab.exec(OLD, "docker exec kuboard etcdctl get --prefix /kind/ -w json"));
         assert_eq!(now, before);
@@ -79,7 +81,6 @@ fn one_container_becomes_a_cluster() {
 
 /// The new replicas cannot start, after the old container has stopped.
 fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
-    lab.exec(OLD, "docker rm kuboard-ha");
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { STANDIN_MODE: writes-config }\n");
     let failed = lab.run(&["up", "--yes", "--again", "-o", "plain", "--restore", OLD]).exits(6);
     let status = lab.run(&["status"]).exits(0);

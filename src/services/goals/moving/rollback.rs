@@ -86,7 +86,12 @@ impl Origin {
             commands.push("systemctl disable kuboard-boot".to_owned());
             commands.push("docker update --restart=no kuboard".to_owned());
             commands.push("docker stop kuboard".to_owned());
-            commands.push("docker rename kuboard kuboard-ha".to_owned());
+            let rename = "docker rename kuboard kuboard-ha";
+            commands.push(match self.form {
+                // Until the migration renames the old container, `kuboard` may be that one.
+                Form::Container { .. } => format!("docker inspect {KEPT} >/dev/null && {rename}"),
+                _ => rename.to_owned(),
+            });
         }
 
         match &self.form {
