@@ -33,6 +33,17 @@ pub(super) fn expected(inventory: &Inventory) -> String {
     asked.map(|sign| format!("{}={SHOWN}", sign.word())).collect::<Vec<_>>().join(" ")
 }
 
+/// Whether replicas of this image can pass HAProxy's check of logins. A drain sends their requests to those that do.
+pub(super) fn allow_drain(facts: &Facts) -> bool {
+    !Sign::VersionPage.is_lacking(facts) && !health_page_fails(facts)
+}
+
+fn health_page_fails(facts: &Facts) -> bool {
+    let answers = Sign::HealthPage.other_answers(facts);
+    Sign::HealthPage.is_lacking(facts)
+        && answers.iter().all(|answer| *answer == "none" || answer.starts_with('5'))
+}
+
 /// Adds one warning for all signs that the image does not show.
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
@@ -78,6 +89,10 @@ fn loss(sign: Sign, inventory: &Inventory, facts: &Facts) -> Option<String> {
         Sign::VersionPage => tr!(
             "GET /kuboard-resources/version.json {answer}, so HAProxy checks only `/` and cannot drain a replica.",
             "GET /kuboard-resources/version.json {answer}，所以 HAProxy 只检查 `/`，也无法排空副本。"
+        ),
+        Sign::HealthPage if health_page_fails(facts) => tr!(
+            "GET /sso/healthz {answer}, so HAProxy neither notices failing logins nor drains a replica.",
+            "GET /sso/healthz {answer}，所以 HAProxy 既无法发现登录失败，也无法排空副本。"
         ),
         Sign::HealthPage => tr!(
             "GET /sso/healthz {answer} without a passed check, so the health checks do not notice failing logins.",
@@ -125,8 +140,29 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use crate::facts::manifest::{SERVED, SIGNS};
+    use crate::inventory::sample::manual;
+    use crate::status::sample::well;
+
+    #[test]
+    fn only_answers_that_fail_the_check_of_haproxy_cost_the_drain() {
+        let inventory = manual();
+        for (answer, drains) in [("404", true), ("html", true), ("500", false), ("none", false)] {
+            let mut facts = well(&inventory);
+            for host in &inventory.kuboard.hosts {
+                let manifest = &mut facts.host_mut(host).unwrap().manifest;
+                manifest.insert(SERVED.to_owned(), "yes".to_owned());
+                manifest.insert(SIGNS.to_owned(), format!("version=yes health={answer} login=yes key=yes"));
+            }
+
+            let warning = loss(Sign::HealthPage, &inventory, &facts).unwrap();
+            assert_eq!((allow_drain(&facts), warning.contains("drain")), (drains, !drains), "{warning}");
+        }
+    }
+
     #[test]
     fn script_has_the_words_of_the_cause() {
-        assert!(include_str!("ready.sh").contains(super::LOST));
+        assert!(include_str!("ready.sh").contains(LOST));
     }
 }

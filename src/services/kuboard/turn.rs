@@ -4,7 +4,6 @@
 //! [`resume`] itself.
 
 use super::state::{has_passed_check, state};
-use crate::facts::signs::Sign;
 use crate::inventory::Service;
 use crate::language::choose;
 use crate::plan::availability::{Breakage, Serves, ServiceState, State};
@@ -90,7 +89,7 @@ pub(crate) fn take(
         replica: host,
         suffix: format!("{occasion}.{host}"),
         request: None,
-        needs_spare: spare == Serves::Everybody && !Sign::VersionPage.is_lacking(builder.observed),
+        needs_spare: spare == Serves::Everybody && super::signs::allow_drain(builder.observed),
     };
     let drained = drain.begin(builder, &turn.after);
     turn.after.extend(drained);
