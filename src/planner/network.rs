@@ -63,8 +63,7 @@ fn may_restart(observed: &HostFacts) -> bool {
     let docker = observed.docker.known().and_then(Option::as_ref);
     let container = docker.and_then(|docker| docker.containers.get(kuboard::CONTAINER));
 
-    container.is_some_and(|container| container.config.is_some())
-        && observed.manifest.get(kuboard::SERVED).is_none_or(|served| served != "yes")
+    container.is_some_and(|container| container.config.is_some()) && !kuboard::has_passed_check(observed)
 }
 
 /// The host that tests a connection. A host tests its own ports too, because NAT may take them.

@@ -58,7 +58,7 @@ pub(crate) use shutdown::{
     docker_requests, is_part_of_docker, keeps_docker, shut_down, uninstall, uninstall_docker,
 };
 pub use state::serves_on_other_ports;
-pub(crate) use state::{runs, state};
+pub(crate) use state::{has_passed_check, runs, state};
 pub(crate) use store::{
     STORE, has_moved, needs_former_proxy, other_store, replica_without_members, used_endpoints,
     uses_client_tls,

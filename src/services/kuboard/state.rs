@@ -71,7 +71,7 @@ pub(crate) fn runs(observed: &HostFacts) -> bool {
 }
 
 /// Whether this container has passed its check.
-pub(super) fn has_passed_check(observed: &HostFacts) -> bool {
+pub(crate) fn has_passed_check(observed: &HostFacts) -> bool {
     observed.manifest.get(SERVED).is_some_and(|value| value != REPLACED)
 }
 
