@@ -70,8 +70,8 @@ pub(super) fn hint_for_setting(evidence: &Evidence, line: &str) -> String {
 
     match origin {
         Some((file, _)) => tr!(
-            "the setting comes from {file}, which kuboard-ha did not write. Remove it there, and use etcd.settings instead. Then run this, and `kuboard-ha up`:\n  systemctl daemon-reload",
-            "这项设置来自 {file}，该文件不是 kuboard-ha 写入的。请从中删除它，改用 etcd.settings。然后执行下面的命令和 `kuboard-ha up`：\n  systemctl daemon-reload"
+            "the setting comes from {file}, which kuboard-ha did not write. Remove it there, and use etcd.settings instead. Before the next `kuboard-ha up`, run on the host:\n  systemctl daemon-reload",
+            "这项设置来自 {file}，该文件不是 kuboard-ha 写入的。请从中删除它，改用 etcd.settings。再次执行 `kuboard-ha up` 之前，请在主机上执行：\n  systemctl daemon-reload"
         ),
         None => {
             tr!(

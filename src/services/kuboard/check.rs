@@ -53,7 +53,7 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
         )
     } else {
         tr!(
-            "{set_aside}\nonly if it has data of its own, which is to replace that of this cluster:\n  kuboard-ha up --restore {host}",
+            "{set_aside}\nif it has data that should replace the data of this cluster, run this instead:\n  kuboard-ha up --restore {host}",
             "{set_aside}\n仅当它有自己的数据，并且要用来替换本集群的数据时：\n  kuboard-ha up --restore {host}"
         )
     };
