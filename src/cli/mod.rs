@@ -58,7 +58,7 @@ pub struct Global {
     /// When to use colours. `auto` respects `NO_COLOR`
     #[arg(long, global = true, value_enum, default_value = "auto", value_name = "WHEN", help_heading = EVERYWHERE)]
     pub color: ColorMode,
-    /// Print single steps, bookkeeping and the whole status. Use it twice for known findings too
+    /// Print single steps, waits, bookkeeping and the whole status. Use it twice for known findings too
     #[arg(short, long, global = true, action = ArgAction::Count, help_heading = EVERYWHERE)]
     pub verbose: u8,
     /// Print only errors and the result: no progress, warnings or notes

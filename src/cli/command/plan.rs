@@ -97,5 +97,7 @@ pub(super) fn print(planned: &PlannedSite, diff: bool, console: &Console) -> Res
     if diff && !console.is_verbose() {
         fold_new_scripts(&mut planning.plan);
     }
-    console.result(&PlanView { cluster, planning, notices, facts, diff }.render(console.canvas()))
+    console.result(
+        &PlanView { cluster, planning, notices, facts, diff }.render_with(console.waits(), console.canvas()),
+    )
 }

@@ -98,7 +98,8 @@ impl Terminal<'_> {
         let notices = &Notices::default();
         let (console, shown) = (self.screen.console, &self.screen.console.shown(planning));
         let canvas = console.stderr_canvas();
-        console.say(&PlanView { cluster, planning: shown, notices, facts, diff: false }.render(canvas));
+        let view = PlanView { cluster, planning: shown, notices, facts, diff: false };
+        console.say(&view.render_with(console.waits(), canvas));
         console.say(&question(&self.site.inventory, &self.site.goal, facts, planning, canvas));
         answer(self.screen.console, self.screen.cancel).await
     }

@@ -15,6 +15,7 @@ use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::{Detail, Notices};
 use crate::cli::output::json::JsonLines;
 use crate::cli::output::plain::Plain;
+use crate::cli::output::plan_view::Waits;
 use crate::cli::output::text::Canvas;
 use crate::cli::output::tty::Live;
 use crate::facts::Facts;
@@ -140,6 +141,10 @@ impl Console {
             shown.plan.jobs.iter_mut().for_each(|job| job.steps.retain(|step| !step.is_bookkeeping()));
         }
         shown
+    }
+
+    pub(crate) fn waits(&self) -> Waits {
+        if self.is_verbose() { Waits::Listed } else { Waits::Folded }
     }
 
     pub(crate) fn is_verbose(&self) -> bool {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
-use crate::cli::output::plan_view::PlanView;
+use crate::cli::output::plan_view::{PlanView, Waits};
 use crate::cli::output::text::{Canvas, Tone, clean, columns, listed};
 use crate::cli::site::Site;
 use crate::facts::Facts;
@@ -116,7 +116,7 @@ pub(crate) fn plan_view(
         return format!("{headline}\n{}", notices.render(canvas));
     }
     let view = PlanView { cluster, planning, notices, facts, diff: false };
-    announcement(site, request, facts, canvas) + &view.body(canvas)
+    announcement(site, request, facts, canvas) + &view.body(Waits::Listed, canvas)
 }
 
 /// Each different output once, after the names of its hosts.

@@ -17,7 +17,7 @@ use crate::cli::output::text::{
 };
 use crate::facts::Facts;
 use crate::language::spaced;
-use crate::plan::model::{Plan, Planning, Reason, Risk, Severity, Step};
+use crate::plan::model::{Action, Plan, Planning, Reason, Risk, Severity, Step};
 use crate::plan::title::step_title;
 use crate::resource::HostName;
 use crate::services::Service;
@@ -37,26 +37,60 @@ pub struct PlanView<'a> {
     pub diff: bool,
 }
 
+/// How a plan shows the steps that wait for a service.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Waits {
+    Listed,
+    /// One line counts them, unless the plan only waits.
+    Folded,
+}
+
+impl Waits {
+    /// The steps that get a row.
+    fn listed(self, plan: &Plan) -> Plan {
+        let mut listed = plan.clone();
+        if self == Self::Folded && !plan.only_waits() {
+            for job in &mut listed.jobs {
+                job.steps.retain(|step| step.risk != Risk::None || !matches!(step.action, Action::Await(_)));
+            }
+        }
+        listed
+    }
+}
+
 impl PlanView<'_> {
     /// The text, ending with a line end.
     pub fn render(&self, canvas: &Canvas) -> String {
+        self.render_with(Waits::Listed, canvas)
+    }
+
+    pub(crate) fn render_with(&self, waits: Waits, canvas: &Canvas) -> String {
         if has_login(&self.notices.findings) {
             return self.notices.render(canvas);
         }
-        canvas.wrapped(&self.headline(canvas)) + &self.body(canvas)
+        canvas.wrapped(&self.headline(canvas)) + &self.body(waits, canvas)
     }
 
     /// The text below the headline.
-    pub(crate) fn body(&self, canvas: &Canvas) -> String {
+    pub(crate) fn body(&self, waits: Waits, canvas: &Canvas) -> String {
         let mut text = String::new();
         let plan = &self.planning.plan;
         if !self.planning.is_blocked() {
-            let groups = order::groups(plan);
+            let listed = waits.listed(plan);
+            let groups = order::groups(&listed);
             for section in groups.chunk_by(|one, other| one.stage == other.stage) {
                 let stage = plan.stages.iter().find(|stage| stage.id == *section[0].stage);
                 let title = stage.map_or("", |stage| &stage.title);
                 let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, title));
-                self.section(&mut text, section, canvas);
+                self.section(&mut text, &listed, section, canvas);
+            }
+            let folded = plan.step_count() - listed.step_count();
+            if folded > 0 {
+                let folded = counted(folded, "wait", "个等待步骤");
+                text.push_str(&tr!(
+                    "\nThe plan also has {folded}, which `-v` shows.\n",
+                    "\n计划中另有 {folded}，可用 `-v` 查看。\n"
+                ));
             }
             let busy = busy_hosts(plan);
             let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
@@ -115,7 +149,7 @@ impl PlanView<'_> {
         )
     }
 
-    fn section(&self, text: &mut String, groups: &[Group<'_>], canvas: &Canvas) {
+    fn section(&self, text: &mut String, plan: &Plan, groups: &[Group<'_>], canvas: &Canvas) {
         // The column of the reasons. Longer titles have their reason on the next line if necessary.
         let titles = groups.iter().flat_map(|group| &group.rows).map(|row| columns(&row.title));
         let column = titles.filter(|title| *title <= (canvas.width - 6) * 3 / 5).max().unwrap_or(0);
@@ -129,7 +163,7 @@ impl PlanView<'_> {
                 row.render(text, column, canvas);
             }
             if self.diff {
-                text.push_str(&diff_view(self.facts, &self.planning.plan, &group.jobs, canvas));
+                text.push_str(&diff_view(self.facts, plan, &group.jobs, canvas));
             }
         }
     }

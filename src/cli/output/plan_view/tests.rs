@@ -3,8 +3,7 @@
 use super::*;
 use crate::cli::output::findings_view::Detail;
 use crate::inventory::sample::manual;
-use crate::plan::model::Action;
-use crate::plan::samples::{blocked, fresh, rolling, with_env};
+use crate::plan::samples::{blocked, fresh, rolling, waiting, with_env};
 use crate::resource::Part;
 use crate::status::sample::well;
 
@@ -166,4 +165,19 @@ fn no_line_is_wider_than_the_terminal() {
             }
         }
     }
+}
+
+#[test]
+fn waits_take_one_line_unless_they_are_all() {
+    let folded = |planning: &Planning| {
+        let (facts, notices) = (&well(&manual()), &Notices::default());
+        let view = PlanView { cluster: "kuboard", planning, notices, facts, diff: false };
+        view.render_with(Waits::Folded, &Canvas::PLAIN)
+    };
+
+    let text = folded(&fresh());
+    assert!(text.contains("22 steps") && text.contains("start etcd.service"), "{text}");
+    assert!(text.contains("also has 3 waits") && !text.contains("wait until"), "{text}");
+    assert!(!folded(&rolling()).contains("also has"));
+    assert!(folded(&waiting()).contains("wait until"));
 }
