@@ -23,6 +23,8 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
+use kuboard_ha::cli::output::findings_view::Notices;
+use kuboard_ha::cli::output::plan_view::PlanView;
 use kuboard_ha::cli::output::question::question;
 use kuboard_ha::cli::output::text::{Canvas, columns};
 use kuboard_ha::facts::Facts;
@@ -65,6 +67,8 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
         if matches!(goal, Goal::Down(_)) { Vec::new() } else { lint(inventory, facts, planning) };
     let chinese = in_chinese(|| plan(inventory, facts, goal));
     breaches.extend(in_chinese(|| untranslated(&chinese, planning, facts)));
+    breaches.extend(wide_rows(planning, facts));
+    breaches.extend(in_chinese(|| wide_rows(&chinese, facts)));
     breaches.extend(incomplete_question(goal, inventory, facts, planning, &chinese));
     breaches.extend(
         planning
@@ -78,6 +82,18 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     }
     breaches.extend(UNUSED.get(inventory, || unused_arguments(inventory)));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+/// The rows of the printed plan that do not fit 80 columns. A path or an address stays whole, on a row of its own.
+fn wide_rows(planning: &Planning, facts: &Facts) -> Vec<String> {
+    let view = PlanView { cluster: "kuboard", planning, notices: &Notices::default(), facts, diff: false };
+    let text = view.render(&Canvas { width: 80, ..Canvas::PLAIN });
+
+    let is_one_word = |row: &str| {
+        row.strip_prefix("        ").is_some_and(|rest| !rest.trim_end_matches(',').contains([' ', ',']))
+    };
+    let wide = text.lines().filter(|row| columns(row) > 80 && !is_one_word(row));
+    wide.map(|row| format!("wider than 80 columns: {row}")).collect()
 }
 
 /// Whether `up --yes` ends blocked. The simulated hosts run its plans, unless the case has facts that only a patch gives.

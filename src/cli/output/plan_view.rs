@@ -95,7 +95,7 @@ impl PlanView<'_> {
             let busy = busy_hosts(plan);
             let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
             if !plan.is_empty() && !idle.is_empty() {
-                text.push_str(&tr!("\nNo changes on {}.\n", "\n{} 没有变更。\n", names(idle)));
+                text += &canvas.wrapped(&tr!("\nNo changes on {}.", "\n{} 没有变更。", names(idle)));
             }
         }
         let notices = self.notices.render(canvas);
@@ -258,15 +258,18 @@ impl StepRow {
         };
         let (wide, reason) = (columns(&self.title), columns(&self.reason));
         let dim = |line: &str| canvas.paint(Tone::Dim, line);
-        if wide > column && wide + 2 + reason > room {
-            let _ = writeln!(text, "    {mark} {}", wrap(&title, room).join("\n        "));
-            for line in wrap(&self.reason, room - 2) {
+        let beside = room.saturating_sub(column.max(wide) + 2);
+        let lines = wrap(&self.reason, beside);
+        let has_long_value = lines.iter().any(|line| columns(line) > beside);
+        if has_long_value || (wide > column && wide + 2 + reason > room) {
+            let _ = writeln!(text, "    {mark} {}", wrap(&title, room - 2).join("\n        "));
+            for line in wrap(&self.reason, room - 2).iter().flat_map(|line| split_list(line, room - 2)) {
                 let _ = writeln!(text, "        {}", dim(&line));
             }
             return;
         }
         let column = column.max(wide);
-        let mut lines = wrap(&self.reason, (room - column).saturating_sub(2).max(20)).into_iter();
+        let mut lines = lines.into_iter();
         let first = lines.next().unwrap_or_default();
         let row = format!("    {mark} {}  {}", canvas.cell(None, &title, column), dim(&first));
         let _ = writeln!(text, "{}", row.trim_end());
@@ -274,4 +277,16 @@ impl StepRow {
             let _ = writeln!(text, "{}{}", " ".repeat(column + 8), dim(&line));
         }
     }
+}
+
+/// Breaks a value that is wider than a line after its commas.
+fn split_list(value: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for item in value.split_inclusive(',') {
+        match lines.last_mut().filter(|line| columns(line) + columns(item) <= width) {
+            Some(line) => line.push_str(item),
+            None => lines.push(item.to_owned()),
+        }
+    }
+    lines
 }

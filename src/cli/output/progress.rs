@@ -95,6 +95,8 @@ impl CurrentStep {
 impl RunProgress {
     /// Starts to count the jobs of a new plan.
     pub fn plan(&mut self, services: Vec<ServiceJobs>) {
+        let titles = services.iter().map(|jobs| columns(&service_title(jobs.service)));
+        self.label_width = titles.fold(self.label_width, usize::max);
         self.services = services;
         self.finished.clear();
     }

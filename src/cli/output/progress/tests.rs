@@ -133,3 +133,14 @@ fn hosts_are_shown_until_they_are_observed() {
     screen.record(4, &Event::HostUnreachable { host: b, error, retrying: false, attempt: 3, attempts: 3 });
     assert_eq!(screen.rows(5, 24), "b         failed  unreachable: connection refused\n");
 }
+
+#[test]
+fn longest_name_of_a_service_fits_its_column() {
+    let mut screen = running();
+    let jobs = |service| ServiceJobs { service, jobs: ["job@etcd1".to_owned()].into() };
+    screen.progress.plan(Service::ALL.map(jobs).into());
+
+    let rows = screen.rows(5, 24);
+    let counters: Vec<usize> = rows.lines().filter_map(|row| row.find("0/1")).collect();
+    assert_eq!(counters, [counters[0]; Service::ALL.len()], "{rows}");
+}
