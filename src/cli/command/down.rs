@@ -11,6 +11,7 @@ use crate::cli::command::{SavedFacts, base_exit, observe, plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
+use crate::cli::output::outcome_view::Login;
 use crate::cli::site::{InventoryArg, Site};
 use crate::host::fleet::ConnectLimits;
 use crate::run::operations::down::{DownOptions, phase};
@@ -72,5 +73,5 @@ pub(super) async fn run(args: &DownArgs, global: &Global, console: &Console) -> 
     // The name is the confirmation that a pipeline can give.
     platform.yes = args.yes || args.delete_data.is_some() && !console.is_interactive();
     let ending = phase.finish(&mut platform).await;
-    report(&site, &platform.end(ending)?.outcome, console, start)
+    report(&site, &platform.end(ending)?.outcome, Login::Known, console, start)
 }

@@ -12,6 +12,7 @@ use crate::cli::error::CliError;
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::outcome_event::exit;
+use crate::cli::output::outcome_view::Login;
 use crate::cli::output::text::clean_line;
 use crate::cli::site::Site;
 use crate::cli::{Global, signals};
@@ -46,6 +47,8 @@ pub(super) struct SshPlatform<'a> {
     pub yes: bool,
     /// The plan of `--plan`.
     pub reviewed: Option<SavedPlan>,
+    /// Whether the last phase began with a Kuboard that users know.
+    pub login: Login,
 }
 
 impl<'a> SshPlatform<'a> {
@@ -76,6 +79,7 @@ impl<'a> SshPlatform<'a> {
             options,
             yes: false,
             reviewed: None,
+            login: Login::New,
         })
     }
 
@@ -165,6 +169,7 @@ impl Platform for SshPlatform<'_> {
         }
 
         self.printed = operator.printed;
+        self.login = operator.login.unwrap_or(self.login);
         if let Ok(outcome) = &outcome {
             self.given_up.add_silent_hosts(&outcome.facts);
         }

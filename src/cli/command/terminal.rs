@@ -6,6 +6,7 @@ use crate::cli::engine::Cancel;
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::Notices;
+use crate::cli::output::outcome_view::Login;
 use crate::cli::output::plan_view::PlanView;
 use crate::cli::output::question::question;
 use crate::cli::site::Site;
@@ -36,17 +37,20 @@ pub(super) struct Terminal<'a> {
     pub printed: Vec<Finding>,
     /// Whether it prints the findings and the progress of plans.
     pub shows_plans: bool,
+    /// What the first plan's facts say about the login.
+    pub login: Option<Login>,
 }
 
 impl<'a> Terminal<'a> {
     /// Nothing is printed yet.
     pub fn new(site: &'a Site, screen: Screen<'a>) -> Self {
-        Self { site, screen, printed: Vec::new(), shows_plans: true }
+        Self { site, screen, printed: Vec::new(), shows_plans: true, login: None }
     }
 }
 
 impl Operator for Terminal<'_> {
     fn planned(&mut self, round: u32, planning: &Planning, facts: &Facts) {
+        self.login.get_or_insert_with(|| Login::before(facts));
         if !self.shows_plans {
             return;
         }

@@ -18,7 +18,7 @@ use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
 use crate::cli::output::json::JsonLine;
 use crate::cli::output::outcome_event::{OutcomeEvent, exit};
-use crate::cli::output::outcome_view::outcome_view;
+use crate::cli::output::outcome_view::{Login, summary};
 use crate::cli::output::text::elapsed;
 use crate::cli::output::timings::Timings;
 use crate::cli::output::timings_view::{timings_view, trace};
@@ -166,6 +166,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         Some(options) => restore::run(&mut platform, &site.inventory, &options).await,
         None => Phase::new(&site.inventory, site.goal.clone()).finish(&mut platform).await,
     };
+    let login = platform.login;
     let ending = platform.end(ending);
     match (&args.timings, trace_file) {
         (None, _) => {}
@@ -177,7 +178,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         }
     }
     let ending = ending?;
-    let exit = report(&site.of_phase(&ending.phase), &ending.outcome, console, start)?;
+    let exit = report(&site.of_phase(&ending.phase), &ending.outcome, login, console, start)?;
     if let Some(moved) = ending.moved {
         console.say(&moved.render(&site.inventory, console.stderr_canvas()));
     }
@@ -206,6 +207,7 @@ async fn dry_run(
 pub(super) fn report(
     site: &Site,
     outcome: &Outcome,
+    login: Login,
     console: &Console,
     start: Instant,
 ) -> Result<Exit, CliError> {
@@ -218,7 +220,7 @@ pub(super) fn report(
         let event = OutcomeEvent::new(site, outcome, start.elapsed().as_secs_f64());
         console.document_with_findings(&JsonLine::new(event, SystemTime::now()), &site.inventory)
     } else {
-        console.result(&outcome_view(site, outcome, &elapsed(start.elapsed()), console.canvas()))
+        console.result(&summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas()))
     };
     Ok(exit(outcome))
 }

@@ -24,18 +24,47 @@ use crate::resource::HostName;
 use crate::run::apply::{FailedStep, FailureKind};
 use crate::run::{Outcome, RunResult, losses};
 use crate::services::backup::{lacks_undo, undo};
-use crate::services::kuboard::login_type;
+use crate::services::kuboard::{SERVED, login_type};
 
 /// The most remaining steps that are listed.
 const REMAINING_STEPS: usize = 10;
 
 /// The summary, ending with a line end. `duration` is the time of the whole run, such as `41 s`.
 pub fn outcome_view(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> String {
-    let rollback = outcome.rollback().map(|finding| findings_view(std::slice::from_ref(finding), canvas));
-    result(site, outcome, duration, canvas) + &rollback.unwrap_or_default()
+    summary(site, outcome, Login::New, duration, canvas)
 }
 
-fn result(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> String {
+/// Whether the user has to learn how to sign in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Login {
+    New,
+    Known,
+}
+
+impl Login {
+    /// From the facts at the start of a run. A first run may have failed after its first replica, and then it has explained nothing.
+    pub fn before(facts: &Facts) -> Self {
+        let has_served = facts.reached().any(|observed| observed.manifest.contains_key(SERVED));
+        let runs: Vec<_> = facts.reached().flat_map(|observed| &observed.history.runs).collect();
+        let has_succeeded = runs.iter().flat_map(|run| &run.result).any(|result| result.exit == 0);
+
+        if has_served && (has_succeeded || runs.is_empty()) { Self::Known } else { Self::New }
+    }
+}
+
+/// Like [`outcome_view`], but it explains the first password only for a new login.
+pub(crate) fn summary(
+    site: &Site,
+    outcome: &Outcome,
+    login: Login,
+    duration: &str,
+    canvas: &Canvas,
+) -> String {
+    let rollback = outcome.rollback().map(|finding| findings_view(std::slice::from_ref(finding), canvas));
+    result(site, outcome, login, duration, canvas) + &rollback.unwrap_or_default()
+}
+
+fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: &Canvas) -> String {
     let cluster = canvas.paint(Tone::Strong, &site.inventory.cluster);
     let changes = match outcome.changed {
         0 => tr!("nothing was changed", "没有任何变更"),
@@ -65,7 +94,7 @@ fn result(site: &Site, outcome: &Outcome, duration: &str, canvas: &Canvas) -> St
             ));
             text += &left_out(site, outcome, canvas);
             text.push('\n');
-            text += &next_steps(site, &outcome.facts, canvas);
+            text += &next_steps(site, &outcome.facts, login, canvas);
             text
         }
         RunResult::Blocked => {
@@ -281,7 +310,7 @@ fn services(site: &Site, without: &BTreeSet<HostName>) -> String {
     parts.join(&tr!(", ", "，"))
 }
 
-fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
+fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> String {
     let mut text = String::new();
     let installers = next_installer(&site.inventory, facts);
     let wide = installers.iter().map(|(name, _)| columns(name)).max().unwrap_or(0).max(7);
@@ -291,7 +320,10 @@ fn next_steps(site: &Site, facts: &Facts, canvas: &Canvas) -> String {
     };
     if site.inventory.kuboard.is_present() {
         row(&tr!("open", "访问"), &site.inventory.kuboard.url);
-        row(&tr!("sign in", "登录"), &sign_in(site, &facts.without));
+        // A restore also brings back the passwords of its time.
+        if login == Login::New || site.goal.restore().is_some() {
+            row(&tr!("sign in", "登录"), &sign_in(site, &facts.without));
+        }
     }
     for (installer, line) in &installers {
         row(installer, line);

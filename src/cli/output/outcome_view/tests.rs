@@ -328,3 +328,26 @@ fn an_error_says_how_much_was_changed_before() {
     assert_eq!((&event["exit"], &event["changed"]), (&9.into(), &4.into()));
     assert_eq!(event["elapsed"], 1.5);
 }
+
+#[test]
+fn first_password_is_explained_until_a_run_has_succeeded_with_a_replica() {
+    let cases =
+        [(false, vec![0], true), (true, vec![6], true), (true, vec![0, 6], false), (true, vec![], false)];
+    for (has_served, exits, is_explained) in cases {
+        let mut before = Facts::default();
+        let mut replica = crate::facts::HostFacts::default();
+        replica.manifest.extend(has_served.then(|| (SERVED.to_owned(), "yes".to_owned())));
+        for exit in exits {
+            let run = serde_json::json!({
+                "run": "", "started": "", "started_by": "", "version": "", "command": "up", "changes": [],
+                "result": { "exit": exit, "changed": 1, "seconds": 1 },
+            });
+            replica.history.runs.push(serde_json::from_value(run).unwrap());
+        }
+        before.hosts.insert(host("kuboard-1"), crate::facts::HostState::Reached(Box::new(replica)));
+
+        let converged = outcome(RunResult::Converged, 3, Planning::default());
+        let text = summary(&site(), &converged, Login::before(&before), "41 s", &Canvas::PLAIN);
+        assert_eq!(text.contains("first password"), is_explained, "{text}");
+    }
+}
