@@ -145,10 +145,19 @@ async fn check_name(archive: &Path, image: &str) -> Result<(), BundleError> {
     if names.iter().any(|name| full_name(name) == full_name(image)) {
         return Ok(());
     }
-    let found = if names.is_empty() { "an image without a name".to_owned() } else { names.join(", ") };
-    let message = format!("kuboard.image_archive does not contain {image}, but {found}");
-    let hint =
-        format!("correct kuboard.image, or save the image under this name:\n  docker save -o FILE {image}");
+    let found = if names.is_empty() {
+        tr!("an image without a name", "一个没有名称的镜像")
+    } else {
+        names.join(", ")
+    };
+    let message = tr!(
+        "kuboard.image_archive does not contain {image}, but {found}",
+        "kuboard.image_archive 中没有 {image}，其中只有：{found}"
+    );
+    let hint = tr!(
+        "correct kuboard.image, or save the image under this name:\n  docker save -o FILE {image}",
+        "请修正 kuboard.image，或者用这个名称保存镜像：\n  docker save -o FILE {image}"
+    );
     Err(BundleError::new(BundleErrorKind::Content, message, hint))
 }
 
@@ -165,13 +174,20 @@ impl BundleFile {
     pub(crate) fn create(path: &Path) -> Result<Self, BundleError> {
         let usage = |message: String, hint: &str| BundleError::new(BundleErrorKind::Usage, message, hint);
         if !is_replaceable(path) {
-            let message = format!("{} exists and is not a bundle", path.display());
-            return Err(usage(message, "give --to the name of a new file, for example kuboard-bundle.tar"));
+            let message = tr!("{} exists and is not a bundle", "{} 已存在，并且不是离线包", path.display());
+            let hint = choose(
+                "give --to the name of a new file, for example kuboard-bundle.tar",
+                "请为 --to 指定一个新的文件名，例如 kuboard-bundle.tar",
+            );
+            return Err(usage(message, hint));
         }
         let part = path.with_added_extension("part");
         let unwritable = |error: io::Error| {
-            let hint = "give --to the name of a file in a folder that exists and that you may write to";
-            usage(format!("cannot write {}", path.display()), hint).because(&error)
+            let hint = choose(
+                "give --to the name of a file in a folder that exists and that you may write to",
+                "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
+            );
+            usage(tr!("cannot write {}", "无法写入 {}", path.display()), hint).because(&error)
         };
         let file =
             File::options().write(true).create(true).truncate(false).open(&part).map_err(unwritable)?;
@@ -179,8 +195,16 @@ impl BundleFile {
         let is_locked = matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock));
         let opened = file.metadata().map_err(unwritable)?;
         if is_locked || !fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino()) {
-            let message = format!("{} is a link, or another run writes to it", part.display());
-            return Err(usage(message, "wait until that run ends, or give --to another name"));
+            let message = tr!(
+                "{} is a link, or another run writes to it",
+                "{} 是一个链接，或者另一次运行正在写入它",
+                part.display()
+            );
+            let hint = choose(
+                "wait until that run ends, or give --to another name",
+                "请等那次运行结束，或者为 --to 换一个文件名",
+            );
+            return Err(usage(message, hint));
         }
         file.set_len(0).map_err(unwritable)?;
         Ok(Self { path: path.to_owned(), part, file, is_complete: false })
@@ -205,12 +229,17 @@ impl BundleFile {
         written.map_err(|error| {
             let folder =
                 self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            let hint = format!(
+            let hint = tr!(
                 "check the free space there. FAT32 holds no file above 4 GiB:\n  df -hT {}",
+                "请检查该位置的剩余空间。FAT32 无法保存大于 4 GiB 的文件：\n  df -hT {}",
                 quote(&folder.to_string_lossy())
             );
-            BundleError::new(BundleErrorKind::Local, format!("cannot write {}", self.path.display()), hint)
-                .because(&error)
+            BundleError::new(
+                BundleErrorKind::Local,
+                tr!("cannot write {}", "无法写入 {}", self.path.display()),
+                hint,
+            )
+            .because(&error)
         })
     }
 }
