@@ -25,7 +25,7 @@ pub(super) fn find(
                 host,
                 Severity::Warning,
                 "host.left-out",
-                choose("This run leaves this host out.", "本次执行跳过这台主机。"),
+                choose("This run leaves this host out.", "本次运行跳过这台主机。"),
             )
             .hint(choose(
                 "run up without --without when it is back",

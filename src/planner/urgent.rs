@@ -225,7 +225,7 @@ fn only_repair(whole: &Planning) -> Finding {
     let codes: BTreeSet<&str> = blockers.map(|finding| finding.code.as_str()).collect();
     let message = tr!(
         "This run only restores or repairs etcd. All other changes are blocked by {}.",
-        "本次执行只恢复或修复 etcd。其余变更都被 {} 阻止。",
+        "本次运行只恢复或修复 etcd。其余变更都被 {} 阻止。",
         Vec::from_iter(codes).join(", ")
     );
     let hint = choose(
@@ -250,6 +250,6 @@ pub(crate) fn report(jobs: &[Job]) -> Option<Finding> {
     ];
 
     let done = parts.into_iter().flatten().collect::<Vec<_>>().join(choose("; ", "；"));
-    let message = tr!("This run has {done}.", "本次执行{done}。");
+    let message = tr!("This run has {done}.", "本次运行{done}。");
     (!done.is_empty()).then(|| Finding::cluster(Severity::Note, ONLY_REPAIR, message))
 }

@@ -98,7 +98,7 @@ impl EventLines {
                 (None, tr!("planned{again}: {}", "已{again}制定计划：{}", counted(*steps, "step", "个步骤")))
             }
             Event::LeaseAwaited { host, holder } if normal => {
-                (Some(host), tr!("waiting for another run: {holder}", "正在等待另一次执行：{holder}"))
+                (Some(host), tr!("waiting for another run: {holder}", "正在等待另一次运行：{holder}"))
             }
             Event::DownloadProgressed { artifact, done, total }
                 if normal && self.is_due(format!("download {artifact}")) =>

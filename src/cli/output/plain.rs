@@ -65,7 +65,7 @@ impl Plain {
                 self.wait_for(
                     host.as_str(),
                     host,
-                    tr!("waiting for another run: {holder}", "正在等待另一次执行：{holder}"),
+                    tr!("waiting for another run: {holder}", "正在等待另一次运行：{holder}"),
                 );
             }
             Event::StepStarted { job, host, title, .. } => {

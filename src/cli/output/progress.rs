@@ -139,7 +139,7 @@ impl RunProgress {
             Event::LeaseAwaited { host, holder } => {
                 self.host(
                     host,
-                    tr!("waiting for another run: {holder}", "正在等待另一次执行：{holder}"),
+                    tr!("waiting for another run: {holder}", "正在等待另一次运行：{holder}"),
                     now,
                 );
             }
