@@ -17,6 +17,17 @@ Written by `benches/run`. [README.md](README.md) describes the method. A time wi
 their minimum and maximum. A time without brackets is one run. Ratios compare the times before the brackets."""
 ORDER = [OURS, FLOOR, PYINFRA, ANSIBLE]
 CASES = {"first": "first run", "again": "nothing changed", "next": "nothing changed, connections open", "roll": "setting rolled", "status": "`status`"}
+SAME_EXCHANGE, OPEN, LOGINS = "kuboard-ha with pyinfra's key exchange", "kuboard-ha with open connections", "only the SSH logins"
+# The rows by number of hosts, each with its case and its tool.
+SCALE = {
+    **{name: ("again", name) for name in ORDER},
+    SAME_EXCHANGE: ("same exchange", OURS),
+    OPEN: ("next", OURS),
+    "`kuboard-ha status`": ("status", OURS),
+    LOGINS: ("logins", "ssh true"),
+    **{f"{name}, on hosts without the background checks of kuboard-ha": ("alone", name) for name in (FLOOR, PYINFRA)},
+}
+SCALE_RATIOS = [(OURS, FLOOR), (PYINFRA, OURS), (PYINFRA, SAME_EXCHANGE), (OPEN, LOGINS)]
 
 
 class Figures:
@@ -118,42 +129,24 @@ def ratios(figures):
     yield ""
 
 
-def scale(figures):
+def scale(figures: Figures) -> Iterator[str]:
     many = figures.hosts()
     if len(many) < 2:
         return
-    yield from ["## Seconds by number of hosts, nothing changed", "", f"| hosts | {' | '.join(ORDER)} | pyinfra's key exchange | connections open | `status` | only logins | peak memory of kuboard-ha |"]
-    yield "|---" * (len(ORDER) + 6) + "|"
-    for hosts in many:
-        cells = [figures.of("seconds", "again", hosts, 0, name) for name in ORDER]
-        cells += [figures.of("seconds", case, hosts, 0, OURS) for case in ("same exchange", "next", "status")]
-        cells += [figures.of("seconds", "logins", hosts, 0, "ssh true")]
-        peak = figures.of("peak", "again", hosts, 0, OURS) + figures.of("peak", "first", hosts, 0, OURS)
-        shown = " | ".join(spread(cell) if cell else "" for cell in cells)
-        yield f"| {hosts} | {shown} | {f'{max(peak) / 1e6:.0f} MB' if peak else ''} |"
-    yield ""
-    yield from scale_ratios(figures, many)
+    head = [f"| | {' | '.join(f'{hosts} hosts' for hosts in many)} |", "|---" * (len(many) + 1) + "|"]
 
+    yield from ["## Seconds by number of hosts, nothing changed", "", *head]
+    for title, (case, tool) in SCALE.items():
+        cells = [figures.of("seconds", case, hosts, 0, tool) for hosts in many]
+        yield f"| {title} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
 
-def scale_ratios(figures: Figures, many: list[int]) -> Iterator[str]:
-    yield (
-        "| hosts | kuboard-ha / floor | pyinfra / kuboard-ha | pyinfra / kuboard-ha with pyinfra's key exchange | connections open / only logins "
-        "| floor without our loops | pyinfra without our loops |"
-    )
-    yield "|---" * 7 + "|"
-    for hosts in many:
-        ours = ("again", hosts, 0, OURS)
-        pyinfra = ("again", hosts, 0, PYINFRA)
-        pairs = [
-            (ours, ("again", hosts, 0, FLOOR)),
-            (pyinfra, ours),
-            (pyinfra, ("same exchange", hosts, 0, OURS)),
-            (("next", hosts, 0, OURS), ("logins", hosts, 0, "ssh true")),
-        ]
-        cells = ["" if value is None else f"{value:.2f}" for value in (figures.ratio(*pair) for pair in pairs)]
-        cells += [f"{spread(values)} s" if values else "" for values in (figures.of("seconds", "alone", hosts, 0, name) for name in (FLOOR, PYINFRA))]
-        yield f"| {hosts} | {' | '.join(cells)} |"
-    yield ""
+    yield from ["", "## Ratios and memory by number of hosts", "", *head]
+    for above, below in SCALE_RATIOS:
+        (case, tool), (other_case, other_tool) = SCALE[above], SCALE[below]
+        values = [figures.ratio((case, hosts, 0, tool), (other_case, hosts, 0, other_tool)) for hosts in many]
+        yield f"| {above} / {below} | {' | '.join('' if value is None else f'{value:.2f}' for value in values)} |"
+    peaks = [figures.of("peak", "again", hosts, 0, OURS) + figures.of("peak", "first", hosts, 0, OURS) for hosts in many]
+    yield from [f"| peak memory of kuboard-ha | {' | '.join(f'{max(peak) / 1e6:.0f} MB' if peak else '' for peak in peaks)} |", ""]
 
 
 def processor(figures: Figures) -> Iterator[str]:
