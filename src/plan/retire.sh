@@ -1,7 +1,16 @@
 # Stops a service on a host that lost this role, then removes its secrets. Data is kept. Arguments: units,
 # container, files, secrets, entry.
 for unit in $units; do
-	if systemctl cat "$unit" >/dev/null 2>&1; then systemctl disable --quiet --now "$unit"; fi
+	systemctl cat "$unit" >/dev/null 2>&1 || continue
+	systemctl disable --quiet --now "$unit"
+	# The service of a timer may be running, or waiting for its next attempt.
+	case $unit in *.timer)
+		unit=${unit%.timer}.service
+		systemctl stop "$unit" 2>/dev/null || true
+		;;
+	esac
+	# systemd remembers a failure even without the unit's file, so `status` would report it if the role returns.
+	systemctl reset-failed "$unit" 2>/dev/null || true
 done
 if [ -n "$container" ] && command -v docker >/dev/null; then
 	found=$(docker ps -aq --filter "name=^/$container\$" --filter label=kuboard-ha.config) ||

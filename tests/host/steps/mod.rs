@@ -364,7 +364,7 @@ fn retired_host_keeps_data_and_loses_secrets() {
                 fs::write(scratch.path("ours"), "").unwrap();
             }
             let arguments = format!(
-                "record 'kuboard served' yes\nunits=a.service container=kuboard files='{} {}' secrets='sso-secret env.X' \
+                "record 'kuboard served' yes\nunits='a.service b.timer' container=kuboard files='{} {}' secrets='sso-secret env.X' \
                  entry='kuboard served'\n",
                 at("kuboard.env"),
                 at("theirs.env")
@@ -372,6 +372,7 @@ fn retired_host_keeps_data_and_loses_secrets() {
             scratch.run(&format!("{STUBS}{arguments}{retire}")).unwrap();
             let output = fs::read_to_string(scratch.path("calls")).unwrap();
             assert!(output.contains("systemctl disable --quiet --now a.service"), "{output}");
+            assert!(output.contains("stop b.service\nsystemctl reset-failed b.service"), "{output}");
             assert_eq!(output.contains("docker stop -t 1 kuboard\ndocker rm kuboard"), ours, "{output}");
             assert!(!scratch.path("kuboard.env").exists() && scratch.path("theirs.env").exists());
             let secrets = scratch.state().join("secrets");
