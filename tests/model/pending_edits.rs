@@ -288,6 +288,11 @@ fn tls_and_other_balancer_hosts_are_only_drift() {
     let edits = [
         (json!({ "etcd": { "tls": "all" } }), "Users can log in meanwhile."),
         (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Users cannot log in while balancer restarts."),
+        (json!({ "kuboard": { "hosts": [SPARE[0]] } }), "Users can log in meanwhile."),
+        (
+            json!({ "kuboard": { "hosts": [SPARE[0]] }, "etcd": { "tls": "all" } }),
+            "until this run has ended.",
+        ),
     ];
     for (patch, logins) in edits {
         let Edit { applied, wanted, .. } = Edit::of_three_machines(&json!({}), &patch);

@@ -4,10 +4,11 @@ use super::availability;
 use crate::codes::BACKUP_RESTORE;
 use crate::facts::Facts;
 use crate::inventory::model::Audit;
-use crate::inventory::{Inventory, Service};
+use crate::inventory::{EtcdTls, Inventory, Service};
 use crate::plan::availability::{Availability, Serves, ServiceState, State};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Job, Planning, Risk, Step, UnitChange};
+use crate::services::etcd::tls::has_member_with_client_tls;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Logins {
@@ -47,7 +48,15 @@ pub(crate) fn logins(
         return Some(Logins::Fail);
     }
 
-    if inventory.load_balancer.is_some() && all_balancers_leave(inventory, &services) {
+    // A leaving replica does not follow the members to another scheme.
+    let wants_client_tls = inventory.etcd.tls == EtcdTls::All;
+    if all_leave(inventory, &services, Service::Kuboard)
+        && has_member_with_client_tls(inventory, facts, !wants_client_tls)
+    {
+        return Some(Logins::Stop);
+    }
+    // Keepalived starts on new hosts only after the former ones have stopped.
+    if inventory.load_balancer.is_some() && all_leave(inventory, &services, Service::LoadBalancer) {
         return Some(Logins::Pause(Service::LoadBalancer));
     }
 
@@ -72,13 +81,12 @@ fn is_down(services: &Availability, service: Service) -> bool {
     services.hosts(service).map(|(_, state)| state.serves()).max() == Some(Serves::Nobody)
 }
 
-/// Whether the floating address will have no holder for a moment: Keepalived starts on new hosts only after the former ones have stopped.
-fn all_balancers_leave(inventory: &Inventory, services: &Availability) -> bool {
-    let staying = Service::LoadBalancer.hosts(inventory);
-    let has_leaving = services.hosts(Service::LoadBalancer).any(|(host, _)| !staying.contains(host));
+/// Whether the service serves only on hosts that lose this role.
+fn all_leave(inventory: &Inventory, services: &Availability, service: Service) -> bool {
+    let staying = service.hosts(inventory);
+    let has_leaving = services.hosts(service).any(|(host, _)| !staying.contains(host));
 
-    has_leaving
-        && staying.iter().all(|host| services.of(Service::LoadBalancer, host).serves() == Serves::Nobody)
+    has_leaving && staying.iter().all(|host| services.of(service, host).serves() == Serves::Nobody)
 }
 
 /// Whether a step stops something on its own host. A reload keeps all connections.
