@@ -76,6 +76,8 @@ pub struct PlanBuilder<'a> {
     pub is_first_part: bool,
     /// The jobs after which etcd serves clients, if no member stops between them and [`Milestone::StoreReady`].
     pub(crate) store_serving: Option<Vec<JobId>>,
+    /// The job after which one replica works with the settings of the inventory.
+    pub(crate) first_replica: Option<JobId>,
     /// Whether findings block all that is not urgent, so that healthy members of etcd stay as they are.
     pub(crate) only_repairs: bool,
 }
@@ -101,6 +103,7 @@ impl<'a> PlanBuilder<'a> {
             goal,
             is_first_part: false,
             store_serving: None,
+            first_replica: None,
             only_repairs: false,
         }
     }

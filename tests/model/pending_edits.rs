@@ -309,6 +309,37 @@ fn tls_and_other_balancer_hosts_are_only_drift() {
 }
 
 #[test]
+fn haproxy_switches_to_a_new_port_between_the_first_two_replicas() {
+    let Edit { applied, wanted, .. } =
+        Edit::of_three_machines(&json!({}), &json!({ "kuboard": { "http_port": 8080 } }));
+    let jobs = plan(&wanted, &observe(&applied, &wanted), &Goal::Converge).plan.jobs;
+    let waits_for = |later: &str, earlier: &str| {
+        jobs.iter().any(|job| job.id.as_str() == later && job.after.iter().any(|id| id.as_str() == earlier))
+    };
+
+    for balancer in ["node-1", "node-2", "node-3"] {
+        let reload = format!("balancer.haproxy@{balancer}");
+        assert!(waits_for(&reload, "kuboard.run@node-1"), "{balancer}");
+        assert!(waits_for(&format!("balancer.drain.node-2@{balancer}"), &reload), "{balancer}");
+    }
+}
+
+#[test]
+fn replicas_move_while_the_audit_log_stops_being_strict() {
+    let strict = json!({ "kuboard": { "audit": "strict" } });
+    for mut replicas in [json!({ "http_port": 8080 }), json!({ "hosts": [SPARE[0]] })] {
+        replicas["audit"] = "enabled".into();
+        let Edit { applied, wanted, .. } = Edit::of_three_machines(&strict, &json!({ "kuboard": replicas }));
+        let facts = observe(&applied, &wanted);
+        let planning = plan(&wanted, &facts, &Goal::Converge);
+
+        assert_eq!(kuboard_ha::planner::lint::lint(&wanted, &facts, &planning), [""; 0]);
+        let question = question(&wanted, &Goal::Converge, &facts, &planning, &SCREEN);
+        assert!(question.contains("until this run has ended."), "{replicas}: {question}");
+    }
+}
+
+#[test]
 fn first_balancer_behind_the_same_name_is_only_drift() {
     let named = json!({ "kuboard": { "url": "http://kuboard.example.com", "hosts": ["node-1"] } });
     let without = json!({ "kuboard": named["kuboard"], "load_balancer": null });

@@ -9,6 +9,7 @@ use crate::plan::availability::{Availability, Serves, ServiceState, State};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Job, Planning, Risk, Step, UnitChange};
 use crate::services::etcd::tls::has_member_with_client_tls;
+use crate::services::load_balancer::{changes_port, ends_strict_audit};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Logins {
@@ -48,11 +49,7 @@ pub(crate) fn logins(
         return Some(Logins::Fail);
     }
 
-    // A leaving replica does not follow the members to another scheme.
-    let wants_client_tls = inventory.etcd.tls == EtcdTls::All;
-    if all_leave(inventory, &services, Service::Kuboard)
-        && has_member_with_client_tls(inventory, facts, !wants_client_tls)
-    {
+    if loses_all_replicas(inventory, facts, &services) {
         return Some(Logins::Stop);
     }
     // Keepalived starts on new hosts only after the former ones have stopped.
@@ -79,6 +76,20 @@ pub(crate) fn logins(
 /// Whether the service has hosts, and serves on none of them.
 fn is_down(services: &Availability, service: Service) -> bool {
     services.hosts(service).map(|(_, state)| state.serves()).max() == Some(Serves::Nobody)
+}
+
+/// Whether the present replicas become unusable before one works in their place.
+fn loses_all_replicas(inventory: &Inventory, facts: &Facts, services: &Availability) -> bool {
+    // A leaving replica does not follow the members to another scheme.
+    let changes_scheme = has_member_with_client_tls(inventory, facts, inventory.etcd.tls != EtcdTls::All);
+    // HAProxy then reloads before any replica starts.
+    let switches_early = ends_strict_audit(inventory, facts);
+
+    if all_leave(inventory, services, Service::Kuboard) {
+        changes_scheme || switches_early
+    } else {
+        switches_early && changes_port(inventory, facts)
+    }
 }
 
 /// Whether the service serves only on hosts that lose this role.

@@ -11,13 +11,13 @@ use crate::secret::SecretId;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
 use crate::services::kuboard::replica::{Duties, SharedSettings, deploy, needs_new_container, replace};
 use crate::services::kuboard::requests::env_secrets;
-use crate::services::kuboard::state::is_in_use;
+use crate::services::kuboard::state::{is_in_use, serves_on_other_ports};
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
     missing_agents, network, overlap, resolver, signs,
 };
-use crate::services::{Service, etcd, etcd_proxy};
+use crate::services::{Service, etcd, etcd_proxy, load_balancer};
 
 /// The stage of Kuboard's jobs.
 pub const STAGE: &str = "kuboard";
@@ -119,6 +119,15 @@ fn roll(
         builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed))
     });
     turn::order(builder, &mut serving);
+    if load_balancer::changes_port(builder.inventory, builder.observed) {
+        // After an interrupted run, HAProxy can switch at once to a replica that has the port already.
+        serving.sort_by_key(|host| {
+            builder
+                .observed
+                .host(host)
+                .is_some_and(|observed| serves_on_other_ports(builder.inventory, observed))
+        });
+    }
 
     let first_start = !initialised(builder);
     let mut started: Option<JobId> = None;
@@ -137,6 +146,7 @@ fn roll(
         if first {
             started = Some(deployed.started);
         }
+        builder.first_replica.get_or_insert_with(|| deployed.ready.clone());
         done.push(deployed.ready);
     }
     if serving.iter().any(|host| changes_image(builder, host)) {
@@ -162,6 +172,7 @@ fn roll(
             vec![replace(builder, host, shared, &Turn::after(builder, &before), false)]
         };
         watched.push((host.clone(), jobs[0].clone()));
+        builder.first_replica.get_or_insert_with(|| jobs[0].clone());
         done.extend(jobs);
     }
     audit_log::await_table(builder, done.first().filter(|_| needs_table));

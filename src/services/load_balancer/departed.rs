@@ -2,20 +2,18 @@
 //! inventory are found in the configuration of the remaining balancers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Facts, HostFacts};
+use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
-use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
-use crate::plan::availability::Serves;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::access::leaving;
 use crate::services::common::names::removal_command;
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
@@ -110,7 +108,8 @@ fn former_peer(balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding 
 pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Finding> {
     let mut found = BTreeSet::new();
     for host in &balancer.hosts {
-        for (name, ip) in builder.observed.host(host).map(servers).unwrap_or_default() {
+        for (name, server) in builder.observed.host(host).map(servers).unwrap_or_default() {
+            let ip = server.ip();
             if is_stranger(builder, ip) && !builder.inventory.hosts.contains_key(&HostName::new(&*name)) {
                 found.insert((name, ip));
             }
@@ -136,16 +135,8 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
         .collect()
 }
 
-/// Whether no replica that stays is serving yet. HAProxy must then keep using the leaving ones until the new ones work.
-pub(super) fn all_replicas_leave(builder: &PlanBuilder<'_>) -> bool {
-    let mut staying = builder.inventory.kuboard.hosts.iter();
-
-    !leaving::replicas(builder.inventory, builder.observed).is_empty()
-        && staying.all(|host| builder.availability.of(Service::Kuboard, host).serves() == Serves::Nobody)
-}
-
 /// Names and addresses of the replicas in our HAProxy configuration.
-pub(super) fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
+pub(super) fn servers(observed: &HostFacts) -> Vec<(String, SocketAddr)> {
     let text = observed.own_text(HAPROXY_CFG).unwrap_or_default();
     let section = text.split("\nbackend replicas\n").nth(1).unwrap_or_default();
     section
@@ -155,8 +146,11 @@ pub(super) fn servers(observed: &HostFacts) -> Vec<(String, IpAddr)> {
         .filter_map(|line| {
             let mut words = line.split_whitespace();
             let (name, at) = (words.next()?, words.next()?);
-            let (ip, _) = at.rsplit_once(':')?;
-            Some((name.to_owned(), ip.trim_matches(['[', ']']).parse().ok()?))
+            let (ip, port) = at.rsplit_once(':')?;
+            Some((
+                name.to_owned(),
+                SocketAddr::new(ip.trim_matches(['[', ']']).parse().ok()?, port.parse().ok()?),
+            ))
         })
         .collect()
 }

@@ -57,12 +57,17 @@ pub(crate) struct Drain<'a> {
 impl Drain<'_> {
     /// Adds the jobs that end the drains of earlier runs and begin this one.
     pub fn begin(&self, builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobId> {
+        // HAProxy switches to a new port between the turns of the first replica and the second one.
+        let changes_port = super::changes_port(builder.inventory, builder.observed);
+        let is_first = builder.first_replica.is_none();
+
         let mut jobs = Vec::new();
         for balancer in Self::balancers(builder) {
             builder.stage(STAGE, choose("Load balancer", "负载均衡"));
             let mut job = builder.job(&format!("{DRAIN}{}", self.suffix), STAGE, &balancer);
             job.after(after);
-            if !knows_all_replicas(&job) {
+            let needs_reload = if changes_port { !is_first } else { !knows_all_replicas(&job) };
+            if needs_reload {
                 job.after([&JobId::new(HAPROXY_JOB, &balancer)]);
             }
 
@@ -138,7 +143,7 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
         .kuboard
         .hosts
         .iter()
-        .all(|host| servers.iter().any(|(_, address)| *address == inventory.address(host)))
+        .all(|host| servers.iter().any(|(_, address)| address.ip() == inventory.address(host)))
 }
 
 /// Adds the jobs that end all drains that the jobs so far leave.

@@ -18,6 +18,7 @@ mod profile;
 mod requests;
 mod rollout;
 mod strict_audit;
+mod switch;
 
 use crate::facts::model::{Facts, HostFacts, Observed};
 use crate::facts::service::BalancerFacts;
@@ -47,7 +48,9 @@ pub(crate) use installed::find_installed;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
+pub(crate) use strict_audit::ends as ends_strict_audit;
 pub use strict_audit::users_of_health_page;
+pub(crate) use switch::changes_port;
 
 pub use crate::inventory::ports::{HEALTH_PORT, TLS_PORT};
 

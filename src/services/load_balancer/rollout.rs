@@ -25,7 +25,7 @@ use super::place::{Placement, place};
 use super::requests::{Public, hex};
 use super::{
     ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, departed, foreign, packages,
-    strict_audit,
+    strict_audit, switch,
 };
 
 pub(super) const STAGE: &str = "balancer";
@@ -137,12 +137,9 @@ fn configure(
         builder.observed.host(host).is_some_and(|observed| address::holds_previous(observed, balancer));
     let change = if holds_previous { UnitChange::Restart } else { UnitChange::Reload };
     let before = if progress.serving { progress.jobs.clone() } else { Vec::new() };
-    let awaits_replicas = departed::all_replicas_leave(builder);
+    let replicas = switch::awaited_replicas(builder);
     let mut job = builder.job(HAPROXY_JOB, STAGE, host);
-    job.after([packages]).after(keys.get(host)).after(&before);
-    if awaits_replicas {
-        job.after_milestone(Milestone::ReplicaReady);
-    }
+    job.after([packages]).after(keys.get(host)).after(&before).after(&replicas);
     if inventory.uses_haproxy() {
         strict_audit::prepare(&mut job);
         haproxy(&mut job, wanted)?;

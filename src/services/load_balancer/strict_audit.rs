@@ -4,14 +4,14 @@ use minijinja::Value;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use crate::facts::model::HostFacts;
+use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::inventory::ports::QUESTDB_HEALTH_PORT;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Severity};
-use crate::resource::ResourceId;
+use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::HAPROXY_JOB;
 use crate::shell::{Procedure, TITLE};
 use crate::template;
@@ -98,13 +98,19 @@ pub(super) fn prepare(job: &mut JobBuilder<'_, '_>) {
 
 /// The jobs after which no HAProxy checks the health page any more. QuestDB closes the page after them, so that HAProxy refuses no request.
 pub fn users_of_health_page(builder: &PlanBuilder<'_>) -> Vec<JobId> {
-    let inventory = builder.inventory;
+    let hosts = last_users(builder.inventory, builder.observed);
+    hosts.into_iter().map(|host| JobId::new(HAPROXY_JOB, host)).collect()
+}
+
+/// Whether a HAProxy stops checking the health page in this run.
+pub(crate) fn ends(inventory: &Inventory, facts: &Facts) -> bool {
+    !last_users(inventory, facts).is_empty()
+}
+
+fn last_users<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
     let balancer = inventory.load_balancer.as_ref().filter(|_| inventory.strict_audit_log().is_none());
     let hosts = balancer.into_iter().flat_map(|balancer| &balancer.hosts);
-    hosts
-        .filter(|host| builder.observed.host(host).and_then(health_page).is_some())
-        .map(|host| JobId::new(HAPROXY_JOB, host))
-        .collect()
+    hosts.filter(|host| facts.host(host).and_then(health_page).is_some()).collect()
 }
 
 /// Whether users get no answer from Kuboard whatever this run does, because the host of QuestDB is unreachable.

@@ -61,6 +61,7 @@ pub fn all(layout: Layout, values: &Values) -> Vec<Edit> {
     match layout {
         Layout::Together => [
             everyday(layout, values),
+            pairs(),
             installations(values),
             logins(values),
             refusals(values),
@@ -169,6 +170,16 @@ fn addresses(values: &Values) -> Vec<Edit> {
         ("another address of a balancer", values.moved("lb-1", 118)),
     ];
     edits(Expected::Applied, patches)
+}
+
+/// Edits whose order within one run decides whether users can log in.
+fn pairs() -> Vec<Edit> {
+    let tls = json!({ "etcd": { "tls": "all" }, "kuboard": { "hosts": ["node-4", "node-5"] } });
+    let port = json!({ "etcd": { "hosts": ["node-2"] }, "kuboard": { "http_port": 8080 } });
+    edits(
+        Expected::Applied,
+        vec![("TLS while all replicas move", tls), ("another port while members change", port)],
+    )
 }
 
 fn new_members() -> Edit {
