@@ -6,6 +6,7 @@ use super::finding::expect_blocked;
 use super::{DATA, MEMBERS, etcd, expect_reason, expect_verdict, start_writer, stop_writer, up_repairs};
 use crate::checks::brief;
 use crate::etcd::Etcd;
+use crate::failover::lead_on;
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -69,6 +70,29 @@ pub fn leader_wiped(lab: &Lab) {
     expect_reason(&status, &leader, "its data is gone");
     up_repairs(lab, &["--yes"], writer);
     assert!(!backups(lab).is_subset(&before));
+}
+
+/// The rules drop only packets of etcd itself, so the test of the connections passes.
+pub fn stalled_learner(lab: &Lab) {
+    let (leader, learner) = ("node-2", "node-3");
+    let change_rules = |action: &str| {
+        for (from, to) in [(leader, learner), (learner, leader)] {
+            let rule = format!("-d {} -p tcp --dport 2380 -m owner --uid-owner etcd", lab.address(to));
+            lab.exec(from, &format!("iptables {action} OUTPUT {rule} -j DROP"));
+        }
+    };
+    lead_on(lab, &MEMBERS, leader);
+    let writer = start_writer(&etcd(lab), "stalled-learner");
+    lab.exec(learner, &format!("{KILL}; rm -r {DATA}/member"));
+
+    change_rules("-I");
+    let failed = lab.run(&["up", "-o", "json", "--yes"]);
+    change_rules("-D");
+
+    let failure = &failed.exits(6).last_event()["failures"][0];
+    assert_eq!(failure["cause"]["code"], "etcd.learner-stalled", "{failure:#}");
+    assert!(failure["cause"].to_string().contains(lab.address(leader)), "{failure:#}");
+    up_repairs(lab, &["--yes"], writer);
 }
 
 /// A wiped member starts before `up` runs, with an old unit that has no assertion, while its peers are unreachable. It comes back
