@@ -107,7 +107,7 @@ fn removing_a_removed_member_succeeds() {
             scratch.run(&format!("{MEMBER}{given}status='{status}' reply='{reply}'\n{text}"))
         };
         run("200 OK", "{}").unwrap();
-        assert_eq!(std::fs::read_to_string(scratch.path("asked")).unwrap(), "{\"ID\":\"17\"}\n");
+        assert_eq!(std::fs::read_to_string(scratch.path("asked")).unwrap(), "{\"ID\":\"17\"}\n{}\n");
         run("404 Not Found", r#"{ "message" : "etcdserver: member not found" }"#).unwrap();
         let why =
             run("503 Service Unavailable", r#"{"message":"etcdserver: unhealthy cluster"}"#).unwrap_err();
@@ -122,13 +122,15 @@ fn leader_hands_over_before_it_is_removed() {
         let requests = |transfer: &str| {
             let given = format!(
                 "http_post() {{ echo \"$1 $4\" >>asked; case $3 in *leadership) {transfer} ;; *) echo 'HTTP/1.0 200 OK' ;; esac; }}
+                http_get() {{ return 7; }}; sleep() {{ :; }}
                 : >asked; survivors=a successors='1 2' address=leaving port=1 id=17 url=u"
             );
             scratch.run(&format!("{given}\n{text}")).unwrap();
             fs::read_to_string(scratch.path("asked")).unwrap()
         };
         let (first, second) = ("leaving {\"targetID\":\"1\"}\n", "leaving {\"targetID\":\"2\"}\n");
-        let removal = "a {\"ID\":\"17\"}\n";
+        // The second request lists the alarms, which saves the removal.
+        let removal = "a {\"ID\":\"17\"}\na {}\n";
 
         for transfer in ["echo 'HTTP/1.0 200 OK'", "echo 'etcdserver: not leader'", "return 7"] {
             assert_eq!(requests(transfer), [first, removal].concat(), "{transfer}");

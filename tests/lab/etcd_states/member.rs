@@ -95,6 +95,23 @@ pub fn stalled_learner(lab: &Lab) {
     up_repairs(lab, &["--yes"], writer);
 }
 
+/// No client writes meanwhile, because a write would also save that the removal is committed.
+pub fn last_one_crashes(lab: &Lab) {
+    let inventory = lab.inventory.text();
+    lab.inventory.edit("[node-1, node-2, node-3]", "[node-2]");
+    let mut run = lab.start(&["up", "--yes", "-o", "json"]);
+    let finished = std::iter::from_fn(|| run.next_event()).filter(|event| event["kind"] == "job-finished");
+    let mut removals = finished.filter(|event| event["job"].as_str().unwrap().starts_with("etcd.remove-"));
+    assert!(removals.nth(1).is_some(), "two members must be removed");
+    run.kill();
+    lab.exec("node-2", KILL);
+
+    lab.run(&["up", "--yes", "--wait", "4m"]).exits(0);
+
+    lab.inventory.write(&inventory);
+    up_repairs(lab, &["--yes"], start_writer(&etcd(lab), "last-one"));
+}
+
 /// A wiped member starts before `up` runs, with an old unit that has no assertion, while its peers are unreachable. It comes back
 /// with its old member id but without the Raft log that it had confirmed.
 pub fn wiped_and_restarted(lab: &Lab) {

@@ -55,6 +55,7 @@ fn states_of_etcd() {
     course.step("the log of a member was damaged", member::corrupt);
     course.step("the leader was wiped", member::leader_wiped);
     course.step("a learner gets no data from the leader", member::stalled_learner);
+    course.step("the last member crashes after the others were removed", member::last_one_crashes);
     course.step("a member was added by hand and never started", member::added);
     course.step("a learner was started by hand and never promoted", member::learner);
     course.step("the other members are repaired while a host is down", machine::repair_without_host);

@@ -26,6 +26,9 @@ while :; do
 	for asked in $survivors; do
 		answer=$(http_post "$asked" "$port" /v3/cluster/member/remove "{\"ID\":\"$id\"}") || continue
 		case $answer in "HTTP/1."?" 200 "* | *"etcdserver: member not found"*)
+			# etcd saves its commit index only with the next entry (`raft.MustSync`), and listing the alarms makes one. A last member
+			# that crashes before that would wait for the removed one for ever.
+			http_post "$asked" "$port" /v3/maintenance/alarm '{}' >/dev/null || true
 			if $is_running; then await_stop; fi
 			exit 0
 			;;
