@@ -80,14 +80,18 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let mut prepared = BTreeMap::new();
     for host in &deployable {
         let engine = docker::engine(builder, host);
-        let network = etcd_proxy::create_network(builder, host, &engine)
+        // Only its secrets show that a host has got the role. Without them, an undone edit would leave the network behind.
+        let mut job = builder.job("kuboard.claimed", STAGE, host);
+        job.after([&engine]).after(secrets.all.get(host).into_iter().flatten());
+        let claimed = job.done();
+        let network = etcd_proxy::create_network(builder, host, &claimed)
             .map(|created| network::test(builder, host, created));
         // The image takes longest to download, so the only secret that it waits for is the registry's password.
         let before: Vec<JobId> = secrets.registry.get(host).cloned().into_iter().chain([engine]).collect();
         let image = docker::image(builder, host, &before);
         // This job has no steps. A replica waits for it in place of all these jobs.
         let mut job = builder.job("kuboard.prepared", STAGE, host);
-        job.after([&image]).after(&network).after(secrets.all.get(host).into_iter().flatten());
+        job.after([&image]).after(&network).after([&claimed]);
         prepared.insert(host.clone(), job.done());
     }
     etcd_proxy::start(builder, &deployable);
