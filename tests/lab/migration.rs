@@ -82,7 +82,9 @@ fn one_container_becomes_a_cluster() {
 /// The new replicas cannot start, after the old container has stopped.
 fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { STANDIN_MODE: writes-config }\n");
-    let failed = lab.run(&["up", "--yes", "--again", "-o", "plain", "--restore", OLD]).exits(6);
+    let source = format!("root@{OLD}");
+    lab.run(&["up"]).exits(5).says(&format!("--restore {source}"));
+    let failed = lab.run(&["up", "--yes", "--again", "-o", "plain", "--restore", &source]).exits(6);
     let status = lab.run(&["status"]).exits(0);
 
     let (_, hint) = status.stdout.split_once("# and its changes are lost\n").unwrap();

@@ -20,6 +20,7 @@ use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
 use crate::services::common::directories::DataDirectory;
 use crate::services::common::usage::hosts_that_served;
+use crate::services::etcd;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
@@ -46,15 +47,21 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
         "如果不再需要它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  \
          docker stop {CONTAINER} && docker rename {CONTAINER} {CONTAINER}-old && docker update --restart no {CONTAINER}-old"
     );
+    // The plain name of a member means the data of that member.
+    let is_member =
+        builder.observed.host(host).is_some_and(|observed| observed.manifest.contains_key(etcd::CLUSTER_ID));
+    let user = builder.inventory.host(host).and_then(|found| found.ssh.user.as_deref()).unwrap_or("USER");
+    let source = if is_member { format!("{user}@{host}") } else { host.to_string() };
+
     let hint = if hosts_that_served(builder.inventory, builder.observed).is_empty() {
         tr!(
-            "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {host}\n{set_aside}",
-            "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {host}\n{set_aside}"
+            "to move its users and clusters into this cluster:\n  kuboard-ha up --restore {source}\n{set_aside}",
+            "把它的用户和集群迁移到本集群：\n  kuboard-ha up --restore {source}\n{set_aside}"
         )
     } else {
         tr!(
-            "{set_aside}\nif it has data that should replace the data of this cluster, run this instead:\n  kuboard-ha up --restore {host}",
-            "{set_aside}\n仅当它有自己的数据，并且要用来替换本集群的数据时：\n  kuboard-ha up --restore {host}"
+            "{set_aside}\nif it has data that should replace the data of this cluster, run this instead:\n  kuboard-ha up --restore {source}",
+            "{set_aside}\n仅当它有自己的数据，并且要用来替换本集群的数据时：\n  kuboard-ha up --restore {source}"
         )
     };
     builder.find(Finding::on(host, Severity::Blocked, KUBOARD_FOREIGN_CONTAINER, message).hint(hint));
