@@ -66,6 +66,10 @@ fn measure(lab: &Lab, fault: &Fault, role: Role) -> (f64, bool) {
         fault.name,
         status["verdict"]
     );
-    let is_named = status["verdict"] == "degraded" && reasons.contains(host);
-    (seconds.last().copied().unwrap_or_default(), is_named)
+    let last = seconds.last().copied().unwrap_or_default();
+    // The manual states this limit: a leader that is cut off in one direction can keep its role.
+    let is_limit = fault.name == "its peers cannot connect to it" && matches!(role, Role::Leader);
+    let may_be_down = is_limit && last > (PHASE * PHASES).as_secs_f64();
+    let is_true = status["verdict"] == "degraded" || may_be_down && status["verdict"] == "down";
+    (last, is_true && reasons.contains(host))
 }
