@@ -44,7 +44,7 @@ impl Pace {
     /// Users are told about a host with this pace.
     pub(crate) const NOTICED: Self = Self(6);
     /// The normal limits have room for a host that is quicker than this.
-    const SLOW: Self = Self(3);
+    pub(crate) const SLOW: Self = Self(3);
     const SLOWEST: Self = Self(60);
     /// An idle host starts a process in a tenth of this time, and the limits have that much room.
     const PROCESS: Duration = Duration::from_millis(10);

@@ -173,6 +173,13 @@ impl Observation {
         self.has_ended() && !self.has_repeated && (self.pace > Pace::NORMAL || quick > Duration::from_secs(1))
     }
 
+    /// Whether a limit for a quick host ran out in this part.
+    pub(super) fn was_hurried(&self, part: &str) -> bool {
+        self.pace == Pace::NORMAL
+            && self.has_ended()
+            && self.delays.as_ref().is_ok_and(|delays| delays.concern(part))
+    }
+
     /// Whether every part of the last attempt has ended.
     pub(super) fn has_ended(&self) -> bool {
         self.delays.as_ref().is_ok_and(|delays| delays.unfinished.is_empty())

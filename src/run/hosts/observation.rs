@@ -19,7 +19,7 @@ use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::observe::{Failure, Observation};
 use crate::run::{ObserveLimits, entrance, given_up};
-use crate::services::kuboard::DOCKER_UNIT;
+use crate::services::kuboard::{self, DOCKER_UNIT};
 use crate::status::{ClusterState, Contact, Verdict, status};
 
 /// The time for the request and the answer, which the limit of a command leaves beside that of the script.
@@ -228,6 +228,10 @@ impl Hosts<'_> {
             while let Some(pace) = self.next_pace(&session, &observation, is_complete) {
                 self.attempt(&mut session, &mut observation, pace).await?;
             }
+            // Otherwise the run would lock all hosts, wait for this replica, and observe them all again.
+            if is_complete && self.options.observe.is_none() && has_late_replica(&session, &observation) {
+                self.attempt(&mut session, &mut observation, Pace::SLOW).await?;
+            }
             Ok(observation.find_hanging_mounts(&mut session).await?)
         };
         match repeated.await {
@@ -305,4 +309,14 @@ fn has_silent_service(observed: &HostFacts) -> bool {
         || observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
         || observed.etcd.as_ref().is_some_and(|member| member.health.known() != Some(&Ok(())))
         || observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy.known() == Some(&false))
+}
+
+/// Whether a replica that has worked may only need more time for its answer.
+fn has_late_replica(session: &Session, observation: &Observation) -> bool {
+    observation.was_hurried(kuboard::PROBE)
+        && observation.facts(session).is_ok_and(|observed| {
+            let is_silent =
+                observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true));
+            is_silent && kuboard::has_passed_check(&observed)
+        })
 }

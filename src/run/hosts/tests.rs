@@ -12,8 +12,8 @@ use crate::host::local::Local;
 use crate::inventory::sample::manual;
 use crate::plan::exec::ExecRequest;
 use crate::planner;
-use crate::run::Secrets;
 use crate::run::operations::down::{self, DownOptions};
+use crate::run::{ObserveLimits, Secrets};
 use crate::services::exec::ExecPart;
 use crate::status::sample::well;
 
@@ -166,7 +166,11 @@ async fn host_that_returns_is_observed_again() {
 fn busy_then_quick() -> Vec<Act> {
     let first = "M clusters\nfirst\nM probe etcd.local\nM probe history\ncurrent\nM probe etcd.health\nHTTP/1.0 200 OK\n\n{\"health\":true}\nM late\nlate etcd.local\nM parts\nsystem 1 3\n";
     let second = "M clusters\nsecond\nM probe etcd.local\nend\n";
-    let answers = [first, second].into_iter().flat_map(|sections| {
+    answering([first, second])
+}
+
+fn answering(observations: [&str; 2]) -> Vec<Act> {
+    let answers = observations.into_iter().flat_map(|sections| {
         let text = format!("mark M\n{sections}M end\n");
         [Act::Hear("\nend_probes\n".to_owned()), Act::Say(format!("\ngathered 0 {} \n{text}", text.len()))]
     });
@@ -187,6 +191,29 @@ async fn busy_host_repeats_only_late_parts_unless_a_host_is_missing() {
         assert!(observed.history.is_current, "the result of the first attempt stays");
         let runs = |part: &str| cluster.host.received().matches(&format!("beside {part} ")).count();
         assert_eq!([runs("etcd.local"), runs("health.probe"), runs("files")], [attempts, 1, 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_late_replica_that_has_worked_gets_more_time() {
+    let (served, late) = ("M manifest\nkuboard served yes\n", "M late\nlate kuboard.probe\n");
+    let of_status = Some(ObserveLimits { fast: Duration::from_secs(10), slow: Duration::from_secs(10) });
+    for (manifest, delays, limits, answers) in [
+        (served, late, None, true),
+        (served, "", None, false),
+        ("", late, None, false),
+        (served, late, of_status, false),
+    ] {
+        let first = format!("{manifest}M probe kuboard.probe\nweb no\n{delays}");
+        let transcript = answering([&first, "M probe kuboard.probe\nweb yes\n"]);
+        let mut cluster = OneHost::new(Goal::Converge, vec![transcript]);
+        cluster.inventory.kuboard.hosts.push(etcd3());
+        let mut hosts = cluster.hosts();
+        hosts.options.observe = limits;
+        let facts = hosts.observe().await;
+
+        let replica = facts.host(&etcd3()).unwrap().kuboard.as_ref().unwrap();
+        assert_eq!(replica.web.known(), Some(&answers), "{first}");
     }
 }
 

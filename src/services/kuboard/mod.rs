@@ -51,7 +51,7 @@ pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER, port_in_image};
 pub use plan::plan;
 pub use profile::profile;
 pub use replica::{renew, stop};
-pub(crate) use requests::{PROCESSES, reconnected};
+pub(crate) use requests::{PROBE, PROCESSES, reconnected};
 pub use requests::{ready, requests};
 pub(crate) use rollback::Rollback;
 pub(crate) use shutdown::{

@@ -19,6 +19,8 @@ use crate::services::kuboard::read::{read, read_manual};
 use crate::services::kuboard::{content, docker_archive, etcd_watch, resolver};
 use crate::shell::{Procedure, TITLE, UNLESS};
 
+/// The name of the probe that observes a replica.
+pub(crate) const PROBE: &str = "kuboard.probe";
 /// The name of the wait for a working replica.
 pub const READY: &str = "kuboard.ready";
 /// The files with the processes of containers: of the containerd that the distribution starts, and of the one that Docker starts itself.
@@ -72,7 +74,7 @@ fn probe(inventory: &Inventory, host: &HostName) -> Probe {
     args.insert("processes", PROCESSES.to_owned());
 
     let text = concat!(include_str!("login.sh"), include_str!("connected.sh"), include_str!("probe.sh"));
-    let procedure = Procedure { name: "kuboard.probe", text, args, reader: None };
+    let procedure = Procedure { name: PROBE, text, args, reader: None };
     Probe { procedure, limit: Some(limits::PROBE), parse: read }
 }
 
