@@ -83,15 +83,61 @@ fn running_systemd_learns_that_docker_starts_the_boot_unit() {
     }
 }
 
-#[test]
-fn first_replica_starts_before_the_balancer_is_installed() {
-    let inventory = world::inventory(Path::new("inventories/three-machines.yaml"));
-    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
-    let first = &inventory.kuboard.hosts[0];
+fn three_machines() -> Inventory {
+    world::inventory(Path::new("inventories/three-machines.yaml"))
+}
 
-    for host in &inventory.load_balancer.as_ref().unwrap().hosts {
-        let earlier = before(&planning, job(&planning, &format!("balancer.packages@{host}")));
-        assert!(earlier.contains(&format!("kuboard.run@{first}")), "{host}");
+/// The hosts of the replicas that must write the first keys.
+fn first_replicas(planning: &Planning) -> Vec<&str> {
+    planning.plan.jobs.iter().filter_map(|job| job.id.as_str().strip_prefix("kuboard.keys@")).collect()
+}
+
+#[test]
+fn no_installation_delays_the_first_replica_unless_it_is_needed() {
+    let inventory = three_machines();
+    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+    let earlier = |id: &str| before(&planning, job(&planning, id));
+    assert_eq!(first_replicas(&planning), ["node-2"]);
+
+    let mut engines = earlier("kuboard.keys@node-2");
+    engines.retain(|id| id.starts_with("kuboard.docker@"));
+    assert_eq!(Vec::from_iter(engines), ["kuboard.docker@node-2"]);
+    assert!(!earlier("kuboard.docker@node-2").contains("questdb.start@node-1"));
+    assert!(earlier("kuboard.image@node-2").contains("etcd.form@node-2"), "a pull must not hold up etcd");
+    assert!(earlier("balancer.packages@node-2").contains("kuboard.keys@node-2"));
+    for host in ["node-1", "node-3"] {
+        assert!(earlier(&format!("kuboard.docker@{host}")).contains("questdb.start@node-1"), "{host}");
+        assert!(earlier(&format!("access.outgoing@{host}")).contains(&format!("kuboard.docker@{host}")));
+        assert!(earlier(&format!("balancer.packages@{host}")).contains(&format!("kuboard.run@{host}")));
+    }
+}
+
+#[test]
+fn docker_waits_for_nothing_if_questdb_has_its_own_host() {
+    let inventory = manual();
+    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+
+    for host in &inventory.kuboard.hosts {
+        let earlier = before(&planning, job(&planning, &format!("kuboard.docker@{host}")));
+        assert!(earlier.iter().all(|id| id.ends_with(host.as_str())), "{earlier:?}");
+    }
+}
+
+#[test]
+fn replica_that_has_started_stays_the_first() {
+    let inventory = three_machines();
+    for first in &inventory.kuboard.hosts {
+        let mut facts = world::running(&inventory);
+        for host in &inventory.kuboard.hosts {
+            let observed = on(&mut facts, host.as_str());
+            observed.manifest.remove("kuboard served").unwrap();
+            observed.kuboard.as_mut().unwrap().web = Observed::Known(false);
+            if let Observed::Known(Some(docker)) = &mut observed.docker {
+                docker.containers.get_mut("kuboard").unwrap().running = host == first;
+            }
+        }
+
+        assert_eq!(first_replicas(&plan(&inventory, &facts, &Goal::Converge)), [first.as_str()]);
     }
 }
 

@@ -20,7 +20,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, ResourceId};
 use crate::services::common::earlier_plans;
-use crate::services::common::jobs::{ETCD_INSTALL_JOB, OUTGOING_JOB};
+use crate::services::common::jobs::{DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, proxy_network};
 use crate::services::common::units::OUTGOING;
 use crate::services::recovery;
@@ -201,6 +201,10 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
         let mut job = builder.job(OUTGOING_JOB, STAGE, host);
         // The hosts of a new cluster are idle during its first election.
         job.after_milestone(Milestone::StoreStarting);
+        if observed.docker.known() == Some(&None) {
+            // It brings iptables.
+            job.after([&JobId::new(DOCKER_JOB, host)]);
+        }
         if loopback_port(inventory, host).is_some() {
             // The rule needs etcd's user. A change of TLS makes etcd ready only after the replicas.
             if is_awaited {

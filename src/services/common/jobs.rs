@@ -10,6 +10,7 @@ pub(crate) const ETCD_INSTALL_JOB: &str = "etcd.install";
 pub(crate) const AUTHORITY_JOB: &str = "etcd.ca";
 pub(crate) const FILES_JOB: &str = "etcd.certificate-files";
 pub(crate) const PROXY_INSTALL_JOB: &str = "etcd-proxy.install";
+pub(crate) const DOCKER_JOB: &str = "kuboard.docker";
 pub(crate) const PREPARE_JOB: &str = "kuboard.prepare";
 pub(crate) const RUN_JOB: &str = "kuboard.run";
 pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
@@ -38,12 +39,14 @@ pub(crate) fn admit_job(service: Service) -> String {
 }
 
 /// Others wait for these, although they are planned later or not at all.
-const OPTIONAL: [&str; 10] = [
+const OPTIONAL: [&str; 12] = [
     ETCD_INSTALL_JOB,
     AUTHORITY_JOB,
     FILES_JOB,
     PROXY_INSTALL_JOB,
+    DOCKER_JOB,
     RUN_JOB,
+    KUBOARD_KEYS_JOB,
     BALANCER_PACKAGES_JOB,
     HAPROXY_JOB,
     SCHEDULE_JOB,

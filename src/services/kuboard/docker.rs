@@ -17,6 +17,7 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
 use crate::services::common::earlier_plans;
+use crate::services::common::jobs::DOCKER_JOB;
 use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, SERVED};
 use crate::services::kuboard::plan::STAGE;
 use crate::shell::{Procedure, TITLE, word};
@@ -170,9 +171,10 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
 }
 
 /// Adds the job that installs, enables and starts Docker.
-pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
+pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> JobId {
     let is_down = !builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed));
-    let mut job = builder.installation("kuboard.docker", STAGE, host);
+    let mut job = builder.installation(DOCKER_JOB, STAGE, host);
+    job.after(before);
     keep_forwarding(&mut job);
     let uses_archive = job.host().is_some_and(|observed| docker_archive::is_used(job.inventory(), observed));
     if uses_archive {

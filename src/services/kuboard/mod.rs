@@ -13,6 +13,7 @@ mod docker_archive;
 mod effects;
 mod engine_settings;
 mod etcd_watch;
+mod first_start;
 mod installed;
 mod missing_agents;
 mod names;

@@ -15,7 +15,7 @@ use crate::services::kuboard::state::{is_in_use, serves_on_other_ports};
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
-    missing_agents, network, overlap, resolver, signs,
+    first_start, missing_agents, network, overlap, resolver, signs,
 };
 use crate::services::{Service, etcd, etcd_proxy, load_balancer};
 
@@ -78,8 +78,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let secrets = secrets(builder, &hosts, served);
     adoption::public_key(builder);
     let mut prepared = BTreeMap::new();
-    for host in &deployable {
-        let engine = docker::engine(builder, host);
+    first_start::order(builder, &mut deployable);
+    for (place, host) in deployable.iter().enumerate() {
+        let mut before = first_start::before(builder, place == 0);
+        let engine = docker::engine(builder, host, &before.docker);
         // Only its secrets show that a host has got the role. Without them, an undone edit would leave the network behind.
         let mut job = builder.job("kuboard.claimed", STAGE, host);
         job.after([&engine]).after(secrets.all.get(host).into_iter().flatten());
@@ -87,8 +89,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         let network = etcd_proxy::create_network(builder, host, &claimed)
             .map(|created| network::test(builder, host, created));
         // The image takes longest to download, so the only secret that it waits for is the registry's password.
-        let before: Vec<JobId> = secrets.registry.get(host).cloned().into_iter().chain([engine]).collect();
-        let image = docker::image(builder, host, &before);
+        before.image.extend(secrets.registry.get(host).cloned().into_iter().chain([engine]));
+        let image = docker::image(builder, host, &before.image);
         // This job has no steps. A replica waits for it in place of all these jobs.
         let mut job = builder.job("kuboard.prepared", STAGE, host);
         job.after([&image]).after(&network).after([&claimed]);
@@ -133,7 +135,7 @@ fn roll(
         });
     }
 
-    let first_start = !initialised(builder);
+    let first_start = !first_start::is_done(builder);
     let mut started: Option<JobId> = None;
     let mut done: Vec<JobId> = Vec::new();
     let mut watched = Vec::new();
@@ -196,17 +198,6 @@ fn changes_image(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
     container.is_some_and(|container| container.config.is_some() && is_other(&container.image))
 }
 
-/// Whether a replica has ever worked, so that Kuboard's first keys are in etcd. Answering pages do not prove this.
-fn initialised(builder: &PlanBuilder<'_>) -> bool {
-    builder
-        .inventory
-        .kuboard
-        .hosts
-        .iter()
-        .filter_map(|host| builder.observed.host(host))
-        .any(|observed| observed.manifest.contains_key(SERVED))
-}
-
 /// The jobs that put secrets on each host.
 #[derive(Default)]
 struct SecretJobs {
@@ -218,7 +209,8 @@ struct SecretJobs {
 /// Adds the jobs that put the shared secrets on all Kuboard hosts.
 fn secrets(builder: &mut PlanBuilder<'_>, hosts: &[HostName], served: bool) -> SecretJobs {
     let mut jobs = SecretJobs::default();
-    let generated_before = initialised(builder) || etcd::is_in_use(builder.inventory, builder.observed);
+    let generated_before =
+        first_start::is_done(builder) || etcd::is_in_use(builder.inventory, builder.observed);
     for finding in check::rotation(builder) {
         builder.find(finding);
     }

@@ -8,11 +8,11 @@ use crate::language::{choose, tr};
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::{JobId, Severity};
 use crate::resource::HostName;
-use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, RUN_JOB};
+use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, KUBOARD_KEYS_JOB, RUN_JOB};
 
 /// Adds the job that installs what this host needs of HAProxy and Keepalived, or reports what is missing.
 pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> JobId {
-    let replica = first_replica(builder, balancer);
+    let replica = own_replica(builder, balancer, host);
     let mut job = builder.installation(BALANCER_PACKAGES_JOB, STAGE, host);
     let inventory = job.inventory();
     let needed: Vec<(&str, &str)> =
@@ -59,13 +59,13 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
     job.done()
 }
 
-/// The job that starts the first replica of a new cluster, if its host is a balancer. The other replicas wait 15 s for that one, so
-/// the packages are installed in that time. Where HAProxy is configured, replicas may wait for it instead.
-fn first_replica(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<JobId> {
-    let first = builder.inventory.kuboard.hosts.first().filter(|host| balancer.hosts.contains(host))?;
+/// In a new cluster, the jobs on this host that the start of the last replicas needs. That start takes 18 s, so the packages are installed
+/// in that time. Where HAProxy is configured, replicas may wait for it instead.
+fn own_replica(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> Vec<JobId> {
     let mut balancers = balancer.hosts.iter().filter_map(|host| builder.observed.host(host));
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty()
         && !balancers.any(|observed| observed.has_written(HAPROXY_CFG));
+    let keys = (builder.inventory.kuboard.hosts.len() > 1).then_some(KUBOARD_KEYS_JOB);
 
-    is_new.then(|| JobId::new(RUN_JOB, first))
+    keys.into_iter().chain([RUN_JOB]).filter(|_| is_new).map(|name| JobId::new(name, host)).collect()
 }
