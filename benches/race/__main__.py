@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -21,6 +22,8 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="benches/run", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="number of rounds (default 3)")
     parser.add_argument("--first-runs", type=int, default=7, help="least number of first runs of kuboard-ha and floor (default 7)")
+    parser.add_argument("--readme", type=int, default=3, help="number of runs on the three hosts of the README (default 3)")
+    parser.add_argument("--beside", type=Path, help="absolute path of another binary of kuboard-ha, which takes turns on those hosts")
     parser.add_argument("--rtt", type=numbers, help="round-trip times in ms (default 0,100)")
     parser.add_argument("--hosts", type=numbers, default=[50], help="additional numbers of hosts (default 50)")
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"only these tools (default {','.join(names)})")
@@ -78,16 +81,26 @@ def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
         for rtt_ms in options.rtt:
             announce(f"round {number} of {options.rounds}, {rtt_ms} ms")
             benchmark.round(rtt_ms)
-        if tools.Ours.name in options.only:
-            announce("the three hosts of the README")
-            for case, figures in readme.measure(benchmark.folder).items():
-                benchmark.note(f"readme {case}", 3, 0, tools.Ours.name, **figures)
+    if tools.Ours.name in options.only:
+        three_hosts(options, benchmark)
     if not options.no_counts:
         announce("counts")
         benchmark.counted()
     for count in options.hosts:
         announce(f"{count} hosts")
         benchmark.scale(count)
+
+
+def three_hosts(options: argparse.Namespace, benchmark: Benchmark) -> None:
+    binaries = [(tools.Ours.name, tools.Ours.binary)]
+    if options.beside:
+        binaries.append((subprocess.check_output([options.beside, "--version"], text=True).strip(), options.beside))
+    for number in range(options.readme):
+        announce("the three hosts of the README")
+        benchmark.note("readme", 3, 0, report.LEAST, first=readme.least())
+        for name, binary in binaries:
+            benchmark.note("readme", 3, 0, name, **readme.measure(benchmark.folder / "readme" / name, binary, counts=number == 0))
+        binaries.reverse()
 
 
 def announce(text: str) -> None:

@@ -2,27 +2,48 @@
 
 import os
 import re
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from . import cost, lab, site, verify
 from .measure import timed
-from .tools import Ours
+
+# How long the entrypoint of Kuboard's image sleeps, and that of the slow stand-in.
+KUBOARD_START = 18
+EVERYWHERE = "docker.io haproxy keepalived"
+PACKAGES = {"node-1": f"{EVERYWHERE} default-jre-headless", "node-2": EVERYWHERE, "node-3": EVERYWHERE}
 
 
-def measure(folder: Path) -> dict[str, dict[str, float]]:
-    """A first run, one that changes nothing, and a `status`. The profile of the first one is saved as `readme/trace.json`."""
+def measure(folder: Path, binary: Path, *, counts: bool) -> dict[str, float]:
+    """A first run, one that changes nothing, and the processes of a `status`. The profile of the first run is `trace.json` in `folder`."""
+    renew()
+    inventory = site.write(folder / "inventory.yaml", with_default_flavour(lab.call("inventory", "three", "slow-standin")))
+
+    def run(*arguments: str) -> float:
+        return timed([binary, *arguments, inventory], dict(os.environ), folder).seconds
+
+    figures = {"first": run("up", "--timings=trace.json")}
+    verify.get(f"http://{lab.NETWORK}.20/kuboard-resources/version.json")
+    figures["again"] = run("up")
+    if counts:
+        figures["processes"] = cost.processes("node-1", lambda: run("status", "--check"))
+    return figures
+
+
+def least() -> float:
+    """The seconds that any tool needs: one apt transaction on each host at once, and one start of Kuboard."""
+    renew()
+    install = "DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install"
+    start = time.monotonic()
+    with ThreadPoolExecutor(len(PACKAGES)) as pool:
+        list(pool.map(lambda host: lab.on(host, f"{install} {PACKAGES[host]} </dev/null"), PACKAGES))
+    return time.monotonic() - start + KUBOARD_START
+
+
+def renew() -> None:
     lab.down()
     lab.call("boot", "--subnet", f"{lab.NETWORK}.0/24", "--image", "bare", "--topology", "three")
-    inventory = site.write(folder / "readme" / "inventory.yaml", with_default_flavour(lab.call("inventory", "three", "slow-standin")))
-
-    up = [Ours.binary, "up", inventory]
-    first = timed([*up, "--timings=trace.json"], dict(os.environ), inventory.parent)
-    verify.get(f"http://{lab.NETWORK}.20/kuboard-resources/version.json")
-    again = timed(up, dict(os.environ), inventory.parent)
-
-    status = [Ours.binary, "status", "--check", inventory]
-    processes = cost.processes("node-1", lambda: timed(status, dict(os.environ), inventory.parent))
-    return {"first": {"seconds": first.seconds}, "again": {"seconds": again.seconds}, "status": {"processes": processes}}
 
 
 def with_default_flavour(inventory: str) -> str:

@@ -11,6 +11,7 @@ from pathlib import Path
 from .measure import middle, spread
 
 OURS, FLOOR, ANSIBLE, PYINFRA = "kuboard-ha", "floor", "ansible", "pyinfra"
+LEAST = "the least"
 INTRODUCTION = """# Benchmark results
 
 Written by `benches/run`. [README.md](README.md) describes the method. A time with brackets is the median of several runs, with
@@ -57,21 +58,35 @@ class Figures:
 
 
 def write(lines: list[dict], folder: Path) -> str:
-    """Writes RESULTS.md and its plot into `folder`, and returns the text."""
+    """Writes RESULTS.md and its plot into `folder`, and returns the text. A chapter without new figures stays as it is."""
     figures = Figures(lines)
     runs = " ".join(dict.fromkeys(line["origin"] for line in lines if "origin" in line))
-    body = [INTRODUCTION, "", f"{runs} {rounds(figures)}", "", "![seconds of each tool](results.svg)", ""]
-    text = "\n".join([*body, *readme(figures), *seconds(figures), *ratios(figures), *scale(figures), *processor(figures), *counts(figures)])
-    plot(figures, folder / "results.svg")
-    (folder / "RESULTS.md").write_text(text)
+    path = folder / "RESULTS.md"
+    chapters = dict(chapter.split("\n", 1) for chapter in path.read_text().split("\n## ")[1:])
+
+    def replace(title: str, *body: str) -> None:
+        chapters[title] = "\n".join(["", runs, "", *body])
+
+    if names := sorted({line["tool"] for line in lines if line["case"] == "readme"}):
+        replace("The three hosts of the README", *readme(figures, names))
+    if any(line["case"] == "roll" for line in lines):
+        replace("Six hosts", rounds(figures), "", "![seconds of each tool](results.svg)", "", *seconds(figures), *ratios(figures), *counts(figures))
+        plot(figures, folder / "results.svg")
+    if len(figures.hosts()) > 1:
+        replace("More hosts", *scale(figures), *processor(figures))
+
+    text = f"{INTRODUCTION}\n" + "".join(f"\n## {title}\n{body}" for title, body in chapters.items())
+    path.write_text(text)
     return text
 
 
-def readme(figures: Figures) -> Iterator[str]:
-    first, again = (figures.of("seconds", f"readme {case}", 3, 0, OURS) for case in ("first", "again"))
-    if first:
-        yield from ["## The three hosts of the README", "", "| | first run, s | nothing changed, s | processes of a `status` on node-1 |", "|---|---|---|---|"]
-        yield from [f"| kuboard-ha | {spread(first)} | {spread(again)} | {min(figures.of('processes', 'readme status', 3, 0, OURS))} |", ""]
+def readme(figures: Figures, names: list[str]) -> Iterator[str]:
+    yield from ["| | first run, s | first run / the least | nothing changed, s | processes of a `status` on node-1 |", "|---|---|---|---|---|"]
+    for name in names:
+        first, again, processes = (figures.of(figure, "readme", 3, 0, name) for figure in ("first", "again", "processes"))
+        ratio = figures.ratio(("readme", 3, 0, name), ("readme", 3, 0, LEAST), "first")
+        yield f"| {name} | {spread(first)} | {ratio:.2f} | {spread(again) if again else ''} | {min(processes, default='')} |"
+    yield ""
 
 
 def rounds(figures):
@@ -95,7 +110,7 @@ def origin() -> str:
 
 
 def seconds(figures):
-    yield from ["## Seconds, six hosts", "", f"| | {' | '.join(ORDER)} |", "|---" * (len(ORDER) + 1) + "|"]
+    yield from ["### Seconds", "", f"| | {' | '.join(ORDER)} |", "|---" * (len(ORDER) + 1) + "|"]
     for rtt in figures.rtts():
         for case, title in CASES.items():
             cells = [figures.of("seconds", case, 6, rtt, name) for name in ORDER]
@@ -117,7 +132,7 @@ def seconds(figures):
 
 
 def ratios(figures):
-    yield from ["## Ratios, six hosts", "", "| | kuboard-ha / floor | pyinfra / kuboard-ha | Ansible / kuboard-ha |", "|---|---|---|---|"]
+    yield from ["### Ratios", "", "| | kuboard-ha / floor | pyinfra / kuboard-ha | Ansible / kuboard-ha |", "|---|---|---|---|"]
     for rtt in figures.rtts():
         for case in ("first", "again", "roll"):
             of = [
@@ -131,29 +146,30 @@ def ratios(figures):
 
 def scale(figures: Figures) -> Iterator[str]:
     many = figures.hosts()
-    if len(many) < 2:
-        return
     head = [f"| | {' | '.join(f'{hosts} hosts' for hosts in many)} |", "|---" * (len(many) + 1) + "|"]
 
-    yield from ["## Seconds by number of hosts, nothing changed", "", *head]
+    yield from ["### Seconds by number of hosts, nothing changed", "", *head]
     for title, (case, tool) in SCALE.items():
         cells = [figures.of("seconds", case, hosts, 0, tool) for hosts in many]
-        yield f"| {title} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
+        if any(cells):
+            yield f"| {title} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
 
-    yield from ["", "## Ratios and memory by number of hosts", "", *head]
+    yield from ["", "### Ratios and memory by number of hosts", "", *head]
     for above, below in SCALE_RATIOS:
         (case, tool), (other_case, other_tool) = SCALE[above], SCALE[below]
         values = [figures.ratio((case, hosts, 0, tool), (other_case, hosts, 0, other_tool)) for hosts in many]
-        yield f"| {above} / {below} | {' | '.join('' if value is None else f'{value:.2f}' for value in values)} |"
+        if any(values):
+            yield f"| {above} / {below} | {' | '.join('' if value is None else f'{value:.2f}' for value in values)} |"
     peaks = [figures.of("peak", "again", hosts, 0, OURS) + figures.of("peak", "first", hosts, 0, OURS) for hosts in many]
     yield from [f"| peak memory of kuboard-ha | {' | '.join(f'{max(peak) / 1e6:.0f} MB' if peak else '' for peak in peaks)} |", ""]
 
 
 def processor(figures: Figures) -> Iterator[str]:
-    yield from ["## Seconds of processor time, nothing changed", "", f"| | {' | '.join(ORDER)} |", "|---" * (len(ORDER) + 1) + "|"]
+    names = [name for name in ORDER if any(figures.of("host", "processor", hosts, 0, name) for hosts in figures.hosts())]
+    yield from ["### Seconds of processor time, nothing changed", "", f"| | {' | '.join(names)} |", "|---" * (len(names) + 1) + "|"]
     for hosts in figures.hosts():
         for figure, place in (("controller", "the controlling machine"), ("host", "one host with a replica")):
-            cells = [figures.of(figure, "processor", hosts, 0, name) for name in ORDER]
+            cells = [figures.of(figure, "processor", hosts, 0, name) for name in names]
             yield f"| {hosts} hosts: {place} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
     yield ""
 
@@ -161,7 +177,7 @@ def processor(figures: Figures) -> Iterator[str]:
 def counts(figures):
     if not figures.of("logins", "counts first", 6, 0, OURS):
         return
-    yield from ["## Connections, remote commands, bytes (six hosts)", "", "| | logins | commands | sent | received |", "|---|---|---|---|---|"]
+    yield from ["### Connections, remote commands, bytes", "", "| | logins | commands | sent | received |", "|---|---|---|---|---|"]
     for case, title in (("counts first", "first run"), ("counts again", "nothing changed")):
         for name in ORDER:
             of = {figure: figures.of(figure, case, 6, 0, name) for figure in ("logins", "commands", "sent", "received")}
