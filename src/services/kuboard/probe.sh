@@ -67,7 +67,8 @@ case $captured in *"<agents "*)
 	printf 'agents %s\n' "${agents%%>*}"
 	;;
 esac
-case $captured in *"<login>"*) echo 'login yes' ;; *"<no login>"*) echo 'login no' ;; esac
+# A login also fails if etcd answers it late. So among slow hosts, this probe runs again when the others have ended.
+case $captured in *"<login>"*) echo 'login yes' ;; *"<no login>"*) echo 'login no' && note_late ;; esac
 for member in $etcd; do say "etcd ${member%%=*}"; done
 [ -z "$questdb" ] || say questdb
 # The container can write to this directory, so links are not followed. Docker leaves an empty file.

@@ -440,6 +440,23 @@ fn only_answers_of_the_login_server_count() {
 }
 
 #[test]
+fn failed_login_counts_as_late() {
+    let answer = Arc::new(Mutex::new(""));
+    let port = replica(Arc::clone(&answer));
+    let script = facts_script(&replica_requests(port, port, ""));
+    in_every_shell(|scratch| {
+        for (reply, is_late) in [
+            ("200 OK\r\n\r\nHealth check passed in 3ms", false),
+            ("500 Internal Server Error\r\n\r\nHealth check failed.", true),
+        ] {
+            *answer.lock().unwrap() = reply;
+            let output = scratch.run(&script).unwrap();
+            assert_eq!(output.contains("\nlate kuboard.probe\n"), is_late, "{output}");
+        }
+    });
+}
+
+#[test]
 fn agents_are_counted_by_their_connections() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
