@@ -150,9 +150,15 @@ impl World {
         of_member.map(|socket| socket.ip()).or_else(named).or_else(former)
     }
 
+    /// A host sends from its first address, also if the inventory names another one.
+    fn source_of(&self, host: &HostName) -> Option<IpAddr> {
+        let first = self.facts.host(host).and_then(|observed| observed.addresses.first());
+        first.map(|address| address.ip).or_else(|| self.address_of(host))
+    }
+
     /// Whether the filters of both hosts let a client on `from` connect to a port of `to`.
     pub(super) fn passes(&self, client: Client, from: &HostName, to: &HostName, port: u16) -> bool {
-        let (Some(own), Some(server)) = (self.address_of(from), self.address_of(to)) else { return false };
+        let (Some(own), Some(server)) = (self.source_of(from), self.address_of(to)) else { return false };
         let (source, leaves) = match client {
             Client::Process if from == to => return true,
             Client::Process => (own, true),

@@ -73,6 +73,14 @@ fn change_that_needs_all_members_is_refused_before_it_begins() {
     check(&[Edit::Version, Edit::Tls].map(|edit| Case(CLUSTERS[0], State::HostDown, edit, Request::Up)));
 }
 
+#[test]
+fn second_address_in_the_inventory_cuts_off_no_replica() {
+    check(
+        &[State::Running, State::HalfStopped]
+            .map(|state| Case("one member", state, Edit::Addresses, Request::Up)),
+    );
+}
+
 fn check(cases: &[Case]) {
     let results = sampling::in_parallel(cases, |case| {
         let mut operator = prepared(case.0, case.1)?;
