@@ -228,7 +228,7 @@ impl Hosts<'_> {
             while let Some(pace) = self.next_pace(&session, &observation, is_complete) {
                 self.attempt(&mut session, &mut observation, pace).await?;
             }
-            // Otherwise the run would lock all hosts, wait for this replica, and observe them all again.
+            // One more attempt costs less than a further round, which locks and observes all hosts.
             if is_complete && self.options.observe.is_none() && has_late_replica(&session, &observation) {
                 self.attempt(&mut session, &mut observation, Pace::SLOW).await?;
             }
@@ -306,7 +306,7 @@ impl Hosts<'_> {
 /// Whether something did not answer on its own host.
 fn has_silent_service(observed: &HostFacts) -> bool {
     !observed.capabilities.host.late.is_empty()
-        || observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
+        || has_silent_replica(observed)
         || observed.etcd.as_ref().is_some_and(|member| member.health.known() != Some(&Ok(())))
         || observed.balancer.as_ref().is_some_and(|balancer| balancer.healthy.known() == Some(&false))
 }
@@ -314,9 +314,11 @@ fn has_silent_service(observed: &HostFacts) -> bool {
 /// Whether a replica that has worked may only need more time for its answer.
 fn has_late_replica(session: &Session, observation: &Observation) -> bool {
     observation.was_hurried(kuboard::PROBE)
-        && observation.facts(session).is_ok_and(|observed| {
-            let is_silent =
-                observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true));
-            is_silent && kuboard::has_passed_check(&observed)
-        })
+        && observation
+            .facts(session)
+            .is_ok_and(|observed| has_silent_replica(&observed) && kuboard::has_passed_check(&observed))
+}
+
+fn has_silent_replica(observed: &HostFacts) -> bool {
+    observed.kuboard.as_ref().is_some_and(|replica| replica.web.known() != Some(&true))
 }

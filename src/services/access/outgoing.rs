@@ -202,7 +202,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
         // The hosts of a new cluster are idle during its first election.
         job.after_milestone(Milestone::StoreStarting);
         if observed.docker.known() == Some(&None) {
-            // It brings iptables.
+            // The rules may need iptables, which is installed with Docker.
             job.after([&JobId::new(DOCKER_JOB, host)]);
         }
         if loopback_port(inventory, host).is_some() {

@@ -59,8 +59,8 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
     job.done()
 }
 
-/// In a new cluster, the jobs on this host that the start of the last replicas needs. That start takes 18 s, so the packages are installed
-/// in that time. Where HAProxy is configured, replicas may wait for it instead.
+/// The jobs of this host's replica that the packages wait for. In a new cluster, they are installed in the 18 s in which the last replicas
+/// start. Where HAProxy is configured, replicas may wait for it instead.
 fn own_replica(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> Vec<JobId> {
     let mut balancers = balancer.hosts.iter().filter_map(|host| builder.observed.host(host));
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty()
