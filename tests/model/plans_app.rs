@@ -1,6 +1,7 @@
 //! Plans for QuestDB and Kuboard: the order of jobs, findings, and protection of data.
 
 use std::collections::BTreeSet;
+use std::iter::repeat;
 use std::path::Path;
 
 use kuboard_ha::facts::model::{DirectoryFact, Docker, Facts, HostFacts, Observed};
@@ -125,9 +126,10 @@ fn docker_waits_for_nothing_if_questdb_has_its_own_host() {
 
 #[test]
 fn replica_that_has_started_stays_the_first() {
-    let inventory = three_machines();
-    for first in &inventory.kuboard.hosts {
-        let mut facts = world::running(&inventory);
+    let inventories = [three_machines(), manual()];
+    let cases = inventories.iter().flat_map(|inventory| repeat(inventory).zip(&inventory.kuboard.hosts));
+    for (inventory, first) in cases {
+        let mut facts = world::running(inventory);
         for host in &inventory.kuboard.hosts {
             let observed = on(&mut facts, host.as_str());
             observed.manifest.remove("kuboard served").unwrap();
@@ -137,7 +139,7 @@ fn replica_that_has_started_stays_the_first() {
             }
         }
 
-        assert_eq!(first_replicas(&plan(&inventory, &facts, &Goal::Converge)), [first.as_str()]);
+        assert_eq!(first_replicas(&plan(inventory, &facts, &Goal::Converge)), [first.as_str()]);
     }
 }
 

@@ -18,9 +18,15 @@ pub(super) fn is_done(builder: &PlanBuilder<'_>) -> bool {
 
 /// Puts the host of the first replica in front. A container that runs may be writing the keys, so it keeps that place.
 pub(super) fn order(builder: &PlanBuilder<'_>, hosts: &mut [HostName]) {
-    if let Some(busy) = host_with_java(builder) {
-        hosts.sort_by_key(|host| (!builder.observed.host(host).is_some_and(runs), host == busy));
+    if may_choose(builder) {
+        let busy = host_with_java(builder);
+        hosts.sort_by_key(|host| (!builder.observed.host(host).is_some_and(runs), Some(host) == busy));
     }
+}
+
+/// Whether this plan chooses the first replica. A plan that an earlier release has saved names it already.
+fn may_choose(builder: &PlanBuilder<'_>) -> bool {
+    !is_done(builder) && !builder.observed.reached().any(earlier_plans::is_before_1_3)
 }
 
 /// The jobs that the installations of a replica wait for.
@@ -47,10 +53,9 @@ pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
 /// The host of a new Kuboard that needs both Java and Docker, if another one can have the first replica. What it has already does not
 /// count, so that a repeated run has the same order.
 fn host_with_java<'a>(builder: &PlanBuilder<'a>) -> Option<&'a HostName> {
-    // With proxies, the first replica waits for Docker on all hosts. A saved plan names its first replica.
-    let is_fixed =
-        builder.inventory.uses_etcd_proxy() || builder.observed.reached().any(earlier_plans::is_before_1_3);
-    let questdb = builder.inventory.audit_log().filter(|_| !is_fixed && !is_done(builder))?;
+    // With proxies, the first replica waits for Docker on all hosts.
+    let can_gain = may_choose(builder) && !builder.inventory.uses_etcd_proxy();
+    let questdb = builder.inventory.audit_log().filter(|_| can_gain)?;
 
     let replicas = &builder.inventory.kuboard.hosts;
     let needs_both = questdb.flavour == QuestdbFlavour::NoJre && replicas.contains(&questdb.host);
