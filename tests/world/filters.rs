@@ -150,6 +150,10 @@ impl World {
         of_member.map(|socket| socket.ip()).or_else(named).or_else(former)
     }
 
+    fn has_address(&self, host: &HostName, ip: IpAddr) -> bool {
+        self.facts.host(host).is_none_or(|observed| observed.addresses.iter().any(|address| address.ip == ip))
+    }
+
     /// A host sends from its first address, also if the inventory names another one.
     fn source_of(&self, host: &HostName) -> Option<IpAddr> {
         let first = self.facts.host(host).and_then(|observed| observed.addresses.first());
@@ -199,7 +203,9 @@ impl World {
         };
 
         let is_refused = |client, settings: &str, server: &HostName, port| {
-            let socket = self.address_of(server).map(|address| SocketAddr::new(address, port));
+            // No filter is at fault if the server has lost its address.
+            let address = self.address_of(server).filter(|address| self.has_address(server, *address));
+            let socket = address.map(|address| SocketAddr::new(address, port));
             socket.is_some_and(|socket| settings.contains(&socket.to_string()))
                 && !self.passes(client, host, server, port)
         };

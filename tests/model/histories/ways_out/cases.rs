@@ -210,7 +210,8 @@ impl Operator {
             let addresses = &mut world.host_mut(host).addresses;
             addresses.push(Address { ip: ip.parse().unwrap(), ..addresses[0].clone() });
             if loses_old {
-                addresses.remove(0);
+                // The new address takes the first place, from which the host sends.
+                addresses.swap_remove(0);
                 // etcd exits if it cannot bind its address.
                 world.etcd_mut(host).process = None;
             }

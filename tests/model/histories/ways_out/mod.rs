@@ -81,6 +81,12 @@ fn second_address_in_the_inventory_cuts_off_no_replica() {
     );
 }
 
+#[test]
+fn half_replaced_member_follows_to_another_network() {
+    let state = State::KilledChange(Edit::ReplacedMember, "etcd.remove");
+    check(&[Case("three members", state, Edit::Network, Request::Up)]);
+}
+
 fn check(cases: &[Case]) {
     let results = sampling::in_parallel(cases, |case| {
         let mut operator = prepared(case.0, case.1)?;
