@@ -227,7 +227,7 @@ pub const FAULTS: [Fault; 30] = [
         name: "the audit table belongs to root",
         host: "node-1",
         apply: "chown -R root /var/lib/questdb/db/audit_events; chmod -R go+rX /var/lib/questdb/db/audit_events; restart_questdb",
-        undo: "chown -R questdb /var/lib/questdb/db/audit_events",
+        undo: "chown -R questdb /var/lib/questdb/db/audit_events; systemctl restart questdb",
         harm: Harm::Users,
         words: &["QuestDB", "not writable"],
         repair: Repair::Hint("questdb.audit-table"),
