@@ -398,6 +398,24 @@ fn replica_is_added_to_a_member_while_tls_is_turned_on() {
 }
 
 #[test]
+fn proxy_that_was_never_started_leaves_no_key() {
+    let before = Layout { settings: with_tls(), ..Layout::with_subject(&[]) };
+    let mut world = World::running(&before.inventory());
+    world.set_inventory(&before.added(Role::Replica).inventory());
+    let step = "write-file file:/etc/systemd/system/kuboard-etcd-proxy.service";
+    apply_event(&mut world, &format!("run-killed-before etcd-proxy.start@{SUBJECT} {step}"));
+    assert!(
+        world
+            .host_mut(&HostName::new(SUBJECT))
+            .manifest
+            .contains_key("file /etc/kuboard-etcd-proxy/client.pem")
+    );
+
+    world.set_inventory(&before.inventory());
+    assert_eq!(arrives(world).err(), None);
+}
+
+#[test]
 fn kuboard_is_added_to_a_cluster_that_has_only_etcd() {
     let whole = Layout::with_subject(&[]);
     let settings = json!({ "questdb": null, "kuboard": null, "load_balancer": null });

@@ -12,7 +12,7 @@ use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::filter;
 use crate::services::common::{earlier_plans, names, units};
-use crate::services::{etcd, load_balancer, questdb, recovery};
+use crate::services::{etcd, etcd_proxy, load_balancer, questdb, recovery};
 
 const STAGE: &str = "former-roles";
 
@@ -92,6 +92,9 @@ fn remains(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Vec<
     if lacks_replica {
         let secrets = [SecretId::SSO_SECRET, SecretId::ADMIN_PASSWORD, SecretId::REGISTRY_PASSWORD];
         all.push(Remains::of(Service::Kuboard, Vec::new(), &secrets));
+    }
+    if lacks(Service::EtcdProxy, units::ETCD_PROXY.file) {
+        all.push(Remains::of(Service::EtcdProxy, etcd_proxy::STAMP.map(str::to_owned).into(), &[]));
     }
     if lacks_balancer {
         let files = load_balancer::FURTHER_FILES.map(str::to_owned);
