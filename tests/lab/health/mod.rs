@@ -118,7 +118,7 @@ fn try_fault(lab: &Lab, fault: &Fault) {
 /// A QuestDB that has once failed to open the table works only until its next cleanup, which may be five minutes away.
 fn assert_audit_log_lasts(lab: &Lab, host: &str) {
     let log = "journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value questdb)";
-    let attempts = lab.exec(host, &format!("{log} | grep 'WriterPool.* open .*audit_events'"));
+    let attempts = lab.exec(host, &format!("{log} | grep 'WriterPool.*audit_events'"));
     assert!(!attempts.contains("could not open"), "QuestDB needs a restart:\n{attempts}");
 }
 
