@@ -191,10 +191,18 @@ fn cluster_of_format_3_closes_its_ports_and_harms_no_neighbour() {
         lab.run_binary(&released, &["plan", "--out", file.to_str().unwrap()]).exits(0);
         lab.run(&["up", "--plan", file.to_str().unwrap()]).exits(0);
     });
+    pause_backups(&lab);
     files::plant(&lab, "beside");
     course.must("a rolling update closes the ports, except behind a firewall", close_ports);
     files::scenarios(&mut course);
     course.end();
+}
+
+/// The backup scripts of format 3 delete some of the planted files. `up` replaces these scripts, and starts their timers again.
+fn pause_backups(lab: &Lab) {
+    let script = r"systemctl stop 'kuboard-ha-backup*.timer' 'kuboard-ha-audit-log*.timer'
+        timeout 240 sh -c 'while systemctl is-active kuboard-ha-backup kuboard-ha-audit-log | grep -qx activating; do sleep 1; done'";
+    lab.exec_all(lab.hosts.keys(), script);
 }
 
 fn close_ports(lab: &Lab) {
