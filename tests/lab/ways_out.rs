@@ -1,6 +1,6 @@
 //! Refusals and failures whose hints must lead back to a healthy cluster.
 
-use crate::checks::{built, is_healthy};
+use crate::checks::{built, converged, is_healthy};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::sequences::MANAGED;
@@ -13,6 +13,7 @@ fn hints_lead_out() {
     let lab = Lab::boot_on("ways_out", "10.99.50", Image::Full, Some("2G"), "three", |text| text);
     let mut course = Course::new(&lab);
     course.must("up builds the cluster", built);
+    course.step("the last reachable replica is not removed", last_replica);
     course.must("a repeated down saves the writes since the first one", half_stopped);
     course.must(
         "other members and ports are refused after an uninstallation, and a restore leads out",
@@ -27,6 +28,20 @@ fn hints_lead_out() {
     course.step("a retention frees a full disk", crate::retention::frees_full_disk);
     course.step("a table without partitions gets no retention", crate::retention::needs_partitions);
     course.end();
+}
+
+fn last_replica(lab: &Lab) {
+    let before = lab.inventory.text();
+    let replicas = |hosts: &str| format!("\nkuboard:\n  hosts: [{hosts}]");
+    lab.inventory.edit(&replicas("node-1, node-2, node-3"), &replicas("node-2, node-3"));
+    let one_stays = lab.run(&["up", "--dry-run", "--without", "node-3"]);
+    lab.inventory.edit(&replicas("node-2, node-3"), &replicas("node-3"));
+    let none_stays = lab.run(&["up", "--yes", "--without", "node-3"]);
+    lab.inventory.write(&before);
+
+    one_stays.exits(0);
+    none_stays.exits(5).says("cannot leave");
+    converged(lab);
 }
 
 /// Inserts or deletes a rule that leaves only node-3 reachable.

@@ -185,6 +185,19 @@ impl World {
         self.nftables_admits(to, unit, source) && (!runs || self.systemd_admits(to, unit, source))
     }
 
+    /// Whether a former replica runs on only because a host of the inventory is missing, while another one has taken over.
+    pub(super) fn is_left_over(&self, host: &HostName) -> bool {
+        let staying = &self.inventory.kuboard.hosts;
+        let is_missing =
+            |host: &HostName| self.unreachable.contains_key(host) || self.facts.without.contains(host);
+        let runs =
+            |host: &HostName| self.facts.host(host).and_then(container).is_some_and(|found| found.running);
+
+        !staying.contains(host)
+            && staying.iter().any(is_missing)
+            && staying.iter().any(|host| !is_missing(host) && runs(host))
+    }
+
     /// The services that the replica on a host is set up to use, and that run but do not admit it.
     pub(super) fn refusals(&self, host: &HostName) -> Vec<String> {
         let observed = self.facts.host(host).filter(|_| !self.unreachable.contains_key(host));

@@ -88,7 +88,8 @@ impl World {
                 }
             }
         }
-        found.extend(self.inventory.hosts.keys().flat_map(|host| self.refusals(host)));
+        let in_use = self.inventory.hosts.keys().filter(|host| !self.is_left_over(host));
+        found.extend(in_use.flat_map(|host| self.refusals(host)));
         self.violations.extend(found);
     }
 

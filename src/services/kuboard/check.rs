@@ -10,6 +10,7 @@ use crate::facts::model::HostFacts;
 use crate::inventory::model::Kuboard;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
+use crate::plan::availability::Serves;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
@@ -18,6 +19,7 @@ use crate::profile::overlap;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
+use crate::services::access::leaving;
 use crate::services::common::directories::DataDirectory;
 use crate::services::common::usage::hosts_that_served;
 use crate::services::etcd;
@@ -287,6 +289,30 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
         };
         had_role.then(|| observed.secrets.keys().filter(is_ours).cloned().collect())
     });
+    keep_last_replica(builder);
+}
+
+/// HAProxy and the access lists drop a leaving replica even if it keeps running. So the run must reach a replica that stays.
+fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let staying = &inventory.kuboard.hosts;
+    let Some(missing) = staying.first() else { return };
+    if staying.iter().any(|host| facts.host(host).is_some()) {
+        return;
+    }
+
+    let serves =
+        |host: &&HostName| builder.availability.of(Service::Kuboard, host).serves() != Serves::Nobody;
+    let Some(host) = leaving::replicas(inventory, facts).into_iter().find(serves) else { return };
+    let message = tr!(
+        "The replica on {host} cannot leave, because no host in kuboard.hosts is reachable. Users might lose Kuboard.",
+        "kuboard.hosts 中的主机都无法连接，所以不能移除 {host} 上的副本，否则用户可能无法使用 Kuboard。"
+    );
+    let hint = tr!(
+        "put {host} back into kuboard.hosts, or make {missing} reachable. Then run `kuboard-ha up`",
+        "把 {host} 加回 kuboard.hosts，或者恢复 {missing} 的连接，再执行 `kuboard-ha up`"
+    );
+    builder.find(Finding::on(host, Severity::Blocked, "service.left-over", message).hint(hint));
 }
 
 /// What a rotation of the secrets means for people and clusters.

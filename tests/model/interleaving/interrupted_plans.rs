@@ -39,6 +39,14 @@ fn interrupted_rescue_of_a_full_etcd_may_wait_for_the_dead_host() {
 }
 
 #[test]
+fn replica_leaves_while_others_are_left_out() {
+    let mut paths = cases::all();
+    paths.retain(|path| path.to_string_lossy().contains("kuboard-replica-removed-while"));
+
+    assert!(interrupt_cases(&paths, |_| Goal::Converge) > 0);
+}
+
+#[test]
 fn next_run_finishes_interrupted_plans_of_other_goals() {
     let with_goal = cases::all().into_iter().filter(|path| cases::goal(path) != Goal::Converge);
     let interruptions = interrupt_cases(&sampling::subset("goals", 2, with_goal), cases::goal);
