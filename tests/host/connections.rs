@@ -1,6 +1,10 @@
-//! The connection test that imitates a container.
+//! The scripts that test connections.
 
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
+
+use crate::hang;
 
 /// Kills the test after its first program, then after its second, and so on, until it reaches its end. No link may stay.
 const KILL_EVERYWHERE: &str = r#"
@@ -37,4 +41,36 @@ fn killed_test_leaves_no_link_in_the_network_of_the_replicas() {
 
         assert_eq!(String::from_utf8_lossy(&output.stdout), "container 80 yes\n", "{bridge}: {output:?}");
     }
+}
+
+/// A process that bash is just starting misses the TERM for its group. Here all of them miss it, and only small requests get a reaction.
+#[test]
+#[ignore = "waits for 3 s"]
+fn search_for_lost_packets_ends_although_its_requests_miss_term() {
+    let state = tempfile::tempdir().unwrap();
+    std::fs::write(state.path().join("manifest"), "").unwrap();
+    std::fs::write(state.path().join("deaf"), "trap '' TERM").unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    server.set_nonblocking(true).unwrap();
+
+    let mut search = Command::new("sh")
+        .arg("src/facts/large_packets.sh")
+        .env("STATE", state.path())
+        .env("BASH_ENV", state.path().join("deaf"))
+        .env("large_targets", format!("127.0.0.1={}", server.local_addr().unwrap().port()))
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+
+    let mut unanswered = Vec::new();
+    hang::until("the search ends", || {
+        for client in server.incoming().map_while(Result::ok) {
+            if BufReader::new(&client).skip_until(b'\n').is_ok_and(|length| length > 1500) {
+                unanswered.push(client);
+            }
+        }
+        search.try_wait().unwrap().is_some()
+    });
+    assert!(search.wait().unwrap().success());
 }
