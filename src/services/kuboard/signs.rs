@@ -33,15 +33,16 @@ pub(super) fn expected(inventory: &Inventory) -> String {
     asked.map(|sign| format!("{}={SHOWN}", sign.word())).collect::<Vec<_>>().join(" ")
 }
 
-/// Whether replicas of this image can pass HAProxy's check of logins. A drain sends their requests to those that do.
-pub(super) fn allow_drain(facts: &Facts) -> bool {
-    !Sign::VersionPage.is_lacking(facts) && !health_page_fails(facts)
+/// Whether all replicas can be expected to pass HAProxy's check of logins. A drain sends requests to those that do.
+pub(super) fn allow_drain(inventory: &Inventory, facts: &Facts) -> bool {
+    !inventory.accept.contains(KUBOARD_LOST_SIGN)
+        && Sign::VersionPage.other_answers(facts).is_empty()
+        && !health_page_fails(facts)
 }
 
 fn health_page_fails(facts: &Facts) -> bool {
     let answers = Sign::HealthPage.other_answers(facts);
-    Sign::HealthPage.is_lacking(facts)
-        && answers.iter().all(|answer| *answer == "none" || answer.starts_with('5'))
+    answers.iter().any(|answer| *answer == "none" || answer.starts_with('5'))
 }
 
 /// Adds one warning for all signs that the image does not show.
@@ -157,8 +158,34 @@ mod tests {
             }
 
             let warning = loss(Sign::HealthPage, &inventory, &facts).unwrap();
-            assert_eq!((allow_drain(&facts), warning.contains("drain")), (drains, !drains), "{warning}");
+            assert_eq!(allow_drain(&inventory, &facts), drains, "{answer}");
+            assert_eq!(warning.contains("drain"), !drains, "{warning}");
         }
+    }
+
+    #[test]
+    fn drain_needs_no_spare_while_an_image_loses_a_sign() {
+        let mut inventory = manual();
+        let shown = "version=yes health=yes";
+        let without_health_page = "version=yes health=404";
+        for (old, new, drains) in [
+            (shown, shown, true),
+            (shown, without_health_page, true),
+            (shown, "version=303 health=yes", false),
+            (shown, "version=yes health=500", false),
+            (without_health_page, "version=yes health=500", false),
+        ] {
+            let mut facts = well(&inventory);
+            for (host, signs) in inventory.kuboard.hosts.iter().zip([new, old]) {
+                let manifest = &mut facts.host_mut(host).unwrap().manifest;
+                manifest.insert(SERVED.to_owned(), "yes".to_owned());
+                manifest.insert(SIGNS.to_owned(), signs.to_owned());
+            }
+            assert_eq!(allow_drain(&inventory, &facts), drains, "{old}, then {new}");
+        }
+
+        inventory.accept.insert(KUBOARD_LOST_SIGN.to_owned());
+        assert!(!allow_drain(&inventory, &well(&inventory)));
     }
 
     #[test]

@@ -89,7 +89,8 @@ pub(crate) fn take(
         replica: host,
         suffix: format!("{occasion}.{host}"),
         request: None,
-        needs_spare: spare == Serves::Everybody && super::signs::allow_drain(builder.observed),
+        needs_spare: spare == Serves::Everybody
+            && super::signs::allow_drain(builder.inventory, builder.observed),
     };
     let drained = drain.begin(builder, &turn.after);
     turn.after.extend(drained);
