@@ -55,27 +55,26 @@ ask_installed
 answer_at "$kind" "$address" "$port"
 echo "answers $result"
 
-# find_neighbour : sets $neighbour to the hardware address at the floating address, after `old` if the kernel has not confirmed it yet. Once
-# the balancers run, an answer from one of them is no news.
+# find_neighbour : sets $neighbour to the hardware address at the floating address, and $unconfirmed if the kernel has not confirmed it yet.
+# Once the balancers run, an answer from one of them is no news.
 find_neighbour() {
 	ip neigh show >"$probes-neighbours" 2>/dev/null
 	neighbour=$(awk -v address="$address" -v found="$owner" -v ours=" ${is_ours:+$known} " '
 		$4 != "lladdr" { next }
-		$1 == address && /REACHABLE|DELAY/ && found == "-" { found = $5; is_old = !/REACHABLE/ }
+		$1 == address && /REACHABLE|DELAY/ && found == "-" { found = $5; unconfirmed = /REACHABLE/ ? "" : "yes" }
 		index(ours, " " $1 " ") { is_peer[$5] = 1 }
-		END { if (found != "-" && !(found in is_peer)) print (is_old ? "old" : "") found }' "$probes-neighbours")
+		END { if (found != "-" && !(found in is_peer)) print found "/" unconfirmed }' "$probes-neighbours")
+	unconfirmed=${neighbour#*/} neighbour=${neighbour%/*}
 }
 
 # The request above made the kernel resolve the hardware address. A holder never resolves its own address, but its check does. An entry
 # from earlier traffic becomes REACHABLE only 5 s after its next use, so it counts only if that machine reacts to a connection.
 if command -v ip >/dev/null 2>&1; then
 	find_neighbour
-	case $neighbour in old*)
+	if [ -n "$unconfirmed" ]; then
 		neighbour=
 		if [ "$holds" = no ] && at_address host "$address" "$port"; then find_neighbour; fi
-		neighbour=${neighbour#old}
-		;;
-	esac
+	fi
 	if [ -n "$neighbour" ]; then
 		echo "neighbour $neighbour"
 		# With proxy ARP, gateways and other hosts have the same hardware address. A connection makes the kernel resolve it.
