@@ -34,6 +34,7 @@ fn five_members_with_sudo_and_tls() {
     course.must("create a certificate", certificate);
     course.must("check prints the commands for closed directories", used_hosts::check_prints_the_commands);
     course.early("proxy ARP of the gateway does not make the address taken", used_hosts::proxy_arp);
+    course.early("a known machine makes the address taken until it leaves", used_hosts::known_machine);
     course.must("up builds the cluster", build);
     course.step(
         "links and Docker's settings hinder neither replicas nor backups",

@@ -57,6 +57,12 @@ fn findings(lab: &Lab, exit: i32) -> Vec<Value> {
     lab.run(&["check", "-o", "json"]).exits(exit).document()["findings"].as_array().unwrap().clone()
 }
 
+/// The codes of the findings about the floating address.
+fn about_address(lab: &Lab, exit: i32) -> Vec<String> {
+    let codes = findings(lab, exit).into_iter().map(|finding| finding["code"].as_str().unwrap().to_owned());
+    codes.filter(|code| code.starts_with("vip.")).collect()
+}
+
 /// `check` blocks for what cannot work, and its commands are enough.
 pub fn check_prints_the_commands(lab: &Lab) {
     for (host, past) in PASTS {
@@ -87,22 +93,46 @@ pub fn proxy_arp(lab: &Lab) {
             ip route add {floating} dev lo; sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.lan.proxy_arp=1 net.ipv4.neigh.lan.proxy_delay=0'"
         ),
     );
-    let about_address = |exit| {
-        let codes =
-            findings(lab, exit).into_iter().map(|finding| finding["code"].as_str().unwrap().to_owned());
-        codes.filter(|code| code.starts_with("vip.")).collect::<Vec<_>>()
-    };
     let balancers = BALANCERS.map(str::to_owned);
-    let stranger = about_address(5);
+    let stranger = about_address(lab, 5);
     let route = format!("default via {router} metric 900");
     lab.exec_all(
         &balancers,
         &format!("ip route add {route}; ip neigh flush to {floating}; bash -c 'echo >/dev/udp/{router}/9'"),
     );
-    let gateway = about_address(0);
+    let gateway = about_address(lab, 0);
     lab.exec("etcd1", "ip netns delete router");
     lab.exec_all(&balancers, &format!("ip route del {route}; ip neigh flush to {floating}"));
     assert_eq!((stranger, gateway), (vec!["vip.taken".to_owned()], vec!["vip.proxy-arp".to_owned()]));
+}
+
+/// The balancers remember a machine at the floating address from earlier traffic. That is a conflict only while the machine is there.
+pub fn known_machine(lab: &Lab) {
+    const HARDWARE: &str = "02:00:00:00:00:20";
+    // During this time, the kernel uses an old entry without confirming it.
+    const DELAY: &str = "net.ipv4.neigh.eth0.delay_first_probe_time";
+
+    let floating = lab.floating();
+    let balancers = BALANCERS.map(str::to_owned);
+    lab.exec(
+        "etcd1",
+        &format!(
+            "set -e; ip netns add known; ip link add lan link eth0 netns known address {HARDWARE} type macvlan mode bridge
+            ip netns exec known sh -ec 'ip address add {floating}/24 dev lan; ip link set lan up'"
+        ),
+    );
+    let remember = format!(
+        "set -e; sysctl -qw {DELAY}=600; ip neigh replace {floating} lladdr {HARDWARE} dev eth0 nud stale"
+    );
+    lab.exec_all(&balancers, &remember);
+    let present = about_address(lab, 5);
+
+    lab.exec("etcd1", "ip -netns known link delete lan; ip netns delete known");
+    lab.exec_all(&balancers, &remember);
+    let gone = about_address(lab, 0);
+
+    lab.exec_all(&balancers, &format!("sysctl -qw {DELAY}=5; ip neigh flush to {floating}"));
+    assert_eq!((present, gone), (vec!["vip.taken".to_owned()], vec![]));
 }
 
 pub fn replicas_and_backups_work(lab: &Lab) {
