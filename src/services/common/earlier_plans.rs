@@ -62,7 +62,7 @@ const REVISIONS: [&[&str]; 4] = [
     // 1.2
     &[RELEASE_1_2, "/etc/keepalived/keepalived.conf", HAPROXY, JUDGE, units::KEEPALIVED.drop_in],
     // 1.3
-    &[RELEASE_1_3, HAPROXY],
+    &[RELEASE_1_3, HAPROXY, units::OUTGOING.file],
 ];
 
 /// The revision of the plans that this version saves.

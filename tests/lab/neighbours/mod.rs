@@ -30,6 +30,7 @@ fn others_are_neither_harmed_nor_admitted() {
     });
     course.step("up fails if no new login works", way_in::new_login);
     course.step("the table of ports in docs/security.md is true", reach::table);
+    course.step("a slow stop of the filter leaves no rules", reach::slow_stop);
     course.step("the ports stay closed after flushed rules, a restart of Docker and a reboot", reach::lasts);
     course.step("a container is named before it loses access", reach::admitted_container);
     course.step("a public password of admin gets a warning", reach::public_password);

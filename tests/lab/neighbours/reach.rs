@@ -101,6 +101,21 @@ pub fn table(lab: &Lab) {
     );
 }
 
+/// The unit looks for its rules every 3 s. Here, their removal takes longer than that, as it may on a busy host.
+pub fn slow_stop(lab: &Lab) {
+    let host = "node-2";
+    let rules = lab.exec(
+        host,
+        r#"set -e; slow=/usr/local/sbin/iptables
+        printf '%s\n' '#!/bin/sh' '/usr/sbin/iptables "$@" || exit' 'case $* in *" -X "*) sleep 6 ;; esac' >$slow; chmod +x $slow
+        iptables -t mangle -C POSTROUTING -j KUBOARD-HA
+        systemctl stop kuboard-ha-outgoing; rm $slow
+        iptables-save -t mangle; systemctl start kuboard-ha-outgoing"#,
+    );
+    assert!(!rules.contains("KUBOARD-HA"), "{rules}");
+    await_closed(lab, host);
+}
+
 pub fn lasts(lab: &Lab) {
     let host = "node-2";
     lab.exec(host, "iptables -t mangle -F");
