@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::event::EventSink;
 use crate::host::cancel::Cancel;
 use crate::host::fleet::ConnectLimits;
+use crate::limits;
 use crate::resource::HostName;
 
 /// How the hosts are connected and observed.
@@ -34,4 +35,9 @@ pub struct ObserveLimits {
     pub fast: Duration,
     /// If they do not: this machine may be the slow one.
     pub slow: Duration,
+}
+
+impl ObserveLimits {
+    /// Those of a command that changes hosts.
+    pub(crate) const NORMAL: Self = Self { fast: limits::QUICK, slow: limits::UNIT };
 }

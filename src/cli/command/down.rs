@@ -14,6 +14,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::outcome_view::Login;
 use crate::cli::site::{InventoryArg, Site};
 use crate::host::fleet::ConnectLimits;
+use crate::run::ObserveLimits;
 use crate::run::operations::down::{DownOptions, phase};
 
 /// Stop the cluster, so that it stays stopped after a reboot. `up` starts it again
@@ -64,7 +65,7 @@ pub(super) async fn run(args: &DownArgs, global: &Global, console: &Console) -> 
     let phase = phase(&site.inventory, &options)?;
     let site = site.of_phase(&phase);
     if args.dry_run || args.saved.facts.is_some() {
-        let limits = (ConnectLimits::default(), super::status::LIMITS.1);
+        let limits = (ConnectLimits::default(), ObserveLimits::NORMAL);
         let planned = observe(site, &args.saved, Vec::new(), Some(limits), global, console).await?;
         plan::print(&planned, false, console)?;
         return Ok(base_exit(&planned));

@@ -214,7 +214,7 @@ impl Hosts<'_> {
     }
 
     fn observe_limits(&self) -> ObserveLimits {
-        self.options.observe.unwrap_or(ObserveLimits { fast: limits::QUICK, slow: limits::UNIT })
+        self.options.observe.unwrap_or(ObserveLimits::NORMAL)
     }
 
     /// Repeats the late parts once if they were starved, and while the pace rises.

@@ -100,7 +100,15 @@ fn down(lab: &Lab) {
     lab.inventory.write(&all.replace(", node-2, node-3", "").replace("  node-3:", "# node-3:"));
     lab.run(&delete).exits(5).says("lacks hosts of the cluster: node-3");
     lab.inventory.write(&all);
-    lab.run(&[&delete[..], &["--dry-run"]].concat()).exits(0).says("in /mnt/empty: conf, db");
+
+    // Like a network disk with many backups. This is too slow for `status`, but not for `down`.
+    let slow = r#"printf '%s\n' '#!/bin/sh' 'case $* in "-f /var/lib/kuboard-ha/kuboard/backups") sleep 7 ;; esac' \
+        'exec /bin/readlink "$@"' >/usr/local/bin/readlink && chmod 755 /usr/local/bin/readlink"#;
+    lab.exec("node-3", slow);
+    let dry_run = lab.run(&[&delete[..], &["--dry-run"]].concat());
+    lab.exec("node-3", "rm /usr/local/bin/readlink");
+    assert!(dry_run.seconds > 7.0, "the disk was not slow");
+    dry_run.exits(0).says("in /mnt/empty: conf, db");
 
     kill_at(lab, &delete, "down.data");
     let ending = lab.run(&delete).exits(0);
