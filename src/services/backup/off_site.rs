@@ -18,7 +18,9 @@ use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::backup::{FUNCTIONS, STAGE, audit_log, healthy_host, hosts, members, script_file};
+use crate::services::backup::{
+    FUNCTIONS, SERVICE, STAGE, audit_log, healthy_host, hosts, members, script_file,
+};
 use crate::services::common::jobs::SCHEDULE_JOB;
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
@@ -69,7 +71,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         builder.secret(&SecretWanted { id, hosts: &hosts, length, consumed: false, generated_before: false });
     builder.stage(STAGE, choose("Backups", "备份"));
     let copying = host_with_backup(builder);
-    let is_first = newest_copy(builder.inventory, builder.observed).is_none();
+    let is_first = newest_copy(builder.inventory, builder.observed).is_none()
+        && !builder.observed.reached().any(is_about_to_copy);
     for host in &hosts {
         let script = match script(builder.inventory, folder, host) {
             Ok(script) => script,
@@ -88,6 +91,12 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         }
         job.done();
     }
+}
+
+/// Whether the timer's backup runs now, and ends with a copy.
+fn is_about_to_copy(observed: &HostFacts) -> bool {
+    let unit = observed.units.get(SERVICE).and_then(Option::as_ref);
+    observed.has_written(SCRIPT) && unit.is_some_and(|unit| unit.sub == "start-pre")
 }
 
 /// A host that has a backup or takes one in this plan, if possible the [copying one](copying_host). The next plan may prefer another host,
