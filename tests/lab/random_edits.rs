@@ -44,6 +44,10 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
     };
     let (lab, values) = hosts::boot(name, network, layout);
     let site = Site::of(&lab);
+    // A walk draws again if edits conflict, so it would never apply one that is invalid by itself.
+    for edit in catalogue::everyday(layout, &values) {
+        assert_eq!(problems(&site, &patched(&site.first, &edit.patch)), None, "{}", edit.name);
+    }
     site.build();
 
     let mut counts = BTreeMap::new();
@@ -58,6 +62,11 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
     }
     eprintln!("== {counts:#?}");
     assert!(failed.is_empty(), "these walks failed with KUBOARD_HA_SEED={}: {failed:?}", sampling::seed());
+}
+
+/// Why an inventory is invalid.
+fn problems(site: &Site, inventory: &Value) -> Option<String> {
+    world::load(&tree::text(inventory, inventory), &site.lab.file("")).err()
 }
 
 /// What happens before the edits are applied.
@@ -186,8 +195,7 @@ impl<'w> Walk<'w> {
             }
 
             let inventory = self.inventory(&next);
-            let is_valid = world::load(&tree::text(&inventory, &inventory), &self.site.lab.file("")).is_ok();
-            if is_valid && inventory != self.inventory(&self.applied) {
+            if problems(self.site, &inventory).is_none() && inventory != self.inventory(&self.applied) {
                 return next;
             }
         }

@@ -122,7 +122,11 @@ fn settings(layout: Layout, values: &Values) -> Vec<Edit> {
             "settings of the replicas",
             json!({ "kuboard": {
                 "memory_limit": "2GiB",
-                "env": { "TZ": "Asia/Shanghai", "LDAP_BIND_PASSWORD": { "file": "ldap-password" } },
+                "env": {
+                    "TZ": "Asia/Shanghai",
+                    "LDAP_BIND_DN": "cn=kuboard",
+                    "LDAP_BIND_PASSWORD": { "file": "ldap-password" },
+                },
                 "admin_password": { "file": "admin-password" },
             } }),
         ),
