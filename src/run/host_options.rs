@@ -38,6 +38,6 @@ pub struct ObserveLimits {
 }
 
 impl ObserveLimits {
-    /// Those of a command that changes hosts.
+    /// The limits of every command that does not shorten them.
     pub(crate) const NORMAL: Self = Self { fast: limits::QUICK, slow: limits::UNIT };
 }
