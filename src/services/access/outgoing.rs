@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use minijinja::context;
 use minijinja::value::Serde;
 
-use super::{forward, networks};
+use super::{forward, leaving, networks};
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -191,6 +191,7 @@ pub(crate) fn before_replica(builder: &PlanBuilder<'_>, host: &HostName) -> Opti
 /// Adds a job for each host. Call it after the replicas are planned.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
+    let leaving = leaving::replicas(inventory, facts);
     for host in inventory.hosts.keys() {
         let Some(observed) =
             facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
@@ -213,7 +214,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
                 job.after_milestone(Milestone::StoreReady);
             }
         }
-        if !is_awaited && (networks::is_on_default_bridge(observed) || observed.has_written(SCRIPT)) {
+        let cuts_off_replica = networks::is_on_default_bridge(observed) || leaving.contains(&host);
+        if !is_awaited && (cuts_off_replica || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
         }
 

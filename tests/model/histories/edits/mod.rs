@@ -119,6 +119,25 @@ fn first_backup_gets_its_off_site_copy_in_the_same_run() {
     assert_eq!(history.site.copies.len(), 1);
 }
 
+#[test]
+fn first_outgoing_rules_of_a_host_wait_until_its_replica_has_left() {
+    let (mut before, mut after) = (Layout::Together.first(), Layout::Together.first());
+    before["kuboard"]["hosts"] = json!(["node-1", "node-2"]);
+    after["kuboard"]["hosts"] = json!(["node-3"]);
+
+    // Both replicas start again, and all hosts but node-2 get their rules.
+    let mut history = built(&before);
+    succeeds(&mut history, &Command::Uninstall);
+    history.kill_at("access.outgoing@node-2", &Command::Up);
+    history.leave_out("node-2");
+    succeeds(&mut history, &Command::Up);
+    history.boot();
+
+    write_inventory(&mut history, &after, &before);
+    succeeds(&mut history, &Command::Up);
+    assert_settled(&mut history);
+}
+
 fn with_one_member() -> Value {
     let mut tree = Layout::Together.first();
     tree["etcd"]["hosts"] = json!(["node-2"]);
