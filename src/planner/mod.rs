@@ -13,7 +13,7 @@ pub mod shown;
 pub mod undone;
 pub(crate) mod urgent;
 
-use crate::codes::QUESTDB_BEGINS_EMPTY;
+use crate::codes::{ETCD_EMPTIED, QUESTDB_BEGINS_EMPTY};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::choose;
@@ -160,7 +160,11 @@ fn check_rest(builder: &mut PlanBuilder<'_>, plan_rest: fn(&mut PlanBuilder<'_>)
     let mut rest = new_builder(builder.inventory, &predicted, &Goal::Converge);
     rest.only_repairs = builder.only_repairs;
     plan_rest(&mut rest);
-    let (_, _, findings) = rest.into_parts();
+    let (_, _, mut findings) = rest.into_parts();
+    if *builder.goal == Goal::AcceptDataLoss {
+        // The next part accepts the loss, before the rest is planned.
+        findings.retain(|finding| finding.code != ETCD_EMPTIED);
+    }
     // The warnings of an adoption describe the services that run now. Those after a restore depend on data that is unknown yet.
     let shows_warnings = adoption::is_pending(builder);
     let is_shown =

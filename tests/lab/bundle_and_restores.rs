@@ -33,6 +33,10 @@ fn three_bare_hosts_run_everything() {
     course.step("the data of a member with a full database is restored", sequences::full_database);
     course.step("all databases are damaged", sequences::damaged_databases);
     course.step("all hosts recover from a power failure without help", cold_boot);
+    course.step(
+        "a loss is accepted although a host has missed a restore",
+        sequences::loss_after_a_missed_restore,
+    );
     course.end();
 }
 

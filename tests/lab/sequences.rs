@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::checks::{converged, healthy};
+use crate::cold::wait_for_login;
 use crate::lab::Lab;
 use crate::poll::until;
 
@@ -154,6 +155,26 @@ pub fn host_returns(lab: &Lab) {
     lab.run(&["up", "--yes"]).exits(0);
     assert_eq!(Store { host: "node-3", ..MANAGED }.users(lab), saved);
     assert_eq!([secrets(lab, "node-1"), secrets(lab, "node-3")], [rotated.clone(), rotated]);
+    converged(lab);
+}
+
+/// Three hosts that run everything: the data is deleted before one of them has caught up with a restore.
+pub fn loss_after_a_missed_restore(lab: &Lab) {
+    let source = back_up(lab, "node-1");
+    lab.hosts_do("stop", &["node-3"]);
+    lab.run(&["up", "--restore", &source, "--again", "--yes", "--without", "node-3"]).exits(0);
+    lab.revive();
+    // A replica that starts after the deletion would create a new administrator.
+    wait_for_login(lab.address("node-3"), 80);
+    MANAGED.delete_everything(lab);
+
+    lab.until_status("both faults are named", |status| {
+        has_finding(status, "etcd.emptied") && has_finding(status, "etcd.missed-restore")
+    });
+    lab.run(&["up", "--yes"]).exits(5).advises_up("--accept-data-loss");
+    lab.run(&["up", "--accept-data-loss", "--yes"]).exits(0);
+
+    assert_eq!(Vec::from_iter(Store { host: "node-3", ..MANAGED }.users(lab)), ["admin"]);
     converged(lab);
 }
 

@@ -69,6 +69,20 @@ fn a_loss_is_accepted_only_with_a_confirmation() {
     }
 }
 
+#[test]
+fn a_loss_can_be_accepted_before_a_member_has_caught_up_with_a_restore() {
+    let mut history = backed_up(Setup::Managed);
+    history.leave_out("node-3");
+    history.succeeds(&restore("newest"));
+    history.boot();
+    history.delete_everything();
+
+    history.is_refused(&Up, "etcd.emptied");
+    history.succeeds(&Accept);
+
+    assert_eq!((history.users().unwrap().len(), history.status().verdict), (1, Verdict::Healthy));
+}
+
 /// From now on etcd works, but no host gets its answer about the users in time.
 fn hide_data(history: &mut History) {
     let inventory = &history.site.world.inventory;
