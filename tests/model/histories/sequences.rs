@@ -71,16 +71,29 @@ fn a_loss_is_accepted_only_with_a_confirmation() {
 
 #[test]
 fn a_loss_can_be_accepted_before_a_member_has_caught_up_with_a_restore() {
-    let mut history = backed_up(Setup::Managed);
-    history.leave_out("node-3");
-    history.succeeds(&restore("newest"));
-    history.boot();
-    history.delete_everything();
+    let cases = [
+        (Setup::Managed, None),
+        (Setup::Encrypted, None),
+        (Setup::Managed, Some("kuboard.reset")),
+        (Setup::Managed, Some("backup.accept@node-2")),
+        (Setup::Managed, Some("etcd.join")),
+    ];
+    for (setup, killed_at) in cases {
+        let mut history = backed_up(setup);
+        history.leave_out("node-3");
+        history.succeeds(&restore("newest"));
+        history.boot();
+        history.delete_everything();
+        history.is_refused(&Up, "etcd.emptied");
 
-    history.is_refused(&Up, "etcd.emptied");
-    history.succeeds(&Accept);
+        if let Some(job) = killed_at {
+            history.kill_at(job, &Accept);
+        }
+        history.succeeds(&Accept);
 
-    assert_eq!((history.users().unwrap().len(), history.status().verdict), (1, Verdict::Healthy));
+        assert_eq!((history.users().unwrap().len(), history.status().verdict), (1, Verdict::Healthy));
+        assert_eq!(history.run(&Accept).result, RunResult::Unchanged);
+    }
 }
 
 /// From now on etcd works, but no host gets its answer about the users in time.
