@@ -8,6 +8,7 @@ use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::plan::availability::Availability;
 use crate::plan::goal::Goal;
+use crate::plan::hand_edits;
 use crate::plan::model::{
     Action, Finding, Guard, Job, JobId, Reason, Risk, Severity, Stage, StageId, Step, UnitChange,
 };
@@ -326,9 +327,11 @@ impl<'a> JobBuilder<'_, 'a> {
         risk: Risk,
         limit: Duration,
     ) -> &mut Self {
-        if self.host().is_none() {
-            return self;
+        let Some(before) = self.host() else { return self };
+        for finding in hand_edits::findings(&action, &self.job.host, before) {
+            self.builder.find(finding);
         }
+
         let step = Step { resource, action, reason, risk, limit };
         (self.builder.effects)(&step, &self.job.host, self.builder.inventory, &mut self.builder.facts);
         self.job.steps.push(step);

@@ -11,7 +11,7 @@ use crate::plan::adoption::ADOPTED;
 use crate::plan::model::{
     Action, ContainerChange, ContainerSpec, ImageSource, SecretChange, Step, UnitChange,
 };
-use crate::plan::retire;
+use crate::plan::{hand_edits, retire};
 use crate::resource::{Content, ContentKey, HostName};
 use crate::secret::{Fingerprint, SecretId};
 
@@ -77,10 +77,7 @@ fn generic(step: &Step, observed: &mut HostFacts) {
             observed.files.remove(path);
             observed.manifest.remove(&file_entry(path));
         }
-        Action::Remove { path } => {
-            observed.files.insert(path.clone(), Observed::Known(None));
-            observed.manifest.remove(&file_entry(path));
-        }
+        Action::Remove { path } => hand_edits::remove(path, observed),
         Action::SetAside { path } => {
             if let Some(Some(directory)) = observed.directories.get_mut(path) {
                 directory.empty = true;

@@ -9,6 +9,7 @@ pub mod effects;
 pub mod exec;
 pub mod finding;
 pub mod goal;
+pub(crate) mod hand_edits;
 pub mod manual;
 pub mod model;
 mod operations;

@@ -1,10 +1,10 @@
 //! Stops a service on a host that lost this role but stays in the inventory, and removes its secrets.
 
-use crate::facts::manifest::file_entry;
 use crate::facts::model::{Docker, HostFacts, Observed};
 use crate::language::{spaced, tr};
 use crate::limits;
 use crate::plan::builder::{Milestone, PlanBuilder};
+use crate::plan::hand_edits;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
@@ -24,7 +24,7 @@ pub struct Role<'r> {
     pub units: &'r [&'r str],
     /// Its container.
     pub container: Option<&'r str>,
-    /// Its files that contain secrets or would start it again. Files that kuboard-ha did not write are kept.
+    /// Its files that contain secrets or would start it again. Files that kuboard-ha did not write, or that were changed since, are kept.
     pub files: &'r [String],
     /// The manifest entry which says that it has worked, if there is one.
     pub entry: Option<&'r str>,
@@ -125,8 +125,8 @@ pub fn effects(call: &Procedure, observed: &mut HostFacts) {
         words("container").for_each(|name| drop(containers.remove(name)));
     }
     for file in words("files") {
-        if observed.manifest.remove(&file_entry(file)).is_some() {
-            observed.files.insert(file.to_owned(), Observed::Known(None));
+        if observed.has_written(file) {
+            hand_edits::remove(file, observed);
         }
     }
     words("secrets").for_each(|id| drop(observed.secrets.remove(&SecretId::new(id))));

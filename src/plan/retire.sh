@@ -28,7 +28,7 @@ for file in $files; do
 	remove_file "$file"
 	# A package gets its default configuration back. No package has a file with our name.
 	case $file in *kuboard*) continue ;; esac
-	[ -f "$STATE/originals$file" ] || continue
+	[ -f "$STATE/originals$file" ] && [ ! -e "$file" ] || continue
 	cp -p "$STATE/originals$file" "$file"
 	if command -v restorecon >/dev/null 2>&1; then restorecon "$file"; fi
 done

@@ -222,15 +222,32 @@ place_file() {
 # adopt_file PATH KEY : keeps a copy of a file that a user wrote, then records the file as ours.
 adopt_file() {
 	if [ ! -f "$1" ] || [ -L "$1" ]; then fail "$1 is no longer a regular file"; fi
-	adopt_copy=$1.before-kuboard-ha
-	adopt_sum=$(sha256sum <"$1")
-	# A copy from an earlier installation stays too.
-	if [ -e "$adopt_copy" ] && [ "$(sha256sum <"$adopt_copy")" != "$adopt_sum" ]; then
-		mv "$adopt_copy" "$adopt_copy.$RUN"
-	fi
-	cp -p "$1" "$adopt_copy.new"
-	mv -f "$adopt_copy.new" "$adopt_copy"
-	record_with "$adopt_copy" "file $1" "$2 ${adopt_sum%% *}"
+	keep_copy "$1" "$1.before-kuboard-ha"
+	record_with "$1.before-kuboard-ha" "file $1" "$2 ${copy_sum%% *}"
+}
+
+# keep_copy PATH COPY : an earlier copy with another content stays too. Sets $copy_sum.
+keep_copy() {
+	copy_sum=$(sha256sum <"$1")
+	if [ -e "$2" ] && [ "$(sha256sum <"$2")" != "$copy_sum" ]; then mv "$2" "$2.$RUN"; fi
+	cp -p "$1" "$2.new"
+	mv -f "$2.new" "$2"
+}
+
+# is_edited PATH : whether this file of ours has another digest than its record, and sets $edited_sum. The record of an adopted key
+# has no digest, and neither has one that was lost.
+is_edited() {
+	edited_record=$(recorded "file $1")
+	case $edited_record in unknown*) return 1 ;; *' '*) [ -f "$1" ] || return 1 ;; *) return 1 ;; esac
+	edited_sum=$(sha256sum <"$1")
+	edited_sum=${edited_sum%% *}
+	[ "$edited_sum" != "${edited_record#* }" ]
+}
+
+# keep_edit PATH : copies an edited file to PATH.edited, which `down` lists.
+keep_edit() {
+	keep_copy "$1" "$1.edited"
+	note_created left "$1.edited"
 }
 
 make_dir() {
@@ -254,8 +271,13 @@ make_link() {
 	[ -z "$(recorded "file $1")" ] || forget "file $1"
 }
 
+# remove_file PATH : deletes a file only if its digest is ours. Another installer may own a changed one now, unless its path has our name.
 remove_file() {
-	rm -f "$1"
+	if is_edited "$1"; then
+		case $1 in *kuboard*) keep_edit "$1"; rm -f "$1" ;; *) echo "$1 was changed, so it stays" ;; esac
+	else
+		rm -f "$1"
+	fi
 	forget "file $1"
 }
 

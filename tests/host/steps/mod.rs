@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod archives;
+mod hand_edits;
 mod installed;
 mod members;
 mod observe;
@@ -82,6 +83,7 @@ impl Scratch {
         // An ordinary user can neither write to /run nor give files to root.
         let program = program
             .replace("probes=/run/", "probes=$WORK/")
+            .replace("/run/kuboard-ha.stamps", "$WORK/stamps")
             .replace("chown -R root:root", "chown -R $(id -u):$(id -g)");
 
         // Files, as in a step. A pipe would stay open until the last background process has ended.
