@@ -22,6 +22,8 @@ pub(crate) struct ServiceState {
     pub own: State,
     /// Faults on the way to it or from it. It may still serve some users.
     pub faults: Vec<String>,
+    /// Whether it is a replica on which no user can have logged in yet, whatever it answers.
+    pub is_untried: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,6 +54,8 @@ pub(crate) enum Breakage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Serves {
     Nobody,
+    /// Logins fail, but open sessions and terminals go on.
+    Sessions,
     /// It is not healthy, but users may depend on it.
     Maybe,
     Everybody,
@@ -74,8 +78,12 @@ impl Availability {
         self.services.get(&(service, host.clone())).cloned().unwrap_or_default()
     }
 
+    pub fn serves(&self, service: Service, host: &HostName) -> Serves {
+        self.services.get(&(service, host.clone())).map_or(Serves::Nobody, ServiceState::serves)
+    }
+
     pub fn works(&self, service: Service, host: &HostName) -> bool {
-        self.of(service, host).serves() == Serves::Everybody
+        self.serves(service, host) == Serves::Everybody
     }
 
     /// The hosts of a service with their states.
@@ -111,11 +119,32 @@ pub(crate) fn quorum(healthy: usize, voters: usize) -> Result<(), Need> {
     }
 }
 
+impl Serves {
+    /// Whether a stop would disconnect users.
+    pub fn is_in_use(self) -> bool {
+        self > Self::Nobody
+    }
+
+    /// Whether new users may get in.
+    pub fn takes_users(self) -> bool {
+        self >= Self::Maybe
+    }
+}
+
+impl From<State> for ServiceState {
+    fn from(own: State) -> Self {
+        Self { own, ..Self::default() }
+    }
+}
+
 impl ServiceState {
+    /// The one definition of "serves".
     pub fn serves(&self) -> Serves {
         match self.own {
+            _ if self.is_untried => Serves::Nobody,
             State::Works if self.faults.is_empty() => Serves::Everybody,
             State::Works | State::Broken(Breakage::NoAgentPort) | State::Unknown(_) => Serves::Maybe,
+            State::Broken(Breakage::NoEtcd | Breakage::NoLogins) => Serves::Sessions,
             State::Broken(_) | State::Unreachable => Serves::Nobody,
         }
     }

@@ -4,7 +4,7 @@ use super::{installed, observed_faults};
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
-use crate::plan::availability::{Availability, Breakage, ServiceState, State};
+use crate::plan::availability::{Availability, Breakage, State};
 use crate::services::common::installed::Installed;
 use crate::services::common::units::QUESTDB;
 use crate::services::etcd::{self, MemberState};
@@ -24,17 +24,17 @@ pub(crate) fn availability_of(installed: &Installed<'_>) -> Availability {
 
     for service in Service::ALL {
         for host in service.hosts(inventory) {
-            let own = facts.host(host).map_or(State::Unreachable, |observed| match service {
-                Service::Etcd => member(&etcd.members[host], observed),
-                Service::Questdb => questdb(observed),
-                Service::EtcdProxy => proxy(observed),
+            let state = facts.host(host).map(|observed| match service {
+                Service::Etcd => member(&etcd.members[host], observed).into(),
+                Service::Questdb => questdb(observed).into(),
+                Service::EtcdProxy => proxy(observed).into(),
                 Service::Kuboard => kuboard::state(inventory, observed),
-                Service::LoadBalancer => State::works_if(
-                    load_balancer::can_take_address(inventory, facts, host),
-                    Breakage::CannotHoldAddress,
-                ),
+                Service::LoadBalancer => {
+                    let can_take_address = load_balancer::can_take_address(inventory, facts, host);
+                    State::works_if(can_take_address, Breakage::CannotHoldAddress).into()
+                }
             });
-            all.services.insert((service, host.clone()), ServiceState { own, faults: Vec::new() });
+            all.services.insert((service, host.clone()), state.unwrap_or_default());
         }
     }
 

@@ -5,7 +5,7 @@ use crate::codes::BACKUP_RESTORE;
 use crate::facts::Facts;
 use crate::inventory::model::Audit;
 use crate::inventory::{EtcdTls, Inventory, Service};
-use crate::plan::availability::{Availability, Serves, ServiceState, State};
+use crate::plan::availability::{Availability, State};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Job, Planning, Risk, Step, UnitChange};
 use crate::services::etcd::tls::has_member_with_client_tls;
@@ -66,8 +66,7 @@ pub(crate) fn logins(
         }
         let waits = job.steps.iter().any(|step| matches!(step.action, Action::Await(_)));
         if waits && service.hosts(inventory).contains(&job.host) {
-            let works = ServiceState { own: State::Works, faults: Vec::new() };
-            services.services.insert((service, job.host.clone()), works);
+            services.services.insert((service, job.host.clone()), State::Works.into());
         }
     }
     Some(Logins::Work)
@@ -75,7 +74,7 @@ pub(crate) fn logins(
 
 /// Whether the service has hosts, and serves on none of them.
 fn is_down(services: &Availability, service: Service) -> bool {
-    services.hosts(service).map(|(_, state)| state.serves()).max() == Some(Serves::Nobody)
+    services.hosts(service).map(|(_, state)| state.serves()).max().is_some_and(|best| !best.takes_users())
 }
 
 /// Whether the present replicas become unusable before one works in their place.
@@ -97,7 +96,7 @@ fn all_leave(inventory: &Inventory, services: &Availability, service: Service) -
     let staying = service.hosts(inventory);
     let has_leaving = services.hosts(service).any(|(host, _)| !staying.contains(host));
 
-    has_leaving && staying.iter().all(|host| services.of(service, host).serves() == Serves::Nobody)
+    has_leaving && staying.iter().all(|host| !services.serves(service, host).takes_users())
 }
 
 /// Whether a step stops something on its own host. A reload keeps all connections.
@@ -120,6 +119,5 @@ fn is_needed(inventory: &Inventory, services: &Availability, service: Service, j
         Service::EtcdProxy => Service::Kuboard,
         other => other,
     };
-    services.of(service, &job.host).serves() > Serves::Nobody
-        && services.can_spare(service, &job.host).is_err()
+    services.serves(service, &job.host).takes_users() && services.can_spare(service, &job.host).is_err()
 }

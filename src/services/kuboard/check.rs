@@ -10,7 +10,6 @@ use crate::facts::model::HostFacts;
 use crate::inventory::model::Kuboard;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
-use crate::plan::availability::Serves;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
@@ -301,8 +300,7 @@ fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
         return;
     }
 
-    let serves =
-        |host: &&HostName| builder.availability.of(Service::Kuboard, host).serves() != Serves::Nobody;
+    let serves = |host: &&HostName| builder.availability.serves(Service::Kuboard, host).takes_users();
     let Some(host) = leaving::replicas(inventory, facts).into_iter().find(serves) else { return };
     let message = tr!(
         "The replica on {host} cannot leave, because no host in kuboard.hosts is reachable. Users might lose Kuboard.",

@@ -1,13 +1,14 @@
 //! Docker on a Kuboard host: installed, new enough, running, and with the image.
 
 use super::docker_archive;
-use super::state::is_in_use;
+use super::state::state;
 use crate::codes::KUBOARD_NO_DIGEST;
 use crate::diagnosis::machine::other_architecture;
 use crate::event::Cause;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
 use crate::facts::replica::UnpackagedDocker;
+use crate::inventory::Service;
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
 use crate::inventory::sources::CN_IMAGE;
@@ -172,7 +173,7 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
 
 /// Adds the job that installs, enables and starts Docker.
 pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> JobId {
-    let is_down = !builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed));
+    let is_down = !builder.availability.serves(Service::Kuboard, host).is_in_use();
     let mut job = builder.installation(DOCKER_JOB, STAGE, host);
     job.after(before);
     keep_forwarding(&mut job);
@@ -292,7 +293,8 @@ fn reports_other_processor(job: &mut JobBuilder<'_, '_>) -> bool {
     let Some(observed) = job.host() else { return false };
     let Some(built) = &observed.capabilities.kuboard.other_image_architecture else { return false };
     let container = observed.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
-    if container.is_some_and(|container| container.image == *image) && is_in_use(job.inventory(), observed) {
+    let is_in_use = state(job.inventory(), observed).serves().is_in_use();
+    if is_in_use && container.is_some_and(|container| container.image == *image) {
         return false;
     }
 

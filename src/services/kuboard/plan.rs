@@ -11,7 +11,7 @@ use crate::secret::SecretId;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
 use crate::services::kuboard::replica::{Duties, SharedSettings, deploy, needs_new_container, replace};
 use crate::services::kuboard::requests::env_secrets;
-use crate::services::kuboard::state::{is_in_use, serves_on_other_ports};
+use crate::services::kuboard::state::serves_on_other_ports;
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
@@ -121,9 +121,8 @@ fn roll(
     prepared: &BTreeMap<HostName, JobId>,
 ) {
     let mut all_prepared: Vec<JobId> = prepared.values().cloned().collect();
-    let (mut serving, down): (Vec<_>, Vec<_>) = hosts.iter().partition(|host| {
-        builder.observed.host(host).is_some_and(|observed| is_in_use(builder.inventory, observed))
-    });
+    let (mut serving, down): (Vec<_>, Vec<_>) =
+        hosts.iter().partition(|host| builder.availability.serves(Service::Kuboard, host).is_in_use());
     turn::order(builder, &mut serving);
     if load_balancer::changes_port(builder.inventory, builder.observed) {
         // After an interrupted run, HAProxy can switch at once to a replica that has the port already.

@@ -22,7 +22,7 @@ use crate::services::kuboard::names::{
 };
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
-use crate::services::kuboard::state::{has_passed_check, is_in_use, is_ready, runs};
+use crate::services::kuboard::state::{has_passed_check, is_ready, runs, state};
 use crate::services::kuboard::turn::Turn;
 use crate::services::kuboard::{
     audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver, signs,
@@ -323,8 +323,9 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
     if found.image != wanted.image {
         return Some(Reason::Differs(tr!("image {} -> {}", "镜像 {} -> {}", found.image, wanted.image)));
     }
-    let works_without_overrides = is_in_use(inventory, observed)
-        && label == without_overrides(inventory, host, Some(observed)).label(&env);
+    let is_in_use = state(inventory, observed).serves().is_in_use();
+    let works_without_overrides =
+        is_in_use && label == without_overrides(inventory, host, Some(observed)).label(&env);
     if label != wanted.label(&env) && !works_without_overrides {
         let what = if label.starts_with(&format!("{}-", wanted.digest())) {
             choose("its environment", "环境变量")
@@ -343,7 +344,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
             "它在数据目录挂载之前就启动了"
         )));
     }
-    if is_importing(observed) && !is_in_use(inventory, observed) {
+    if is_importing(observed) && !is_in_use {
         return Some(Reason::Differs(tr!(
             "it does not work since it got an import file",
             "它得到导入文件后就无法工作"

@@ -32,7 +32,7 @@ impl<'a> Rollback<'a> {
         let image = &containers.find(|container| container.image != inventory.kuboard.image)?.image;
 
         let serving = replicas.filter(|(host, observed)| {
-            !broken.contains(host) && state(inventory, observed).accepts_logins() == Some(true)
+            !broken.contains(host) && state(inventory, observed).own.accepts_logins() == Some(true)
         });
         Some(Self { image, serving: serving.map(|(host, _)| host.as_str()).collect() })
     }

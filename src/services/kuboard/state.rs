@@ -8,9 +8,24 @@ use crate::facts::service::KuboardFacts;
 use crate::facts::{HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::language::tr;
-use crate::plan::availability::{Breakage, State};
+use crate::plan::availability::{Breakage, ServiceState, State};
 
-pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> State {
+/// The replica on a host. Until its container has passed a check, it needs more than its static pages to count.
+pub(crate) fn state(inventory: &Inventory, observed: &HostFacts) -> ServiceState {
+    let own = own_state(inventory, observed);
+    let replica = observed.kuboard.as_ref();
+    let is_alive = runs(observed) || replica.is_some_and(|replica| replica.web == Observed::Known(true));
+
+    let has_users = replica.is_some_and(|replica| replica.login == Some(true) || replica.by_hand.is_some());
+    let has_worked = if own == State::Works {
+        has_users || observed.manifest.contains_key(SERVED)
+    } else {
+        has_passed_check(observed)
+    };
+    ServiceState { own, faults: Vec::new(), is_untried: !(is_alive && has_worked) }
+}
+
+fn own_state(inventory: &Inventory, observed: &HostFacts) -> State {
     let Some(kuboard) = &observed.kuboard else { return State::Unknown(None) };
     let answers = kuboard.web == Observed::Known(true) && kuboard.agent == Observed::Known(true);
     if !answers && serves_on_other_ports(inventory, observed) {
@@ -46,22 +61,9 @@ fn is_cut_from_etcd(inventory: &Inventory, observed: &HostFacts, kuboard: &Kuboa
 /// Whether no run has to wait for it. The jobs of etcd and of `health` wait for a lost connection.
 pub(super) fn is_ready(inventory: &Inventory, observed: &HostFacts) -> bool {
     let reports_failure = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login == Some(false));
-    let answers = matches!(state(inventory, observed), State::Works | State::Broken(Breakage::NoEtcd));
+    let answers = matches!(own_state(inventory, observed), State::Works | State::Broken(Breakage::NoEtcd));
 
     has_passed_check(observed) && answers && !reports_failure
-}
-
-/// Whether users may have sessions on it. A container that has not passed its check needs more than its static pages to count.
-pub(super) fn is_in_use(inventory: &Inventory, observed: &HostFacts) -> bool {
-    let has_logins = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.login == Some(true));
-    let has_served = observed.manifest.contains_key(SERVED);
-
-    runs(observed)
-        && match state(inventory, observed) {
-            State::Broken(Breakage::NoPages) => false,
-            State::Works => has_served || has_logins,
-            _ => has_passed_check(observed),
-        }
 }
 
 /// Whether the container of the replica runs.

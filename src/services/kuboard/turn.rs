@@ -34,7 +34,7 @@ impl Turn {
 pub(crate) fn order(builder: &PlanBuilder<'_>, hosts: &mut [&HostName]) {
     hosts.sort_by_cached_key(|host| {
         (
-            builder.availability.of(Service::Kuboard, host).serves(),
+            builder.availability.serves(Service::Kuboard, host),
             builder.observed.host(host).is_some_and(has_passed_check),
         )
     });
@@ -45,9 +45,9 @@ fn serves(builder: &PlanBuilder<'_>, host: &HostName) -> Serves {
     let observed = builder.availability.of(Service::Kuboard, host);
     let faults = if observed.own == State::Broken(Breakage::NoEtcd) { Vec::new() } else { observed.faults };
 
-    let own =
+    let predicted =
         builder.facts.host(host).map(|predicted| state(builder.inventory, predicted)).unwrap_or_default();
-    ServiceState { own, faults }.serves()
+    ServiceState { faults, ..predicted }.serves()
 }
 
 /// Whom the best of the other replicas serves; `None` if there is no other.
@@ -64,7 +64,8 @@ fn spare(builder: &PlanBuilder<'_>, host: &HostName) -> Option<Serves> {
 
 /// Whether there are other replicas, but none could take the place of this one after the jobs so far.
 pub(crate) fn is_last(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
-    spare(builder, host).is_some_and(|spare| spare < serves(builder, host))
+    let own = serves(builder, host);
+    own.takes_users() && spare(builder, host).is_some_and(|spare| spare < own)
 }
 
 /// Adds the turn of the replica on `host`, after the jobs `before`, which must include all earlier turns. `act` adds the jobs that stop

@@ -57,17 +57,14 @@ pub(crate) struct Drain<'a> {
 impl Drain<'_> {
     /// Adds the jobs that end the drains of earlier runs and begin this one.
     pub fn begin(&self, builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobId> {
-        // HAProxy switches to a new port between the turns of the first replica and the second one.
-        let changes_port = super::changes_port(builder.inventory, builder.observed);
-        let is_first = builder.first_replica.is_none();
+        let precedes_switch = builder.first_replica.is_none() && super::switch::awaits_replica(builder);
 
         let mut jobs = Vec::new();
         for balancer in Self::balancers(builder) {
             builder.stage(STAGE, choose("Load balancer", "负载均衡"));
             let mut job = builder.job(&format!("{DRAIN}{}", self.suffix), STAGE, &balancer);
             job.after(after);
-            let needs_reload = if changes_port { !is_first } else { !knows_all_replicas(&job) };
-            if needs_reload {
+            if !precedes_switch && !knows_all_replicas(&job) {
                 job.after([&JobId::new(HAPROXY_JOB, &balancer)]);
             }
 
@@ -139,11 +136,10 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
     let inventory = job.inventory();
     let servers = job.host().map(super::departed::servers).unwrap_or_default();
 
-    inventory
-        .kuboard
-        .hosts
-        .iter()
-        .all(|host| servers.iter().any(|(_, address)| address.ip() == inventory.address(host)))
+    inventory.kuboard.hosts.iter().all(|host| {
+        let wanted = (inventory.address(host), inventory.kuboard.http_port).into();
+        servers.iter().any(|(_, socket)| *socket == wanted)
+    })
 }
 
 /// Adds the jobs that end all drains that the jobs so far leave.

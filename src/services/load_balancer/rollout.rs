@@ -137,9 +137,9 @@ fn configure(
         builder.observed.host(host).is_some_and(|observed| address::holds_previous(observed, balancer));
     let change = if holds_previous { UnitChange::Restart } else { UnitChange::Reload };
     let before = if progress.serving { progress.jobs.clone() } else { Vec::new() };
-    let replicas = switch::awaited_replicas(builder);
+    let replica = if switch::awaits_replica(builder) { builder.first_replica.clone() } else { None };
     let mut job = builder.job(HAPROXY_JOB, STAGE, host);
-    job.after([packages]).after(keys.get(host)).after(&before).after(&replicas);
+    job.after([packages]).after(keys.get(host)).after(&before).after(&replica);
     if inventory.uses_haproxy() {
         strict_audit::prepare(&mut job);
         haproxy(&mut job, wanted)?;

@@ -3,23 +3,17 @@
 use super::{departed, strict_audit};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
-use crate::plan::availability::Serves;
-use crate::plan::builder::{Milestone, PlanBuilder};
-use crate::plan::model::JobId;
+use crate::plan::builder::PlanBuilder;
 use crate::services::access::leaving;
 
-/// The jobs of replicas that the new configuration waits for.
-pub(super) fn awaited_replicas(builder: &PlanBuilder<'_>) -> Vec<JobId> {
-    // The replicas then wait for QuestDB, and QuestDB for HAProxy.
-    if strict_audit::ends(builder.inventory, builder.observed) {
-        Vec::new()
-    } else if all_replicas_leave(builder) {
-        builder.milestone(Milestone::ReplicaReady)
-    } else if changes_port(builder.inventory, builder.observed) {
-        Vec::from_iter(builder.first_replica.clone())
-    } else {
-        Vec::new()
-    }
+/// Whether HAProxy keeps its configuration until the first replica works. Its job and the drains both follow this, so that they
+/// never wait for each other.
+pub(super) fn awaits_replica(builder: &PlanBuilder<'_>) -> bool {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let loses_all_replicas = all_replicas_leave(builder) || changes_port(inventory, facts);
+
+    // At the end of a strict audit, the replicas wait for QuestDB, and QuestDB for HAProxy.
+    loses_all_replicas && !strict_audit::ends(inventory, facts)
 }
 
 /// Whether a HAProxy looks for the replicas on another port than that of the inventory.
@@ -35,5 +29,5 @@ fn all_replicas_leave(builder: &PlanBuilder<'_>) -> bool {
     let mut staying = builder.inventory.kuboard.hosts.iter();
 
     !leaving::replicas(builder.inventory, builder.observed).is_empty()
-        && staying.all(|host| builder.availability.of(Service::Kuboard, host).serves() == Serves::Nobody)
+        && staying.all(|host| !builder.availability.serves(Service::Kuboard, host).takes_users())
 }
