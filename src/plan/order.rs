@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::event::Cause;
+use crate::language::{choose, tr};
 use crate::plan::model::{Job, JobId, Plan, Stage};
 
 /// Puts the jobs in order, and drops empty jobs and stages without jobs.
@@ -27,9 +29,27 @@ pub fn order(stages: Vec<Stage>, job_ids: Vec<Job>) -> Plan {
         done.insert(job.id.clone());
         jobs.push(job);
     }
-    jobs.extend(waiting); // a cycle: lint reports it, and it would never start
+    jobs.extend(waiting); // a cycle, which the lint blocks
     let used: BTreeSet<_> = jobs.iter().map(|job| job.stage.clone()).collect();
     Plan { stages: stages.into_iter().filter(|stage| used.contains(&stage.id)).collect(), jobs }
+}
+
+/// The cause if a plan has a job that can never start.
+pub(crate) fn defect(job: &Job) -> Cause {
+    let awaited: Vec<&str> = job.after.iter().map(JobId::as_str).collect();
+    let message = tr!(
+        "kuboard-ha has made a plan that cannot finish: the job {} would wait for {} for ever.",
+        "kuboard-ha 生成的计划无法完成：任务 {} 会一直等待 {}。",
+        job.id,
+        awaited.join(", ")
+    );
+    let hint = choose(
+        "this is a bug in kuboard-ha. Run `kuboard-ha up` with the earlier inventory, then apply your edits one at a time\n\
+         report the bug with your inventory and the output of `kuboard-ha plan -o json`",
+        "这是 kuboard-ha 的缺陷。请先用之前的清单执行 `kuboard-ha up`，再逐项应用你的修改\n\
+         报告缺陷时请附上清单和 `kuboard-ha plan -o json` 的输出",
+    );
+    Cause::new("plan.defect", message, hint)
 }
 
 /// Adds to `needed` the jobs among `ids` that are kept, and for a dropped one the kept jobs before it.

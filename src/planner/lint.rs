@@ -1,11 +1,12 @@
-//! Rules that every finished plan must follow. Tests end with this check; a violation is a bug in this
-//! program.
+//! Rules that every finished plan must follow. A violation is a bug in this program. The planner blocks a plan that cannot finish, and
+//! the tests check all rules.
 
 use std::collections::BTreeSet;
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
-use crate::plan::model::{Job, Plan, Planning, Step};
+use crate::plan::model::{Finding, Job, Plan, Planning, Severity, Step};
+use crate::plan::order::defect;
 use crate::services::{effects, health};
 
 /// The longest command that may be within prose, in characters.
@@ -106,16 +107,28 @@ fn changes(command: &str) -> bool {
     }
 }
 
+/// The finding that blocks a plan which cannot finish.
+pub(super) fn check(plan: &Plan) -> Option<Finding> {
+    stuck_job(plan).map(|job| Finding::of(None, Severity::Blocked, defect(job)))
+}
+
+/// The first job that waits for one which does not come before it.
+fn stuck_job(plan: &Plan) -> Option<&Job> {
+    let mut before = BTreeSet::new();
+    for job in &plan.jobs {
+        if !job.after.iter().all(|id| before.contains(id)) {
+            return Some(job);
+        }
+        before.insert(&job.id);
+    }
+    None
+}
+
 fn shape(plan: &Plan) -> Vec<String> {
-    let mut violations = Vec::new();
+    let mut violations = Vec::from_iter(stuck_job(plan).map(|job| defect(job).message));
     let mut before = BTreeSet::new();
     let stages: BTreeSet<_> = plan.stages.iter().map(|stage| &stage.id).collect();
     for job in &plan.jobs {
-        for id in &job.after {
-            if !before.contains(id) {
-                violations.push(format!("{} waits for {id}, which is not listed before it", job.id));
-            }
-        }
         if !before.insert(job.id.clone()) {
             violations.push(format!("{} is listed twice", job.id));
         }

@@ -89,10 +89,13 @@ fn finish(builder: PlanBuilder<'_>) -> Planning {
     if let Goal::Prepare { beside: Some(host) } = goal {
         findings.retain(|finding| !is_conflict(finding, host));
     }
+    let plan = checked_order(stages, jobs);
+    findings.extend(lint::check(&plan));
+
     let mut findings = preflight::drop_explained(findings);
     findings.sort();
     findings.dedup();
-    Planning { plan: checked_order(stages, jobs), findings, is_first_part }
+    Planning { plan, findings, is_first_part }
 }
 
 /// Adds the findings about hosts that have the roles of this cluster under another name; returns whether they block.
@@ -244,7 +247,29 @@ fn clear_stages(builder: &mut PlanBuilder<'_>) {
 #[cfg(all(test, dev_profile))]
 mod tests {
     use super::*;
+    use crate::facts::HostState;
     use crate::plan::model::JobId;
+
+    #[test]
+    fn jobs_that_wait_for_each_other_block_the_plan() {
+        let inventory = crate::inventory::sample::single();
+        let host = &inventory.etcd.hosts[0];
+        let hosts = [(host.clone(), HostState::Reached(Box::default()))].into();
+        let facts = Facts { hosts, ..Facts::default() };
+        for (last_awaits, is_blocked) in [(None, false), (Some(JobId::new("hen", host)), true)] {
+            let mut builder = new_builder(&inventory, &facts, &Goal::Converge);
+            builder.stage("s", "S");
+            for (name, after) in [("hen", Some(JobId::new("egg", host))), ("egg", last_awaits)] {
+                let mut job = builder.job(name, "s", host);
+                job.after(&after).record(name, "yes");
+                job.done();
+            }
+
+            let planning = finish(builder);
+            assert_eq!(planning.is_blocked(), is_blocked);
+            assert!(planning.findings.iter().all(|finding| finding.code == "plan.defect"));
+        }
+    }
 
     #[test]
     #[should_panic(expected = "balancer.pakages@lb-1")]

@@ -308,7 +308,8 @@ impl<'a> Run<'a> {
 
     fn end(mut self, sessions: &mut BTreeMap<HostName, Session>) -> ApplyOutcome {
         // Jobs of a host without a session could not start.
-        for host in self.scheduler.unfinished_hosts() {
+        for index in self.scheduler.unfinished() {
+            let host = &self.scheduler.job(index).host;
             if !self.idle.contains_key(host) && !self.context.cancel.is_cancelled() {
                 let error =
                     HostError::new(HostErrorKind::Disconnected, choose("there is no connection", "没有连接"));
@@ -316,6 +317,12 @@ impl<'a> Run<'a> {
             }
         }
         self.outcome.interrupted = self.context.cancel.is_cancelled() && !self.scheduler.is_complete();
+        let unfinished = self.scheduler.unfinished().next();
+        if self.outcome.is_complete()
+            && let Some(index) = unfinished
+        {
+            self.never_started(index);
+        }
         *sessions = self.idle;
         self.outcome
     }

@@ -237,11 +237,10 @@ impl<'a> Scheduler<'a> {
             .map(|(job, _)| job)
     }
 
-    /// The hosts of jobs that are neither done nor abandoned.
-    pub(super) fn unfinished_hosts(&self) -> impl Iterator<Item = &'a HostName> {
+    /// The jobs that are neither done nor abandoned.
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = usize> {
         (0..self.jobs.len())
             .filter(|index| !matches!(self.jobs[*index].state, JobState::Done | JobState::Abandoned))
-            .map(|index| &self.job(index).host)
     }
 }
 

@@ -212,6 +212,23 @@ fn without_limit(error: &str) -> String {
 }
 
 #[tokio::test]
+async fn job_that_never_starts_is_no_success() {
+    let sandbox = Sandbox::new(&["a"]);
+    let jobs = vec![
+        job("free", "a", &[], vec![sandbox.note("free")]),
+        job("hen", "a", &["egg@a"], vec![sandbox.note("hen")]),
+        job("egg", "a", &["hen@a"], vec![sandbox.note("egg")]),
+    ];
+
+    let outcome = sandbox.apply(jobs).await;
+
+    assert_eq!(sandbox.lines("log"), ["free"]);
+    assert!(!outcome.is_complete());
+    let failure = &outcome.failed[0];
+    assert_eq!((failure.job.as_str(), &*failure.cause.as_ref().unwrap().code), ("hen@a", "plan.defect"));
+}
+
+#[tokio::test]
 async fn jobs_start_after_their_dependencies() {
     let sandbox = Sandbox::new(&["a", "b"]);
     let outcome = sandbox

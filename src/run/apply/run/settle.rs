@@ -150,6 +150,13 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Fails a job that has not run, although nothing has kept it from running.
+    pub(super) fn never_started(&mut self, index: usize) {
+        let cause = Some(crate::plan::order::defect(self.scheduler.job(index)));
+        let explanation = Explanation { evidence: Vec::new(), cause };
+        self.failed(index, 0, tr!("it never started", "它从未开始"), "", explanation, FailureKind::GaveUp);
+    }
+
     fn settle_error(&mut self, index: usize, batch: &Batch, error: HostError) {
         if error.kind.is_retryable() {
             self.disconnected(index, error);
