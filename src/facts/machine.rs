@@ -35,4 +35,7 @@ pub(crate) struct Files {
     pub immutable: BTreeSet<String>,
     /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
     pub edited: BTreeMap<String, String>,
+    /// The files that `up` has written back after a hand edit, and that their service has not read since.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub written_back: BTreeSet<String>,
 }

@@ -223,6 +223,10 @@ read_paths() {
 	for path in $regular; do
 		if ! is_recorded "file $path" && package_default "$path"; then printf '%s\n' "$path"; fi
 	done
+	section written-back
+	for path in $regular; do
+		if [ -e "/run/kuboard-ha.stamps/$CLUSTER$path" ]; then printf '%s\n' "$path"; fi
+	done
 }
 
 # package_default PATH : whether it is an unmodified configuration file of a package.

@@ -240,6 +240,15 @@ impl ContainerSpec {
         format!("{}-{env}", self.digest())
     }
 
+    /// Its environment file, and what it mounts read-only. A container keeps a mounted file when another one takes its path.
+    pub(crate) fn files(&self) -> Vec<String> {
+        let mounts =
+            self.options.iter().filter_map(|option| option.strip_prefix("--mount=type=bind,source="));
+        let volumes = self.volumes.iter().map(String::as_str).filter(|volume| volume.contains(":ro"));
+        let sources = mounts.chain(volumes).filter_map(|mount| mount.split([',', ':']).next());
+        sources.chain([self.env_file.as_str()]).map(str::to_owned).collect()
+    }
+
     /// A digest of everything except the environment, 16 digits.
     pub fn digest(&self) -> String {
         let text = format!(

@@ -108,6 +108,7 @@ fn generic(step: &Step, observed: &mut HostFacts) {
             });
         }
         Action::Container { spec, change } => {
+            hand_edits::mark_read(&spec.files(), observed);
             put_container(spec, *change != ContainerChange::Create, observed);
         }
         Action::Record { entries } => {
@@ -127,6 +128,7 @@ pub fn sysctl_content(settings: &std::collections::BTreeMap<String, String>) -> 
 }
 
 fn write(path: &str, mode: u32, owner: &str, content: &Content, observed: &mut HostFacts) {
+    hand_edits::replace(path, observed);
     let key = content.key(&observed.secrets);
     observed.manifest.insert(format!("file {path}"), key.to_string());
     let fact = FileFact {
@@ -160,6 +162,7 @@ fn change_unit(unit: &str, change: UnitChange, stamp: &[String], observed: &mut 
         observed.units.values_mut().flatten().for_each(|state| state.needs_reload = false);
         return;
     }
+    hand_edits::mark_read(stamp, observed);
     let running = (!stamp.is_empty()).then(|| stamp_key(stamp, observed));
     let state: &mut UnitState = observed.units.entry(unit.to_owned()).or_default().get_or_insert_default();
     match change {

@@ -117,7 +117,7 @@ fn action(action: &Action, transfer: Transfer) -> String {
         Action::Container { spec, change: ContainerChange::Run } => container("container_run", spec),
         Action::Container { spec, change: ContainerChange::Create } => container("container_create", spec),
         Action::Container { spec, change: ContainerChange::Start } => {
-            format!("container_start {}", quote(&spec.name))
+            format!("container_start {}\nmark_read{}", quote(&spec.name), words(&spec.files()))
         }
         Action::Secret { id, change: SecretChange::Generate { length } } => {
             format!("secret_generate {} {length}", quote(id.as_str()))
@@ -208,7 +208,7 @@ fn container(function: &str, spec: &ContainerSpec) -> String {
     for volume in &spec.volumes {
         let _ = write!(text, " -v {}", quote(volume));
     }
-    let _ = write!(text, " {}", image_on_host(&spec.image));
+    let _ = write!(text, " {}\nmark_read{}", image_on_host(&spec.image), words(&spec.files()));
     text
 }
 

@@ -210,9 +210,13 @@ end_file() {
 # between the two, the old file has the new record. That reads as "not intact", so the file is written again.
 place_file() {
 	# The default configuration of a package, which `down --uninstall` puts back.
-	if [ -f "$1" ] && [ -z "$(recorded "file $1")" ]; then
-		mkdir -p "$STATE/originals${1%/*}"
-		cp -p "$1" "$STATE/originals$1"
+	if [ -z "$(recorded "file $1")" ]; then
+		[ ! -f "$1" ] || { mkdir -p "$STATE/originals${1%/*}" && cp -p "$1" "$STATE/originals$1"; }
+	elif [ ! -e "$1" ]; then
+		case $1 in /etc/systemd/*) ;; *) mark_written_back "$1" ;; esac
+	elif is_edited "$1" && [ "$edited_sum" != "$3" ]; then
+		keep_edit "$1"
+		mark_written_back "$1"
 	fi
 	record_with "$new" "file $1" "$2 $3"
 	mv -f "$new" "$1"
@@ -698,6 +702,20 @@ await_age() {
 	[ -z "$age_left" ] || sleep "$age_left"
 }
 
+# mark_written_back FILE : a running service may have read another version of this file. The mark stays until the service has read the
+# file again, so it outlives a killed run. `read_paths` reports it.
+mark_written_back() {
+	mkdir -p "/run/kuboard-ha.stamps/$CLUSTER${1%/*}"
+	: >"/run/kuboard-ha.stamps/$CLUSTER$1"
+}
+
+# mark_read FILE... : ends these marks.
+mark_read() {
+	for marked_file; do
+		[ ! -e "/run/kuboard-ha.stamps/$CLUSTER$marked_file" ] || rm -f "/run/kuboard-ha.stamps/$CLUSTER$marked_file"
+	done
+}
+
 # stamp_unit UNIT FILE... : records which files the process now runs with. /run is empty after a boot, when
 # every process starts with the files on disk.
 stamp_unit() {
@@ -712,6 +730,7 @@ stamp_unit() {
 	[ -d "/run/kuboard-ha.stamps/$CLUSTER" ] || mkdir -p "/run/kuboard-ha.stamps/$CLUSTER"
 	printf '%s %s\n' "$(systemctl show -p InvocationID --value "$stamp_name")" "$stamp_keys" \
 		>"/run/kuboard-ha.stamps/$CLUSTER/$stamp_name"
+	mark_read "$@"
 }
 
 # ---- containers

@@ -31,6 +31,7 @@ use crate::template;
 pub(crate) const OPEN: &str = "etcd.open-on-host";
 /// In `/etc`, because Docker must not wait for a late disk.
 const SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
+const FILES: [&str; 2] = [OUTGOING.file, SCRIPT];
 const STAGE: &str = "system";
 const LOAD: &str = "access.load-outgoing";
 
@@ -93,7 +94,7 @@ fn script(rules: &[Rule], loopback_port: Option<u16>) -> Result<Content, RenderE
 }
 
 pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
-    requests.files.extend([SCRIPT, OUTGOING.file].map(|path| (path.to_owned(), FileRequest::default())));
+    requests.files.extend(FILES.map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.insert(OUTGOING.name.to_owned(), Vec::new());
     let rules = rules(inventory, host, &BTreeSet::new());
     if rules.is_empty() {
@@ -261,6 +262,15 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     job.enabled(OUTGOING.name);
     job.reloaded_units(OUTGOING.name);
 
+    let has_edit = job.host().is_some_and(|predicted| FILES.iter().any(|path| predicted.may_use_edit(path)));
+    if has_edit {
+        let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
+        // A restart removes the rules for a moment.
+        let can_reload = observed.runs(OUTGOING.name) && !observed.may_use_edit(OUTGOING.file);
+        let change = if can_reload { UnitChange::Reload } else { UnitChange::Restart };
+        job.unit(OUTGOING.name, change, &FILES, reason, Risk::None, limits::QUICK);
+    }
+
     if !job.host().is_some_and(|predicted| {
         predicted.capabilities.network.filters_outgoing && predicted.runs(OUTGOING.name)
     }) {
@@ -339,7 +349,7 @@ fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
             limits::QUICK,
         );
     }
-    for path in [OUTGOING.file, SCRIPT] {
+    for path in FILES {
         job.no_file(path, why);
     }
 }

@@ -7,6 +7,7 @@ use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::{Text, choose};
+use crate::plan::hand_edits;
 use crate::plan::model::{Finding, Severity};
 
 const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
@@ -17,7 +18,7 @@ const RELEASE_1_2: &str = "1.2";
 const RELEASE_1_3: &str = "1.3";
 
 /// For each release, the files that it has changed. The cluster must also work with the earlier ones.
-const REVISIONS: [&[&str]; 4] = [
+const REVISIONS: [&[&str]; 5] = [
     // 1.0
     &[
         "/etc/keepalived/keepalived.conf",
@@ -63,6 +64,8 @@ const REVISIONS: [&[&str]; 4] = [
     &[RELEASE_1_2, "/etc/keepalived/keepalived.conf", HAPROXY, JUDGE, units::KEEPALIVED.drop_in],
     // 1.3
     &[RELEASE_1_3, HAPROXY, units::OUTGOING.file],
+    // 1.4
+    &[hand_edits::RELOADS],
 ];
 
 /// The revision of the plans that this version saves.

@@ -12,13 +12,14 @@ use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::quota;
 use super::upgrade::linked_directory;
-use super::{CLUSTER_ID, DISK, UNIT, USER};
+use super::{CLUSTER_ID, DISK, UNIT, UNIT_FILE, USER};
 use crate::codes::ETCD_NO_MARGIN;
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
+use crate::plan::hand_edits::edit_in_use;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::services::Service;
@@ -123,7 +124,11 @@ impl EtcdPlanner<'_, '_> {
         let listeners = super::tls::Listeners::kept(self.builder.inventory, &self.builder.facts, host);
         let wanted = config::environment(self.builder.inventory, host, listeners);
 
-        let changes = changes(view.process()?, &format!("{programs}/etcd"), &wanted);
+        let mut changes = changes(view.process()?, &format!("{programs}/etcd"), &wanted);
+        // The process shows its environment, but not what its unit has given it.
+        if !self.builder.only_repairs && view.reached?.may_use_edit(UNIT_FILE) {
+            changes.push(edit_in_use(UNIT_FILE));
+        }
         (!changes.is_empty()).then(|| changes.join(", "))
     }
 

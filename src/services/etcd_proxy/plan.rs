@@ -13,7 +13,7 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::effects::{recorded_key, stamp_key};
+use crate::plan::effects::recorded_key;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
@@ -139,10 +139,9 @@ fn reaches_etcd(observed: &HostFacts) -> bool {
 /// one is needed.
 pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
     let Some(observed) = job.host() else { return false };
-    let wanted = Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
     let state = observed.units.get(UNIT).and_then(Option::as_ref);
     let (reason, risk) = match state.filter(|state| state.active == Active::Active) {
-        Some(state) if state.running == wanted && !network_is_new => return false,
+        Some(_) if observed.runs_with(UNIT, &STAMP) && !network_is_new => return false,
         Some(state) if !network_is_new && can_reload(observed, &state.running) => {
             let reason = Reason::Needed(tr!("so that it uses its new files", "使新文件生效"));
             job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, limits::UNIT);
@@ -158,7 +157,8 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
 /// Whether the process was started by the present unit, and this unit can reload.
 fn can_reload(observed: &HostFacts, running: &Observed<Option<ContentKey>>) -> bool {
     let stamps = running.known().and_then(Option::as_ref).zip(recorded_key(files::UNIT_FILE, observed));
-    is_for_managed_etcd(observed) && stamps.is_some_and(|(stamp, unit)| stamp.as_str().ends_with(unit))
+    let has_present_unit = stamps.is_some_and(|(stamp, unit)| stamp.as_str().ends_with(unit));
+    is_for_managed_etcd(observed) && has_present_unit && !observed.may_use_edit(files::UNIT_FILE)
 }
 
 /// Adds the jobs that put the private key on the hosts; reports a missing key and returns `None`.

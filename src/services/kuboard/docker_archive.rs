@@ -8,7 +8,7 @@ use super::names::{DOCKER_PACKAGE, DOCKER_UNIT};
 use crate::catalog::{DOCKER_VERSION, outdated_docker};
 use crate::facts::capabilities::{Offer, ProgramVersion};
 use crate::facts::manifest::DOCKER_ROOT;
-use crate::facts::model::{Active, HostFacts, Observed};
+use crate::facts::model::{HostFacts, Observed};
 use crate::facts::probe::docker_settings::{CONTAINERD_ROOT, DEFAULT_ROOT, DOCKER_29};
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
@@ -18,7 +18,6 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
-use crate::plan::effects::stamp_key;
 use crate::plan::model::{Reason, Risk, Severity, UnitChange};
 use crate::profile::Folder;
 use crate::render::{RenderError, render};
@@ -229,10 +228,7 @@ fn files(directory: &str, parent: &str, has_containerd_2: bool) -> Result<[FileW
 
 /// Whether Docker runs with other programs or units than the installed ones.
 pub(super) fn is_outdated(inventory: &Inventory, observed: &HostFacts) -> bool {
-    let unit = observed.units.get(DOCKER_UNIT).and_then(Option::as_ref);
-    let installed = || Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
-    is_used(inventory, observed)
-        && unit.is_some_and(|unit| unit.active == Active::Active && unit.running != installed())
+    is_used(inventory, observed) && observed.runs(DOCKER_UNIT) && !observed.runs_with(DOCKER_UNIT, &STAMP)
 }
 
 /// Adds the step that restarts an outdated Docker, and with it all containers. Returns whether one is needed.

@@ -3,14 +3,13 @@
 
 use minijinja::context;
 
-use crate::facts::model::{Active, Observed};
+use crate::facts::model::Active;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
@@ -94,10 +93,9 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
 
 fn start(job: &mut JobBuilder<'_, '_>) {
     let Some(observed) = job.host() else { return };
-    let wanted = Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
     let state = observed.units.get(UNIT).and_then(Option::as_ref);
     let (change, why) = match state.filter(|state| state.active == Active::Active) {
-        Some(state) if state.running == wanted => return,
+        Some(_) if observed.runs_with(UNIT, &STAMP) => return,
         Some(_) => (UnitChange::Restart, choose("so that it uses its new settings", "使新设置生效")),
         None => (
             UnitChange::Start,

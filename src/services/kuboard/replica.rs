@@ -8,6 +8,7 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::recorded_key;
+use crate::plan::hand_edits::edit_in_use;
 use crate::plan::model::{Action, ContainerChange, ContainerSpec, JobId, Reason, Risk};
 use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
@@ -337,6 +338,9 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
             choose("its options", "选项")
         };
         return Some(Reason::Differs(tr!("{what} changed", "{what}有变化")));
+    }
+    if let Some(path) = wanted.files().into_iter().find(|path| observed.may_use_edit(path)) {
+        return Some(Reason::Differs(edit_in_use(&path)));
     }
     if observed.health.has_hidden_data {
         return Some(Reason::Differs(tr!(

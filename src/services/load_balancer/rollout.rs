@@ -8,7 +8,6 @@ use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
-use crate::plan::effects::stamp_key;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::plan::secrets::SecretWanted;
 use crate::render::RenderError;
@@ -258,11 +257,11 @@ fn run(
     repair: Option<(UnitChange, &str)>,
 ) -> bool {
     let Some(observed) = job.host() else { return false };
-    let key = stamp_key(stamp, observed);
+    let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     let state = observed.units.get(unit).and_then(Option::as_ref);
     let (change, reason, risk) = match state {
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
-            Observed::Known(Some(running)) if *running != key => (
+            Observed::Known(Some(_)) if !observed.runs_with(unit, &stamp) => (
                 change,
                 Reason::Needed(tr!("so that it uses its new configuration", "使新配置生效")),
                 Risk::Restart,
@@ -284,7 +283,6 @@ fn run(
         ),
         _ => (UnitChange::Restart, Reason::Differs(tr!("does not run", "没有运行")), Risk::None),
     };
-    let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     job.unit(unit, change, &stamp, reason, risk, limits::UNIT);
     true
 }

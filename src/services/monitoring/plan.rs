@@ -4,13 +4,12 @@ use std::net::SocketAddr;
 
 use super::PROXY;
 use super::files::{HOME, STAMP, UNIT, USER, files};
-use crate::facts::model::{Active, Observed};
+use crate::facts::model::Active;
 use crate::inventory::Service;
 use crate::inventory::model::Packages;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
-use crate::plan::effects::stamp_key;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::plan::retire::Role;
 use crate::resource::{HostName, ResourceId};
@@ -75,10 +74,9 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
 /// addresses that were removed.
 fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
     let Some(observed) = job.host() else { return false };
-    let wanted = Observed::Known(Some(stamp_key(&STAMP.map(str::to_owned), observed)));
     let state = observed.units.get(UNIT).and_then(Option::as_ref);
     let (why, risk) = match state.filter(|state| state.active == Active::Active) {
-        Some(state) if state.running == wanted => return false,
+        Some(_) if observed.runs_with(UNIT, &STAMP) => return false,
         Some(_) => (choose("so that it uses its new settings", "使新设置生效"), Risk::Restart),
         None => (choose("it does not run", "没有运行"), Risk::None),
     };

@@ -10,7 +10,6 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::effects::stamp_key;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, UnitChange};
 use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, Template, render};
@@ -226,16 +225,15 @@ fn discard_failed_start(job: &mut JobBuilder<'_, '_>, data_dir: &str) {
 /// an empty audit log in place of an existing one needs confirmation.
 fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
     let Some(host) = job.host() else { return false };
-    let wanted = stamp_key(&STAMP.map(str::to_owned), host);
     let unit = host.units.get(UNIT).and_then(Option::as_ref);
     let (change, reason, risk) = match unit {
-        Some(unit) if matches!(unit.active, Active::Active | Active::Reloading) => match &unit.running {
-            Observed::Known(Some(running)) if *running == wanted => return false,
-            _ => {
-                let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
-                (UnitChange::Restart, reason, Risk::Restart)
+        Some(unit) if matches!(unit.active, Active::Active | Active::Reloading) => {
+            if host.runs_with(UNIT, &STAMP) {
+                return false;
             }
-        },
+            let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
+            (UnitChange::Restart, reason, Risk::Restart)
+        }
         Some(unit) => {
             let how = if matches!(unit.sub.as_str(), "" | "dead" | "running") {
                 String::new()
