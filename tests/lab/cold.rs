@@ -6,7 +6,7 @@ use crate::checks::LOGIN;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
-use crate::seed::Seed;
+use world::seed::Seed;
 
 /// Starts all hosts in random order: the first at once, the last after `spread`, the others at random times in between.
 pub fn start_all(lab: &Lab, what: &str, spread: Duration) {

@@ -1,14 +1,15 @@
 //! The life of a cluster like that of the README, from the first `up` to `down`. This is the lab of every landing.
 
+use world::edits::catalogue;
+use world::edits::layout::Layout;
+
 use crate::checks::{built, converged, login_works};
 use crate::course::Course;
-use crate::edits::layout::Layout;
 use crate::edits::site::Site;
-use crate::edits::{self, catalogue};
 use crate::lab::{Image, Lab};
 use crate::load::{self, NODES};
 use crate::sequences::{self, MANAGED, replica_start};
-use crate::{down, exec, failover, members, separate_hosts, turns};
+use crate::{down, edits, exec, failover, members, separate_hosts, turns};
 
 #[test]
 #[ignore = "needs root and Docker"]

@@ -73,7 +73,6 @@ mod prometheus;
 mod random_edits;
 mod retention;
 mod s3;
-mod seed;
 mod separate_hosts;
 mod sequences;
 mod shared_etcd;

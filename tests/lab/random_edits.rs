@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde_json::Value;
+use world::edits::catalogue::{self, Edit};
+use world::edits::layout::Layout;
+use world::edits::tree::{self, patched};
+use world::edits::walk::{Accident, Operation, Round, Start, Walk, pick};
 use world::sampling;
 
-use crate::edits::catalogue::{self, Edit, Values};
-use crate::edits::layout::Layout;
+use crate::edits::faults::Breakage;
+use crate::edits::hosts;
 use crate::edits::outcomes::{assert_succeeded, listed_refusal};
 use crate::edits::site::Site;
 use crate::edits::traces::Traces;
-use crate::edits::{hosts, keys, patched, tree};
-use crate::seed::Seed;
 use crate::sequences::back_up;
 use crate::tool::Outcome;
-
-const ROUNDS: usize = 15;
 
 #[test]
 #[ignore = "needs root and Docker"]
@@ -53,8 +53,10 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
     let mut counts = BTreeMap::new();
     let mut failed = Vec::new();
     for number in numbers {
-        let mut walk = Walk::new(&site, layout, &values, sampling::seed() + number, &mut counts);
-        if catch_unwind(AssertUnwindSafe(|| walk.run())).is_err() {
+        let seed = sampling::seed() + number;
+        let walk = Walk::new(site.first.clone(), layout, &values, seed);
+        let mut player = Player { site: &site, walk, counts: &mut counts };
+        if catch_unwind(AssertUnwindSafe(|| player.run(seed))).is_err() {
             eprintln!("   FAILED: walk {number}\n{}", site.lab.evidence());
             failed.push(number);
             site.recover();
@@ -69,114 +71,37 @@ fn problems(site: &Site, inventory: &Value) -> Option<String> {
     world::load(&tree::text(inventory, inventory), &site.lab.file("")).err()
 }
 
-/// What happens before the edits are applied.
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Start {
-    Running,
-    Down,
-    Uninstalled,
-    ReplacedMachine,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Operation {
-    Up,
-    Restore,
-    RotateSecrets,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Accident {
-    Killed,
-    /// The run is killed, and the next one has the earlier inventory.
-    Undone,
-    PowerCut,
-    NewLeader,
-}
-
-#[derive(Debug)]
-struct Round {
-    start: Start,
-    operation: Operation,
-    accident: Option<Accident>,
-    /// The part of the first plan's steps that start before the accident.
-    percent: usize,
-    /// Selects the replaced machine, and the host of the accident.
-    victims: [usize; 2],
-}
-
-impl Round {
-    fn draw(seed: &mut Seed) -> Self {
-        let start = match seed.below(12) {
-            0 => Start::Down,
-            1 => Start::Uninstalled,
-            2 => Start::ReplacedMachine,
-            _ => Start::Running,
-        };
-        let operation = match seed.below(10) {
-            0 => Operation::Restore,
-            1 => Operation::RotateSecrets,
-            _ => Operation::Up,
-        };
-        let accidents = [Accident::Killed, Accident::Undone, Accident::PowerCut, Accident::NewLeader];
-        let accident = accidents.get(seed.below(2 * accidents.len())).copied();
-
-        Self {
-            start,
-            operation,
-            accident,
-            percent: seed.below(100),
-            victims: [seed.below(60), seed.below(60)],
-        }
-    }
-}
-
-struct Walk<'w> {
+/// Plays a walk on the hosts of a lab.
+struct Player<'w> {
     site: &'w Site<'w>,
-    seed: Seed,
-    moves: Vec<Edit>,
-    everyday: Vec<Edit>,
-    /// The edits that the running cluster has, the oldest first.
-    applied: Vec<Edit>,
+    walk: Walk,
     /// How often each kind of round has happened.
     counts: &'w mut BTreeMap<String, usize>,
 }
 
-impl<'w> Walk<'w> {
-    fn new(
-        site: &'w Site,
-        layout: Layout,
-        values: &Values,
-        seed: u64,
-        counts: &'w mut BTreeMap<String, usize>,
-    ) -> Self {
-        let (moves, everyday) = (catalogue::moves(layout), catalogue::everyday(layout, values));
-        Self { site, seed: Seed::from(seed), moves, everyday, applied: Vec::new(), counts }
-    }
-
+impl Player<'_> {
     fn count(&mut self, what: String) {
         *self.counts.entry(what).or_default() += 1;
     }
 
-    fn inventory(&self, edits: &[Edit]) -> Value {
-        edits.iter().fold(self.site.first.clone(), |inventory, edit| patched(&inventory, &edit.patch))
+    fn running(&self) -> Value {
+        self.walk.inventory(&self.walk.applied)
     }
 
     /// Plays the rounds and returns to the first inventory, which must leave no traces.
-    fn run(&mut self) {
+    fn run(&mut self, seed: u64) {
         let site = self.site;
-        let number = self.seed.number();
         let traces = Traces::of(site.lab);
-        for index in 1..=ROUNDS {
-            let (next, round) = (self.draw_edits(), Round::draw(&mut self.seed));
-            eprintln!("== seed {number}, round {index}: {}; {round:?}", changes(&self.applied, &next));
-            site.add_user(&self.inventory(&self.applied), &format!("user-{number}-{index}"));
+        for index in 1..=sampling::count("KUBOARD_HA_LAB_ROUNDS", 15, 15) {
+            let (round, next) = self.walk.draw(|inventory| problems(site, inventory).is_none());
+            eprintln!("== seed {seed}, round {index}: {}; {round:?}", self.walk.changes(&next));
+            site.add_user(&self.running(), &format!("user-{seed}-{index}"));
             self.play(&round, next);
             self.count("rounds".to_owned());
         }
 
-        eprintln!("== seed {number}, the way back: {}", changes(&self.applied, &[]));
-        let last = self.inventory(&self.applied);
+        eprintln!("== seed {seed}, the way back: {}", self.walk.changes(&[]));
+        let last = self.running();
         let stored_keys = site.stored_keys(&last);
         site.write(&site.first, &last);
         assert_succeeded(&site.up(&last, &site.first, &[]));
@@ -186,38 +111,9 @@ impl<'w> Walk<'w> {
         }
     }
 
-    /// The edits of the next inventory, which is valid and differs from the present one.
-    fn draw_edits(&mut self) -> Vec<Edit> {
-        loop {
-            let mut next = self.applied.clone();
-            for _ in 0..=self.seed.below(3) {
-                self.draw_edit(&mut next);
-            }
-
-            let inventory = self.inventory(&next);
-            if problems(self.site, &inventory).is_none() && inventory != self.inventory(&self.applied) {
-                return next;
-            }
-        }
-    }
-
-    /// Undoes one edit, or adds one in place of those with the same keys. The more edits there are, the likelier one is undone.
-    fn draw_edit(&mut self, edits: &mut Vec<Edit>) {
-        let undone = self.seed.below(8);
-        if undone < edits.len() {
-            edits.remove(undone);
-            return;
-        }
-
-        let choice = if self.seed.below(3) == 0 { &self.moves } else { &self.everyday };
-        let edit = choice[self.seed.below(choice.len())].clone();
-        edits.retain(|earlier| !overlap(earlier, &edit));
-        edits.push(edit);
-    }
-
     fn play(&mut self, round: &Round, next: Vec<Edit>) {
         let site = self.site;
-        let (before, after) = (self.inventory(&self.applied), self.inventory(&next));
+        let (before, after) = (self.running(), self.walk.inventory(&next));
         let stored_keys = site.stored_keys(&before);
         // Every inventory keeps a member of each other one.
         let staying = tree::hosts(&after, "etcd");
@@ -226,12 +122,13 @@ impl<'w> Walk<'w> {
         let options = self.options(round.operation, &before, &source);
         let options: Vec<&str> = options.iter().map(String::as_str).collect();
         let start = self.begin(round, &before, &source);
+        let breakage = Breakage::cause(site.lab, round, &before);
 
         site.write(&after, &before);
-        let (outcome, accident) = match round.accident {
-            Some(accident) => self.meet(accident, round, &options, [&before, &after]),
-            None if start == Start::Running => (site.up(&before, &after, &options), None),
-            None => (self.up(&options), None),
+        let (outcome, accident) = if start == Start::Running && round.accident.is_none() {
+            (site.up(&before, &after, &options), None)
+        } else {
+            self.meet(round, &breakage, &options, [&before, &after])
         };
         self.count(format!("start: {start:?}"));
         self.count(format!("operation: {:?}", round.operation));
@@ -241,14 +138,15 @@ impl<'w> Walk<'w> {
         let repeated = if round.operation == Operation::Restore { &options[..] } else { &[] };
         match accident {
             Some(Accident::Undone) => {
+                breakage.delete_kept_edits();
                 site.write(&before, &after);
                 assert_succeeded(&self.up(repeated));
             }
             Some(Accident::Killed | Accident::PowerCut) => {
                 assert_succeeded(&self.up(repeated));
-                self.applied = next;
+                self.walk.applied = next;
             }
-            _ if outcome.code == Some(0) => self.applied = next,
+            _ if outcome.code == Some(0) => self.walk.applied = next,
             _ => {
                 for code in listed_refusal(&outcome) {
                     eprintln!("  refused: {code}");
@@ -258,7 +156,8 @@ impl<'w> Walk<'w> {
                 assert_succeeded(&self.up(repeated));
             }
         }
-        site.assert_arrived(&self.inventory(&self.applied), &stored_keys);
+        breakage.delete_kept_edits();
+        site.assert_arrived(&self.running(), &stored_keys);
     }
 
     /// Runs `up` as a pipeline does. It waits for the steps of a killed run.
@@ -283,12 +182,12 @@ impl<'w> Walk<'w> {
     fn begin(&self, round: &Round, running: &Value, source: &str) -> Start {
         let lab = self.site.lab;
         match round.start {
-            Start::Running => {}
+            Start::Running | Start::Broken(_) => {}
             Start::Down => assert_succeeded(&lab.run(&["down", "--yes", "-o", "json"])),
             Start::Uninstalled => assert_succeeded(&lab.run(&["down", "--uninstall", "--yes", "-o", "json"])),
             Start::ReplacedMachine => {
                 let members = tree::hosts(running, "etcd");
-                let host = pick(tree::hosts_with_a_role(running), round.victims[0]);
+                let host = pick(tree::hosts_with_a_role(running), round.victim).unwrap();
                 if host == source && (members.len() == 1 || round.operation == Operation::Restore) {
                     return Start::Running;
                 }
@@ -301,24 +200,26 @@ impl<'w> Walk<'w> {
         round.start
     }
 
-    /// Runs `up` into an accident. There is none if the run ends earlier, or if no other member can lead.
+    /// Runs `up` into the accident of a round. There is none if the run ends earlier, or if no other member can lead.
     fn meet(
         &self,
-        accident: Accident,
         round: &Round,
+        breakage: &Breakage,
         options: &[&str],
         [before, after]: [&Value; 2],
     ) -> (Outcome, Option<Accident>) {
         let lab = self.site.lab;
         let hosts = &tree::hosts_with_a_role(before) | &tree::hosts_with_a_role(after);
-        let mut run = lab.start(&[&["up", "--yes", "-o", "json"], options].concat());
+        let mut run = lab.start(&[&["up", "--yes", "--wait", "4m", "-o", "json"], options].concat());
         let mut steps_left = None;
         let mut happened = None;
         while let Some(event) = run.next_event() {
             if event["kind"] == "planned" && steps_left.is_none() {
                 let steps = usize::try_from(event["steps"].as_u64().unwrap()).unwrap();
                 steps_left = Some(steps * round.percent / 100);
+                breakage.let_logins_recover();
             }
+            let Some(accident) = round.accident else { continue };
             let Some(left) = steps_left.as_mut().filter(|_| event["kind"] == "step-started") else {
                 continue;
             };
@@ -329,8 +230,8 @@ impl<'w> Walk<'w> {
 
             match accident {
                 Accident::Killed | Accident::Undone => run.kill(),
-                Accident::PowerCut => self.cut_power(&pick(hosts.clone(), round.victims[1])),
-                Accident::NewLeader if self.move_leader(&hosts, round.victims[1]) => {}
+                Accident::PowerCut => self.cut_power(pick(&hosts, round.casualty).unwrap()),
+                Accident::NewLeader if self.move_leader(&hosts, round.casualty) => {}
                 Accident::NewLeader => continue,
             }
             eprintln!("  {accident:?} at step {} of {}", event["step"], event["job"]);
@@ -354,24 +255,4 @@ impl<'w> Walk<'w> {
         let script = format!("set -- {choice}\n{}", include_str!("move_leader.sh"));
         self.site.lab.exec_all(hosts, &script).values().any(|printed| printed.contains("transferred"))
     }
-}
-
-fn pick(hosts: impl IntoIterator<Item = String>, choice: usize) -> String {
-    let hosts: Vec<String> = hosts.into_iter().collect();
-    hosts[choice % hosts.len()].clone()
-}
-
-/// Whether two edits set the same key, or one removes the section of the other.
-fn overlap(first: &Edit, second: &Edit) -> bool {
-    let (first, second) = (keys::leaves(&first.patch), keys::leaves(&second.patch));
-    first.keys().any(|one| second.keys().any(|other| one.starts_with(other) || other.starts_with(one)))
-}
-
-fn changes(before: &[Edit], after: &[Edit]) -> String {
-    let lacks = |edits: &[Edit], edit: &Edit| edits.iter().all(|other| other.name != edit.name);
-    let undone = before.iter().filter(|edit| lacks(after, edit)).map(|edit| format!("-{}", edit.name));
-    let kept = after.iter().filter(|edit| !lacks(before, edit)).map(|edit| format!("={}", edit.name));
-    let added = after.iter().filter(|edit| lacks(before, edit)).map(|edit| format!("+{}", edit.name));
-
-    undone.chain(added).chain(kept).collect::<Vec<_>>().join(", ")
 }

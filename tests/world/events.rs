@@ -100,6 +100,7 @@ pub fn apply_event(world: &mut World, event: &str) {
             let bare = World::bare(&world.inventory);
             for host in hosts(0) {
                 world.etcd.remove(&host);
+                world.processes.remove(&host);
                 world.facts.hosts.insert(host.clone(), bare.facts.hosts[&host].clone());
             }
             for host in &world.inventory.etcd.hosts {

@@ -57,7 +57,7 @@ fn list_on_disk<'f>(observed: &'f HostFacts, unit: &str) -> Option<&'f str> {
     text(observed, path)
 }
 
-fn text<'f>(observed: &'f HostFacts, path: &str) -> Option<&'f str> {
+pub(super) fn text<'f>(observed: &'f HostFacts, path: &str) -> Option<&'f str> {
     observed.files.get(path)?.known()?.as_ref()?.text.as_deref()
 }
 
@@ -82,13 +82,9 @@ fn admits(list: Option<&str>, address: IpAddr) -> bool {
 impl World {
     /// Keeps what the kernel has. Call it before the step changes the files.
     pub(super) fn track_filters(&mut self, host: &HostName, step: &Step) {
-        let Some(observed) = self.facts.host(host) else { return };
         match &step.action {
             Action::WriteFile { path, .. } if path.starts_with("/etc/systemd/") => {
-                for unit in [ETCD, QUESTDB].into_iter().filter(|unit| !needs_reload(observed, unit)) {
-                    let list = list_on_disk(observed, unit).map(str::to_owned);
-                    self.filters.in_systemd.insert((host.clone(), unit), list);
-                }
+                self.keep_loaded_lists(host);
             }
             Action::Call(call) if call.name == "access.load-filter" => self.load_port_filter(host),
             Action::Container { spec, .. } => {
@@ -97,6 +93,15 @@ impl World {
                 self.filters.containers.insert(host.clone(), address.into());
             }
             _ => {}
+        }
+    }
+
+    /// Call it before a file of systemd changes.
+    pub(super) fn keep_loaded_lists(&mut self, host: &HostName) {
+        let Some(observed) = self.facts.host(host) else { return };
+        for unit in [ETCD, QUESTDB].into_iter().filter(|unit| !needs_reload(observed, unit)) {
+            let list = list_on_disk(observed, unit).map(str::to_owned);
+            self.filters.in_systemd.insert((host.clone(), unit), list);
         }
     }
 

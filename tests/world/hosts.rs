@@ -19,6 +19,7 @@ use kuboard_ha::shell::Procedure;
 use super::cache::Cache;
 pub use super::etcd::{Cluster, EtcdState, Log, member};
 use super::filters::{Client, Filters};
+use super::processes::Processes;
 
 pub const ETCD: &str = "etcd.service";
 pub(super) const METRICS_PROXY: &str = "kuboard-ha-metrics.service";
@@ -38,6 +39,7 @@ pub struct World {
     /// Hosts that do not answer, with the reason.
     pub unreachable: BTreeMap<HostName, String>,
     pub filters: Filters,
+    pub(super) processes: BTreeMap<HostName, Processes>,
     /// Peer URLs of the members, including hosts that have left the inventory.
     pub(super) urls: BTreeMap<HostName, String>,
     /// The cluster that the records on the hosts belong to.
@@ -56,6 +58,7 @@ impl World {
             clusters: BTreeMap::new(),
             unreachable: BTreeMap::new(),
             filters: Filters::default(),
+            processes: BTreeMap::new(),
             urls: urls(inventory),
             name: inventory.cluster.clone(),
             secrets_generated: 0,
@@ -185,6 +188,7 @@ impl World {
         }
         self.check_places(host, step)?;
         self.track_filters(host, step);
+        self.track_processes(host, step);
         if let Action::Await(probe) = &step.action {
             self.pass_time();
             match probe.name {
@@ -202,6 +206,7 @@ impl World {
         }
         match &step.action {
             Action::Call(call) if call.name == "etcd.remove-member" => return self.remove_member(call),
+            Action::Call(call) if call.name == "balancer.drain" => self.drain(host, call)?,
             Action::Call(call) if call.name == "etcd.place-snapshot" => self.place_snapshot(host),
             Action::Call(call) if call.name == "etcd.move-leader" => self.move_leader(&call.args["member"]),
             // It stops the QuestDB that a user started.
@@ -361,6 +366,9 @@ impl World {
             }
         }
         self.load_port_filter(host);
+        for unit in &units {
+            self.read_files(host, unit);
+        }
         if units.iter().any(|unit| unit == ETCD) {
             self.start(host);
         }

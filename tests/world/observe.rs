@@ -1,16 +1,18 @@
 //! The facts that kuboard-ha would observe on the simulated hosts.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
-use kuboard_ha::facts::model::{Active, Address, Docker, Facts, HostFacts, HostState, Listener, Observed};
+use kuboard_ha::facts::model::{
+    Active, Address, Docker, Facts, HostFacts, HostState, Observed, PublishedPort,
+};
 use kuboard_ha::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, PeerView};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::services;
 
 use super::filters::{Client, QUESTDB, QUESTDB_PORT};
-use super::hosts::{
-    ETCD, EtcdState, METRICS_PROXY, World, active, balancer_configured, container, engine, set_stopped,
-};
+use super::hosts::{ETCD, EtcdState, World, set_stopped};
+use super::processes::REPLICA;
 
 impl World {
     /// Observes all hosts of the inventory.
@@ -55,13 +57,46 @@ impl World {
         let mut facts = self.observe();
         for host in self.inventory.hosts.keys() {
             let Some(observed) = facts.host_mut(host) else { continue };
+            self.add_replica(host, observed);
             let requests = services::requests(&self.inventory, host);
+            if requests.docker.is_none() {
+                observed.docker = Observed::default();
+            }
             observed.files.retain(|path, _| requests.files.contains_key(path));
             observed.units.retain(|unit, _| requests.units.contains_key(unit));
         }
 
         facts.connections = self.test_connections(&facts);
         facts
+    }
+
+    /// A replica is asked at the address of the inventory, where it may not listen yet.
+    pub fn hide_moved_replicas(&self, facts: &mut Facts) {
+        for host in &self.inventory.kuboard.hosts {
+            if self.published(host).iter().any(|socket| socket.ip() != self.inventory.address(host))
+                && let Some(replica) = facts.host_mut(host).and_then(|observed| observed.kuboard.as_mut())
+            {
+                (replica.web, replica.agent) = (Observed::Known(false), Observed::Known(false));
+            }
+        }
+    }
+
+    /// Adds the ports of a replica, and what it says about logins.
+    fn add_replica(&self, host: &HostName, observed: &mut HostFacts) {
+        if let Some(replica) = &mut observed.kuboard {
+            replica.login = self.is_running(host, REPLICA).then(|| self.accepts_logins(host));
+        }
+        if let Observed::Known(Some(docker)) = &mut observed.docker
+            && let Some(container) = docker.containers.get(REPLICA)
+        {
+            let port = |socket: &SocketAddr| PublishedPort {
+                container: REPLICA.to_owned(),
+                image: container.image.clone(),
+                ip: socket.ip(),
+                port: socket.port(),
+            };
+            docker.published = self.published(host).iter().map(port).collect();
+        }
     }
 
     fn etcd_facts(&self, host: &HostName) -> EtcdFacts {
@@ -180,42 +215,5 @@ impl World {
             let runs = self.is_active(host, QUESTDB) || is_by_hand(host);
             runs && self.passes(Client::Process, client, host, QUESTDB_PORT)
         });
-    }
-
-    fn listeners(&self, host: &HostName, observed: &HostFacts) -> Vec<Listener> {
-        let inventory = &self.inventory;
-        let own = inventory.hosts.get(host).map(|host| host.address);
-        let loopback = "127.0.0.1".parse().ok();
-        let mut all = Vec::new();
-        let mut listen = |ip: Option<std::net::IpAddr>, port: u16, process: &str| {
-            let process = Some(process.to_owned());
-            all.extend(ip.map(|ip| Listener { ip, port, process }));
-        };
-        if self.etcd.get(host).is_some_and(|etcd| etcd.process.is_some()) {
-            listen(own, inventory.etcd.client_port, "etcd (101)");
-            listen(loopback, inventory.etcd.client_port, "etcd (101)");
-            listen(own, inventory.etcd.peer_port, "etcd (101)");
-        }
-        if let Some(monitoring) = inventory.monitoring.as_ref().filter(|_| active(observed, METRICS_PROXY)) {
-            listen(own, monitoring.port, "haproxy (105)");
-        }
-        let is_by_hand = observed.questdb.as_ref().is_some_and(|questdb| questdb.by_hand.is_some());
-        if active(observed, "questdb.service") || is_by_hand {
-            listen(own, 8812, "java (102)");
-        }
-        if container(observed).is_some_and(|container| container.running) && engine(observed) {
-            listen(own, inventory.kuboard.http_port, "docker-proxy (103)");
-            listen(own, inventory.kuboard.agent_port, "docker-proxy (103)");
-        }
-        if active(observed, "haproxy.service") && balancer_configured(&observed.manifest) {
-            let balancer = inventory.load_balancer.as_ref();
-            listen(
-                balancer.map(|balancer| balancer.address),
-                balancer.map_or(80, |b| b.port),
-                "haproxy (104)",
-            );
-            listen(loopback, 304, "haproxy (104)");
-        }
-        all
     }
 }

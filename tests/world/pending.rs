@@ -57,7 +57,6 @@ impl Host<'_> {
         }
         if let Some(before) = self.before {
             observed.addresses.clone_from(&before.addresses);
-            observed.listeners.clone_from(&before.listeners);
         }
 
         self.member(observed);

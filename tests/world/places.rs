@@ -25,6 +25,7 @@ impl World {
         rename_key(&mut self.facts.hosts, old, new);
         rename_key(&mut self.etcd, old, new);
         rename_key(&mut self.urls, old, new);
+        rename_key(&mut self.processes, old, new);
         rename_key(&mut self.unreachable, old, new);
     }
 
@@ -53,7 +54,10 @@ impl World {
 
         let misses =
             |name, place: String| self.setting(host, name).is_some_and(|urls| !urls.ends_with(&place));
-        if misses("ETCD_LISTEN_PEER_URLS", format!("{}:{}", self.inventory.address(host), wanted.peer_port)) {
+        if misses(
+            "ETCD_INITIAL_ADVERTISE_PEER_URLS",
+            format!("{}:{}", self.inventory.address(host), wanted.peer_port),
+        ) {
             facts.peers = Observed::Known(None);
         }
         if misses("ETCD_LISTEN_CLIENT_URLS", format!(":{}", wanted.client_port)) {
@@ -72,7 +76,8 @@ impl World {
     ) {
         let directory = environment.get("ETCD_DATA_DIR").cloned();
         let before = std::mem::replace(&mut self.etcd_mut(host).directory, directory.clone());
-        let url = environment.get("ETCD_LISTEN_PEER_URLS").map(|url| url.replace("https:", "http:"));
+        let url =
+            environment.get("ETCD_INITIAL_ADVERTISE_PEER_URLS").map(|url| url.replace("https:", "http:"));
 
         if has_data && before.is_some() && (before != directory || url != Some(self.url(host))) {
             self.violations

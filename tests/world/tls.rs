@@ -52,7 +52,7 @@ impl World {
         if !environment.contains("KUBOARD_ETCD_ENDPOINTS=169.254.") {
             return !needs_tls;
         }
-        let has_proxy = observed.units.get("kuboard-etcd-proxy.service").is_some_and(Option::is_some);
+        let has_proxy = recorded_key("/etc/systemd/system/kuboard-etcd-proxy.service", observed).is_some();
         let tries_plain = observed.own_text(PROXY).is_some_and(|text| text.contains("-plain "));
         has_proxy && (needs_tls || tries_plain)
     }
@@ -79,11 +79,19 @@ impl World {
                     found.push(format!("{member} and {other} cannot connect to each other"));
                 }
             }
-            let has_docker = |host: &&HostName| {
-                self.facts.host(host).is_some_and(|observed| active(observed, "docker.service"))
-            };
-            for replica in self.inventory.kuboard.hosts.iter().filter(has_docker) {
-                if self.has_quorum(member) && !self.reaches(replica, member) {
+        }
+
+        // A leaving replica may be cut off. If an edit keeps it after all, the next run is not to blame for that.
+        let mut cut = Vec::new();
+        for (replica, member) in
+            self.facts.hosts.keys().flat_map(|host| members.iter().map(move |member| (host, *member)))
+        {
+            let has_docker =
+                self.facts.host(replica).is_some_and(|observed| active(observed, "docker.service"));
+            if has_docker && self.has_quorum(member) && !self.reaches(replica, member) {
+                if !self.inventory.kuboard.hosts.contains(replica) {
+                    cut.push(replica.clone());
+                } else if !self.processes.get(replica).is_some_and(|own| own.was_cut_off) {
                     found.push(format!("the replica on {replica} cannot use the member on {member}"));
                 }
             }
@@ -91,6 +99,9 @@ impl World {
         let in_use = self.inventory.hosts.keys().filter(|host| !self.is_left_over(host));
         found.extend(in_use.flat_map(|host| self.refusals(host)));
         self.violations.extend(found);
+        for replica in &cut {
+            self.processes_mut(replica).was_cut_off = true;
+        }
     }
 
     /// `POST /v3/cluster/member/update` on `host`.

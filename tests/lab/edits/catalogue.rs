@@ -1,60 +1,13 @@
-//! The edits, and what `up` must make of each.
+//! The edits that only real hosts can judge, and what `up` must make of each.
 
-use serde_json::{Value, json};
+use serde_json::json;
+use world::edits::catalogue::{Edit, Expected, Values, connections, edits, everyday, moves};
+use world::edits::layout::Layout;
 
-use super::layout::Layout;
 use crate::docker_archive::ARCH;
 
 /// The digest of no archive.
 const NO_DIGEST: &str = "00000000000000000000000000000000000000000000000000000000000000aa";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expected {
-    /// `up` changes the hosts.
-    Applied,
-    /// The edit concerns only the login or a new installation, so `up` changes nothing.
-    Unchanged,
-    /// `up` refuses with this finding, before any change.
-    Refused(&'static str),
-    /// The value is valid but cannot work. `up` fails, and users still log in.
-    Fails,
-}
-
-#[derive(Clone, Debug)]
-pub struct Edit {
-    pub name: &'static str,
-    /// A merge patch for the inventory.
-    pub patch: Value,
-    pub expected: Expected,
-}
-
-/// The values that only a running lab knows.
-#[derive(Default)]
-pub struct Values {
-    /// The first three octets of every address.
-    pub network: String,
-    pub etcd_3_5_6_digest: String,
-    pub etcd_3_5_digest: String,
-    pub etcd_3_6: (String, String),
-    pub questdb_without_java_digest: String,
-    pub next_image_digest: String,
-    pub recipient: String,
-}
-
-impl Values {
-    fn address(&self, number: u8) -> String {
-        format!("{}.{number}", self.network)
-    }
-
-    /// Moves a host to its second address, whose last number is higher by 100. SSH knows its key only at the first one.
-    fn moved(&self, host: &str, number: u8) -> Value {
-        json!({ "hosts": { host: { "address": self.address(number), "ssh": { "host": host } } } })
-    }
-}
-
-fn edits(expected: Expected, patches: Vec<(&'static str, Value)>) -> Vec<Edit> {
-    patches.into_iter().map(|(name, patch)| Edit { name, patch, expected }).collect()
-}
 
 /// Every edit for a layout. On separate hosts, these are the edits that concern the connections between hosts.
 pub fn all(layout: Layout, values: &Values) -> Vec<Edit> {
@@ -72,99 +25,6 @@ pub fn all(layout: Layout, values: &Values) -> Vec<Edit> {
             [moves(layout), connections(values), addresses(values), vec![new_members()]].concat()
         }
     }
-}
-
-/// The edits that random rounds combine.
-pub fn everyday(layout: Layout, values: &Values) -> Vec<Edit> {
-    [moves(layout), connections(values), settings(layout, values)].concat()
-}
-
-pub fn moves(layout: Layout) -> Vec<Edit> {
-    edits(Expected::Applied, layout.moves())
-}
-
-fn connections(values: &Values) -> Vec<Edit> {
-    let gateway = values.address(1);
-    let clients = json!([gateway, values.address(40)]);
-    let patches = vec![
-        ("TLS for all of etcd", json!({ "etcd": { "tls": "all" } })),
-        ("more clients", json!({ "etcd": { "clients": clients }, "questdb": { "clients": clients } })),
-        ("other ports of the replicas", json!({ "kuboard": { "http_port": 8080, "agent_port": 10082 } })),
-        ("another floating address", json!({ "load_balancer": { "address": values.address(30) } })),
-        ("no audit log", json!({ "kuboard": { "audit": "disabled" }, "questdb": null })),
-        ("only etcd", json!({ "kuboard": null, "questdb": null, "load_balancer": null })),
-    ];
-    edits(Expected::Applied, patches)
-}
-
-fn settings(layout: Layout, values: &Values) -> Vec<Edit> {
-    let (version, digest) = &values.etcd_3_6;
-    let archive = json!({ "url": "next-image.tar.gz", "sha256": { ARCH: values.next_image_digest } });
-    let copy_to = json!({ "rclone": "disk:/srv/copies", "config": { "file": "rclone.conf" } });
-    let patches = vec![
-        ("TLS between the members", json!({ "etcd": { "tls": "peers" } })),
-        ("etcd 3.6", json!({ "etcd": { "version": version, "download": { "sha256": { ARCH: digest } } } })),
-        (
-            "settings of etcd",
-            json!({ "etcd": {
-                "heartbeat_interval": "200ms",
-                "election_timeout": "4s",
-                "settings": { "ETCD_SNAPSHOT_COUNT": "50000" },
-            } }),
-        ),
-        ("settings of QuestDB", json!({ "questdb": { "heap": "320MiB", "retention": "180d" } })),
-        ("another password of QuestDB", json!({ "questdb": { "password": { "file": "questdb-password" } } })),
-        (
-            "another image",
-            json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.10", "image_archive": archive } }),
-        ),
-        (
-            "settings of the replicas",
-            json!({ "kuboard": {
-                "memory_limit": "2GiB",
-                "env": {
-                    "TZ": "Asia/Shanghai",
-                    "LDAP_BIND_DN": "cn=kuboard",
-                    "LDAP_BIND_PASSWORD": { "file": "ldap-password" },
-                },
-                "admin_password": { "file": "admin-password" },
-            } }),
-        ),
-        ("another data directory of the replicas", json!({ "kuboard": { "data_dir": "/srv/kuboard" } })),
-        (
-            "other addresses for browsers and agents",
-            json!({
-                "kuboard": { "url": format!("http://{}", values.address(40)) },
-                "hosts": { layout.replicas()[1]: { "agent_address": values.address(41) } },
-            }),
-        ),
-        ("no hardening", json!({ "kuboard": { "hardening": "off" } })),
-        ("a strict audit log", json!({ "kuboard": { "audit": "strict" } })),
-        ("another port of the balancer", json!({ "load_balancer": { "port": 8000 } })),
-        (
-            "HTTPS",
-            json!({ "load_balancer": { "tls": { "certificate": "site.pem", "key": { "file": "site.key" } } } }),
-        ),
-        (
-            "a forwarded port",
-            json!({ "load_balancer": { "forward": { "8081": [format!("{}:80", values.address(2))] } } }),
-        ),
-        (
-            "settings of Keepalived",
-            json!({
-                "load_balancer": { "virtual_router_id": 77, "failover": "vrrp" },
-                "hosts": { layout.balancer(): { "interface": "eth0" } },
-            }),
-        ),
-        ("your own balancer", json!({ "load_balancer": { "hosts": null } })),
-        (
-            "another schedule of backups",
-            json!({ "backup": { "every": "12h", "keep": "8w", "audit_log": true } }),
-        ),
-        ("off-site copies", json!({ "backup": { "encrypt_to": values.recipient, "copy_to": copy_to } })),
-        ("metrics", json!({ "monitoring": { "from": [values.address(1)], "port": 9382 } })),
-    ];
-    edits(Expected::Applied, patches)
 }
 
 fn addresses(values: &Values) -> Vec<Edit> {

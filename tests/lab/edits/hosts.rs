@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 use std::process::Command;
 
-use super::catalogue::Values;
-use super::layout::Layout;
+use world::edits::catalogue::Values;
+use world::edits::layout::Layout;
+
 use crate::docker_archive::ARCH;
 use crate::lab::{Image, Lab};
 use crate::{backups, net};
@@ -39,6 +40,9 @@ fn values(lab: &Lab, network: &str) -> Values {
     let digests = String::from_utf8(net::download(&lab.mirror(), 80, "/SHA256SUMS")).unwrap();
     let digest_of = |name: &str| digests.lines().find(|line| line.contains(name)).unwrap()[..64].to_owned();
     Values {
+        arch: ARCH,
+        other_address: 30,
+        certificate: "site.pem",
         network: network.to_owned(),
         etcd_3_5_6_digest: digest_of(&format!("etcd-v3.5.6-linux-{ARCH}")),
         etcd_3_5_digest: lab.inventory.newest_etcd().1,

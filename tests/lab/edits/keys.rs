@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use world::edits::catalogue::{Expected, Values};
+use world::edits::layout::Layout;
 use world::schema;
 
-use super::catalogue::{self, Expected, Values};
-use super::layout::Layout;
+use super::catalogue;
 
 /// Keys without an edit there and back. Each entry also stands for the keys below it.
 const WITHOUT_EDIT: [(&str, &str); 3] = [
@@ -41,7 +42,9 @@ fn is_within(key: &str, section: &str) -> bool {
 
 #[test]
 fn every_key_has_an_edit_or_a_reason() {
-    let edits = [Layout::Together, Layout::Apart].map(|layout| catalogue::all(layout, &Values::default()));
+    let edits = [Layout::Together, Layout::Apart].map(|layout| {
+        catalogue::all(layout, &Values { arch: crate::docker_archive::ARCH, ..Values::simulated() })
+    });
     let patches = edits.iter().flatten().filter(|edit| edit.expected != Expected::Fails);
     let edited: Vec<String> = patches.flat_map(|edit| schema::keys_of(&edit.patch)).collect();
     let described = schema::keys();

@@ -1,21 +1,21 @@
 //! Each key of the inventory is edited on a running cluster, there and back.
 
 pub mod catalogue;
+pub mod faults;
 pub mod hosts;
 pub mod keys;
-pub mod layout;
 pub mod outcomes;
 pub mod site;
 pub mod traces;
-pub mod tree;
 mod users;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde_json::Value;
+use world::edits::catalogue::{Edit, Expected};
+use world::edits::layout::Layout;
+use world::edits::tree::{self, patched};
 
-use self::catalogue::{Edit, Expected};
-use self::layout::Layout;
 use self::outcomes::{assert_succeeded, listed_refusal, story};
 use self::site::Site;
 use self::traces::Traces;
@@ -55,12 +55,6 @@ fn edit_everything(name: &'static str, network: &'static str, layout: Layout) {
     }
     eprintln!("== {} edits, {} failed", edits.len(), failed.len());
     assert!(failed.is_empty(), "failed: {}", failed.join("; "));
-}
-
-pub fn patched(inventory: &Value, patch: &Value) -> Value {
-    let mut edited = inventory.clone();
-    world::merge(&mut edited, patch);
-    edited
 }
 
 /// Applies an edit to the cluster of the first inventory, and undoes it.

@@ -1,10 +1,10 @@
 //! A running cluster whose inventory changes, and the checks that follow every change.
 
 use serde_json::{Value, json};
+use world::edits::tree;
 
 use super::hosts::prepare;
 use super::outcomes::story;
-use super::tree;
 use super::users::{self, User};
 use crate::checks::healthy;
 use crate::failover;

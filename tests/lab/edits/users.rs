@@ -7,8 +7,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use world::edits::tree;
 
-use super::tree;
 use crate::checks::LOGIN;
 use crate::net;
 use crate::poll::until;

@@ -10,7 +10,7 @@ use crate::course::Course;
 use crate::lab::Lab;
 use crate::load::NODES;
 use crate::poll::until;
-use crate::seed::Seed;
+use world::seed::Seed;
 
 /// Runs a firewall on a standby, and three random cells. `make bench-failover` measures the times of all.
 pub fn sample(course: &mut Course<'_>, layout: Layout) {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
-use crate::seed::Seed;
 use crate::tool::Running;
+use world::seed::Seed;
 
 /// A fault at some point of a run.
 #[derive(Clone, Debug)]

@@ -35,9 +35,9 @@ use self::report::Report;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
 use crate::predicted;
-use crate::seed::Seed;
 use crate::tool::{Outcome, Running};
 use crate::writer::Writer;
+use world::seed::Seed;
 
 const MEMBERS: [&str; 3] = ["node-1", "node-2", "node-3"];
 /// Maximum number of faults in a chain. A first build gets at most a quarter of all kills.

@@ -2,6 +2,9 @@
 
 use std::fmt::Write as _;
 use std::fs::File;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use kuboard_ha::cli::output::question::question;
 use kuboard_ha::cli::output::text::Canvas;
@@ -10,6 +13,7 @@ use kuboard_ha::facts::backup::{Backup, BackupFormat};
 use kuboard_ha::host::cancel::Cancel;
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Job, Plan, Planning, Risk};
+use kuboard_ha::planner::lint::lint;
 use kuboard_ha::planner::plan;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::{ApplyOutcome, FailedPrecondition};
@@ -37,12 +41,18 @@ impl Platform for Site {
 
     fn plan(&self, phase: &Phase, facts: &Facts) -> Planning {
         let mut planning = plan(&phase.inventory, facts, &phase.goal);
+        // The hosts show whether a plan reaches its goal, so the lint need not predict that.
+        let linted = Planning { is_first_part: true, ..planning.clone() };
+        assert_eq!(lint(&phase.inventory, facts, &linted), [""; 0], "{}", world::listing(&planning));
+
         planning.findings.extend(phase.findings.iter().cloned());
         planning
     }
 
     async fn run(&mut self, phase: &Phase) -> Result<Outcome, RunError> {
-        let mut pipeline = Pipeline { yes: self.yes || phase.is_confirmed, heeds: self.heeds, phase };
+        self.promises_logins = Arc::default();
+        let (yes, promises_logins) = (self.yes || phase.is_confirmed, Arc::clone(&self.promises_logins));
+        let mut pipeline = Pipeline { yes, heeds: self.heeds, phase, promises_logins };
         phase.converge(&mut Connected { site: self, phase }, &mut pipeline, &Cancel::new()).await
     }
 
@@ -88,6 +98,7 @@ struct Pipeline<'a> {
     phase: &'a Phase,
     yes: bool,
     heeds: &'static [&'static str],
+    promises_logins: Arc<AtomicBool>,
 }
 
 impl Operator for Pipeline<'_> {
@@ -96,6 +107,7 @@ impl Operator for Pipeline<'_> {
         let screen = question(inventory, goal, facts, planning, &Canvas { width: 80, ..Canvas::PLAIN });
         let has_users = inventory.kuboard.is_present() || *goal == Goal::MoveOut;
         assert!(screen.lines().count() <= 24 && (!has_users || screen.contains(" log in ")), "{screen}");
+        self.promises_logins.store(screen.contains("Users can log in meanwhile."), Relaxed);
 
         let is_warned = planning.findings.iter().any(|finding| self.heeds.contains(&finding.code.as_str()));
         self.yes && !is_warned || planning.plan.risk() < Risk::Replace
@@ -109,6 +121,7 @@ pub struct Connected<'a> {
 
 impl Cluster for Connected<'_> {
     async fn observe(&mut self) -> Facts {
+        self.site.world.finish_starts();
         self.site.settle();
         self.site.facts(self.phase)
     }
@@ -118,6 +131,9 @@ impl Cluster for Connected<'_> {
     }
 
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
+        self.site
+            .promises_logins
+            .fetch_and(self.site.observes_as_up && self.site.world.log_in().is_ok(), Relaxed);
         let mut outcome = ApplyOutcome::default();
         for job in &plan.jobs {
             if outcome.is_complete() {
@@ -157,5 +173,14 @@ impl Connected<'_> {
             outcome.changed += 1;
         }
         outcome.interrupted = site.steps_left == 0 || site.failure.is_some();
+
+        if site.promises_logins.load(Relaxed) && !outcome.interrupted {
+            assert_eq!(
+                site.world.log_in(),
+                Ok(()),
+                "the question has promised logins, but not after {}",
+                job.id
+            );
+        }
     }
 }

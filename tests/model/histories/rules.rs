@@ -312,6 +312,7 @@ impl History {
         let outcome = ending.unwrap().outcome;
         site.steps_left = usize::MAX;
         site.killed_at = None;
+        site.world.finish_starts();
         site.settle();
         let blockers = outcome.planning.findings.iter().filter(|finding| finding.blocks());
         let line = format!(

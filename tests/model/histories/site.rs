@@ -1,6 +1,8 @@
 //! Adds data to the simulated hosts: the users in etcd, backups, the values of secrets, and an old Kuboard to migrate.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use kuboard_ha::event::utc;
@@ -101,6 +103,8 @@ pub struct Site {
     pub steps_to_election: Option<usize>,
     /// Whether an observation has only the files and units that `up` asks for, and tests the connections. That takes longer.
     pub observes_as_up: bool,
+    /// Whether users could log in before the present plan, and its question has said that they can meanwhile.
+    pub promises_logins: Arc<AtomicBool>,
     /// The jobs of the last command.
     pub jobs: Vec<String>,
     /// The backup that the last command put into etcd.
@@ -151,6 +155,7 @@ impl Site {
             killed_at: None,
             steps_to_election: None,
             observes_as_up: false,
+            promises_logins: Arc::default(),
             jobs: Vec::new(),
             restored: None,
             failure: None,
@@ -250,6 +255,7 @@ impl Site {
             self.world.unreachable.keys().filter(|host| facts.hosts.contains_key(host)).cloned().collect();
         facts.leave_out(&self.without_ssh);
         self.hide_audit_log(&mut facts);
+        self.world.hide_moved_replicas(&mut facts);
         for host in members(&self.world.inventory) {
             let Some(observed) = facts.host_mut(host) else { continue };
             observed.backups.now = self.now;
@@ -365,10 +371,9 @@ impl Site {
     fn call(&mut self, host: &HostName, call: &Procedure) -> Result<(), String> {
         let words: Vec<&str> =
             call.args.get("arguments").into_iter().flat_map(|words| words.split(' ')).collect();
-        let has_no_etcd = self.world.inventory.external_etcd.is_none() && !self.world.etcd.contains_key(host);
         match (call.name, &words[..]) {
             // The content of the audit log is not simulated.
-            ("backup.take", _) if has_no_etcd => {}
+            ("backup.take", _) if call.args["script"].contains("/questdb/") => {}
             ("backup.take", ["take", reason, name @ ..]) => {
                 let name = name.first().copied();
                 let can_run = self.world.can_back_up(host, name.is_none());

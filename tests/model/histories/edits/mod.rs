@@ -1,22 +1,23 @@
 //! Seeded walks from one inventory to the next. Each round makes up to three edits, and may meet an accident. `KUBOARD_HA_SEED=N`
 //! sets the seed of the first walk.
 
-mod catalogue;
+mod clusters;
 mod round;
 
 use std::panic::catch_unwind;
 
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::RunResult;
-use proptest::prelude::RngExt as _;
-use proptest::test_runner::{RngAlgorithm, TestRng};
 use serde_json::{Value, json};
+use world::edits::catalogue::{self, Values};
+use world::edits::layout::Layout;
+use world::edits::walk::{Fault, Operation, Start, Walk};
 use world::sampling;
 
 use super::rules::{Command, History};
 use super::site::Site;
-use catalogue::{Edit, Layout};
-use round::{Operation, Round, Start, assert_settled, succeeds, write_inventory};
+use clusters::{first, load};
+use round::{Round, assert_settled, succeeds, write_inventory};
 
 #[test]
 fn any_inventory_follows_that_of_three_hosts() {
@@ -30,7 +31,7 @@ fn any_inventory_follows_that_of_separate_hosts() {
 
 #[test]
 fn former_members_return_to_a_restored_or_stopped_cluster() {
-    let (three, one) = (Layout::Together.first(), with_one_member());
+    let (three, one) = (first(Layout::Together), with_one_member());
     let mut shrunk = built(&three);
     assert!(
         Round::without_accident(three.clone(), one.clone(), Start::Running, Operation::Up).play(&mut shrunk)
@@ -51,7 +52,7 @@ fn former_members_return_to_a_restored_or_stopped_cluster() {
 
 #[test]
 fn member_that_leaves_while_uninstalled_keeps_no_copies_of_secrets() {
-    let (three, mut one) = (Layout::Together.first(), with_one_member());
+    let (three, mut one) = (first(Layout::Together), with_one_member());
     // The round restores a backup of this host.
     one["etcd"]["hosts"] = json!(["node-1"]);
     let mut history = built(&three);
@@ -68,7 +69,7 @@ fn member_that_leaves_while_uninstalled_keeps_no_copies_of_secrets() {
 
 #[test]
 fn former_members_with_tls_return_to_a_cluster_without_it() {
-    let (mut three, one) = (Layout::Together.first(), with_one_member());
+    let (mut three, one) = (first(Layout::Together), with_one_member());
     three["etcd"]["tls"] = "peers".into();
     let mut history = built(&three);
 
@@ -80,7 +81,7 @@ fn former_members_with_tls_return_to_a_cluster_without_it() {
 
 #[test]
 fn restore_stops_the_members_that_leave_with_it() {
-    let (three, one) = (Layout::Together.first(), with_one_member());
+    let (three, one) = (first(Layout::Together), with_one_member());
     let mut history = built(&three);
     succeeds(&mut history, &Command::Backup);
     let backup = history.site.backups[&HostName::new("node-2")].last().unwrap().clone();
@@ -97,7 +98,7 @@ fn restore_stops_the_members_that_leave_with_it() {
 
 #[test]
 fn former_members_do_not_replace_all_present_ones() {
-    let (three, one) = (Layout::Together.first(), with_one_member());
+    let (three, one) = (first(Layout::Together), with_one_member());
     let mut history = built(&three);
     assert!(Round::without_accident(three, one.clone(), Start::Running, Operation::Up).play(&mut history));
 
@@ -110,10 +111,10 @@ fn former_members_do_not_replace_all_present_ones() {
 
 #[test]
 fn first_backup_gets_its_off_site_copy_in_the_same_run() {
-    let (three, mut one) = (Layout::Together.first(), with_one_member());
+    let (three, mut one) = (first(Layout::Together), with_one_member());
     let mut history = built(&three);
-    let (_, copies) = catalogue::settings().into_iter().find(|(name, _)| *name == "off-site copies").unwrap();
-    world::merge(&mut one, &copies);
+    let edits = catalogue::everyday(Layout::Together, &Values::simulated());
+    world::merge(&mut one, &edits.iter().find(|edit| edit.name == "off-site copies").unwrap().patch);
 
     assert!(Round::without_accident(three, one, Start::Running, Operation::Up).play(&mut history));
     assert_eq!(history.site.copies.len(), 1);
@@ -121,7 +122,7 @@ fn first_backup_gets_its_off_site_copy_in_the_same_run() {
 
 #[test]
 fn first_outgoing_rules_of_a_host_wait_until_its_replica_has_left() {
-    let (mut before, mut after) = (Layout::Together.first(), Layout::Together.first());
+    let (mut before, mut after) = (first(Layout::Together), first(Layout::Together));
     before["kuboard"]["hosts"] = json!(["node-1", "node-2"]);
     after["kuboard"]["hosts"] = json!(["node-3"]);
 
@@ -138,14 +139,27 @@ fn first_outgoing_rules_of_a_host_wait_until_its_replica_has_left() {
     assert_settled(&mut history);
 }
 
+#[test]
+fn replica_is_replaced_during_each_outage() {
+    let (before, mut after) = (first(Layout::Together), first(Layout::Together));
+    after["kuboard"]["hosts"] = json!(["node-2", "node-3", "node-4"]);
+    let running = built(&before);
+
+    for fault in [Fault::FailingLogins, Fault::LostQuorum, Fault::StoppedDocker, Fault::EditedFile] {
+        let round =
+            Round::without_accident(before.clone(), after.clone(), Start::Broken(fault), Operation::Up);
+        assert!(round.play(&mut History::of(running.site.clone())), "{round}");
+    }
+}
+
 fn with_one_member() -> Value {
-    let mut tree = Layout::Together.first();
+    let mut tree = first(Layout::Together);
     tree["etcd"]["hosts"] = json!(["node-2"]);
     tree
 }
 
 fn built(tree: &Value) -> History {
-    let mut history = History::of(Site::bare(&catalogue::load(tree, tree).unwrap()));
+    let mut history = History::of(Site::bare(&load(tree, tree).unwrap()));
     history.site.observes_as_up = true;
     succeeds(&mut history, &Command::Up);
     history
@@ -156,87 +170,22 @@ fn walks(layout: Layout) {
     let count = sampling::count("KUBOARD_HA_MODEL_WALKS", 1, 12);
     let seeds = (0..count).map(|index| first.wrapping_add(index));
 
-    let failed: Vec<u64> =
-        seeds.filter(|seed| catch_unwind(|| Walk::new(layout, *seed).run()).is_err()).collect();
+    let failed: Vec<u64> = seeds.filter(|seed| catch_unwind(|| walk(layout, *seed)).is_err()).collect();
     assert!(failed.is_empty(), "these values of KUBOARD_HA_SEED fail: {failed:?}");
 }
 
-struct Walk {
-    history: History,
-    random: TestRng,
-    first: Value,
-    /// Each edit comes from one of these groups.
-    groups: [Vec<Edit>; 3],
-    /// The edits that the running cluster has, the oldest first.
-    applied: Vec<Edit>,
-}
+fn walk(layout: Layout, seed: u64) {
+    let mut history = built(&first(layout));
+    history.note(&format!("{layout:?}, KUBOARD_HA_SEED={seed}"));
+    let mut walk = Walk::new(first(layout), layout, &Values::simulated(), seed);
 
-impl Walk {
-    fn new(layout: Layout, seed: u64) -> Self {
-        let first = layout.first();
-        let mut history = built(&first);
-        history.note(&format!("{layout:?}, KUBOARD_HA_SEED={seed}"));
+    for _ in 0..sampling::count("KUBOARD_HA_MODEL_ROUNDS", 4, 15) {
+        let (drawn, next) = walk.draw(|tree| load(tree, tree).is_ok());
+        let round = Round { before: walk.inventory(&walk.applied), after: walk.inventory(&next), drawn };
+        history.note(&format!("== {}: {round}", walk.changes(&next)));
 
-        Self {
-            history,
-            random: TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4)),
-            first,
-            groups: [layout.moves(), catalogue::connections(), catalogue::settings()],
-            applied: Vec::new(),
+        if round.play(&mut history) {
+            walk.applied = next;
         }
     }
-
-    fn run(mut self) {
-        for _ in 0..sampling::count("KUBOARD_HA_MODEL_ROUNDS", 4, 15) {
-            let next = self.draw_edits();
-            let (before, after) = (self.tree(&self.applied), self.tree(&next));
-            let round = Round::draw(&mut self.random, before, after);
-            self.history.note(&format!("== {:?} -> {:?}: {round}", names(&self.applied), names(&next)));
-
-            if round.play(&mut self.history) {
-                self.applied = next;
-            }
-        }
-    }
-
-    fn tree(&self, edits: &[Edit]) -> Value {
-        let mut tree = self.first.clone();
-        for (_, patch) in edits {
-            world::merge(&mut tree, patch);
-        }
-        tree
-    }
-
-    /// The edits of the next inventory, which is valid and differs from the present one.
-    fn draw_edits(&mut self) -> Vec<Edit> {
-        loop {
-            let mut next = self.applied.clone();
-            for _ in 0..self.random.random_range(1..=3) {
-                self.draw_edit(&mut next);
-            }
-
-            let tree = self.tree(&next);
-            if tree != self.tree(&self.applied) && catalogue::load(&tree, &tree).is_ok() {
-                return next;
-            }
-        }
-    }
-
-    /// Undoes one edit, or adds one in place of those with the same keys. The more edits there are, the likelier one is undone.
-    fn draw_edit(&mut self, edits: &mut Vec<Edit>) {
-        let undone = self.random.random_range(0..8);
-        if undone < edits.len() {
-            edits.remove(undone);
-            return;
-        }
-
-        let group = &self.groups[[0, 0, 1, 2][self.random.random_range(0..4)]];
-        let (name, patch) = group[self.random.random_range(0..group.len())].clone();
-        edits.retain(|(_, earlier)| !catalogue::overlap(earlier, &patch));
-        edits.push((name, patch));
-    }
-}
-
-fn names(edits: &[Edit]) -> Vec<&'static str> {
-    edits.iter().map(|(name, _)| *name).collect()
 }

@@ -7,103 +7,30 @@ use kuboard_ha::plan::model::{JobId, Plan};
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::{Outcome, RunResult};
 use kuboard_ha::status::Verdict;
-use proptest::prelude::RngExt as _;
-use proptest::test_runner::TestRng;
 use serde_json::Value;
+use world::edits::walk::{self, Accident, HAND_EDIT, Operation, Start};
 use world::events::apply_event;
 
 use super::super::rules::{Command, History};
 use super::super::site::Site;
-use super::catalogue::load;
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Start {
-    Running,
-    Down,
-    Uninstalled,
-    ReplacedMachine,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Operation {
-    Up,
-    Restore,
-    RotateSecrets,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Accident {
-    Killed,
-    /// The run is killed, and the next one has the earlier inventory.
-    Undone,
-    PowerCut,
-    NewLeader,
-}
+use super::clusters::load;
 
 pub struct Round {
-    before: Value,
-    after: Value,
-    start: Start,
-    operation: Operation,
-    accident: Option<Accident>,
-    /// The part of the steps that run before the accident.
-    percent: usize,
-    /// Whether the jobs that do not wait for the interrupted one have ended.
-    others_are_ahead: bool,
-    /// Selects the replaced machine, the leader, and the host that loses power.
-    choices: [usize; 3],
+    pub before: Value,
+    pub after: Value,
+    pub drawn: walk::Round,
 }
 
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}, {:?}, accident {:?}", self.start, self.operation, self.accident)
+        let walk::Round { start, operation, accident, .. } = self.drawn;
+        write!(f, "{start:?}, {operation:?}, accident {accident:?}")
     }
 }
 
 impl Round {
     pub fn without_accident(before: Value, after: Value, start: Start, operation: Operation) -> Self {
-        Self {
-            before,
-            after,
-            start,
-            operation,
-            accident: None,
-            percent: 0,
-            others_are_ahead: false,
-            choices: [0; 3],
-        }
-    }
-
-    pub fn draw(random: &mut TestRng, before: Value, after: Value) -> Self {
-        let start = match random.random_range(0..9) {
-            0 => Start::Down,
-            1 => Start::Uninstalled,
-            2 => Start::ReplacedMachine,
-            _ => Start::Running,
-        };
-        let operation = match random.random_range(0..8) {
-            0 => Operation::Restore,
-            1 => Operation::RotateSecrets,
-            _ => Operation::Up,
-        };
-        let accident = match random.random_range(0..8) {
-            0 => Some(Accident::Killed),
-            1..=3 => Some(Accident::Undone),
-            4 => Some(Accident::PowerCut),
-            5 => Some(Accident::NewLeader),
-            _ => None,
-        };
-
-        Self {
-            before,
-            after,
-            start,
-            operation,
-            accident,
-            percent: random.random_range(0..100),
-            others_are_ahead: random.random(),
-            choices: [(); 3].map(|()| random.random_range(0..840)),
-        }
+        Self { before, after, drawn: walk::Round::without_accident(start, operation) }
     }
 
     /// Returns whether the cluster has the later inventory now.
@@ -116,6 +43,8 @@ impl Round {
         write_inventory(history, &self.after, &self.before);
         let has_arrived = self.apply(history, &command);
 
+        history.site.world.let_logins_recover();
+        history.site.world.delete_kept_edits();
         let tree = if has_arrived { &self.after } else { &self.before };
         assert_eq!(history.users(), users, "the users");
         write_inventory(history, tree, tree);
@@ -125,7 +54,7 @@ impl Round {
 
     /// For a restore, takes the backup and then stores a user that the restore must remove.
     fn command(&self, history: &mut History) -> Command {
-        match self.operation {
+        match self.drawn.operation {
             Operation::Up => Command::Up,
             Operation::RotateSecrets => Command::Rotate,
             Operation::Restore => {
@@ -140,16 +69,23 @@ impl Round {
     fn begin(&self, history: &mut History) {
         let inventory = history.site.world.inventory.clone();
         let members = &inventory.etcd.hosts;
-        apply_event(&mut history.site.world, &format!("lead {}", members[self.choices[1] % members.len()]));
+        apply_event(&mut history.site.world, &format!("lead {}", members[self.drawn.leader % members.len()]));
 
-        match self.start {
+        match self.drawn.start {
             Start::Running => {}
+            Start::Broken(fault) => {
+                for host in self.drawn.victims(&self.before) {
+                    let part = history.site.world.cause(fault, &HostName::new(&*host), self.drawn.part);
+                    history.note(&format!("{fault:?} on {host} {part}"));
+                }
+                history.site.settle();
+            }
             Start::Down => succeeds(history, &Command::Down),
             Start::Uninstalled => succeeds(history, &Command::Uninstall),
             Start::ReplacedMachine => {
-                let host = pick(&history.site, self.choices[0]);
+                let host = pick(&history.site, self.drawn.victim);
                 let has_only_copy =
-                    host == members[0] && (members.len() == 1 || self.operation == Operation::Restore);
+                    host == members[0] && (members.len() == 1 || self.drawn.operation == Operation::Restore);
                 if !has_only_copy {
                     history.note(&format!("{host} is replaced"));
                     apply_event(&mut history.site.world, &format!("replace {host}"));
@@ -164,18 +100,27 @@ impl Round {
     fn apply(&self, history: &mut History, command: &Command) -> bool {
         let start = history.site.clone();
         // An interrupted rotation continues by itself. An interrupted restore may not have begun, so the user asks for it again.
-        let repeated = if self.operation == Operation::Restore { command } else { &Command::Up };
+        let repeated = if self.drawn.operation == Operation::Restore { command } else { &Command::Up };
 
         let outcome = history.execute(command);
-        if self.is_refused(&outcome) {
+        if self.is_refused(self.drawn.start, &outcome) {
             write_inventory(history, &self.before, &self.before);
             succeeds(history, repeated);
-            return false;
+            if !matches!(self.drawn.start, Start::Broken(_)) || self.drawn.operation == Operation::Restore {
+                return false;
+            }
+
+            // The way out of a broken state: repair it with the earlier inventory, then make the edit.
+            write_inventory(history, &self.after, &self.before);
+            let outcome = history.execute(command);
+            let is_refused = self.is_refused(Start::Running, &outcome);
+            assert!(is_refused || outcome.is_success(), "{}", world::listing(&outcome.planning));
+            return !is_refused;
         }
         assert_success(history, &outcome);
-        let Some(accident) = self.accident else { return true };
+        let Some(accident) = self.drawn.accident else { return true };
 
-        let steps = outcome.changed * self.percent / 100 + 1;
+        let steps = outcome.changed * self.drawn.percent / 100 + 1;
         history.site = start;
         history.note(&format!("again, with the accident after {steps} steps"));
         if accident == Accident::NewLeader {
@@ -188,15 +133,17 @@ impl Round {
         history.site.steps_left = steps;
         let plan = history.execute(command).planning.plan;
         if accident == Accident::PowerCut {
-            let host = pick(&history.site, self.choices[2]);
+            let host = pick(&history.site, self.drawn.casualty);
             history.leave_out(host.as_str());
         }
-        if self.others_are_ahead {
+        // Jobs that do not wait for the interrupted one may have ended.
+        if self.drawn.casualty.is_multiple_of(2) {
             run_independent_jobs(history, &plan);
         }
         history.boot();
 
         if accident == Accident::Undone {
+            history.site.world.delete_kept_edits();
             write_inventory(history, &self.before, &self.after);
         }
         succeeds(history, repeated);
@@ -204,25 +151,26 @@ impl Round {
     }
 
     /// Whether the run has ended at a known limit, before any change.
-    fn is_refused(&self, outcome: &Outcome) -> bool {
+    fn is_refused(&self, start: Start, outcome: &Outcome) -> bool {
         let mut blockers = outcome.planning.findings.iter().filter(|finding| finding.blocks());
         (outcome.result, outcome.changed) == (RunResult::Blocked, 0)
-            && blockers.all(|finding| self.may_meet(&finding.code))
+            && blockers.all(|finding| self.may_meet(start, &finding.code))
     }
 
-    fn may_meet(&self, code: &str) -> bool {
+    fn may_meet(&self, start: Start, code: &str) -> bool {
         let changes_members = self.before["etcd"]["hosts"] != self.after["etcd"]["hosts"];
         match code {
             // Too few members stay for a quorum of the stopped cluster.
             "etcd.members-changed" => {
-                changes_members && matches!(self.start, Start::Down | Start::Uninstalled)
+                changes_members && !matches!(start, Start::Running | Start::ReplacedMachine)
             }
             // The only member that stays has lost its data.
-            "etcd.served-before" => changes_members && self.start == Start::ReplacedMachine,
+            "etcd.served-before" => changes_members && start == Start::ReplacedMachine,
             // The backup is on a member that leaves.
-            "backup.not-found" => changes_members && self.operation == Operation::Restore,
+            "backup.not-found" => changes_members && self.drawn.operation == Operation::Restore,
             // A rollback needs the programs of 3.6.
-            "etcd.version-jump" => self.start == Start::Uninstalled,
+            "etcd.version-jump" => start == Start::Uninstalled,
+            "etcd.repair-first" => self.before["etcd"]["version"] != self.after["etcd"]["version"],
             _ => false,
         }
     }
@@ -272,7 +220,7 @@ fn assert_success(history: &History, outcome: &Outcome) {
     assert_eq!(history.site.world.violations().first(), None);
 }
 
-/// The cluster is healthy and has only the members of the inventory, and another `up` changes nothing.
+/// The cluster is healthy and has only the members of the inventory, users can log in, and another `up` changes nothing.
 pub fn assert_settled(history: &mut History) {
     let again = history.execute(&Command::Up);
     assert_eq!(again.result, RunResult::Unchanged, "a second up: {:?}", history.site.jobs);
@@ -282,4 +230,10 @@ pub fn assert_settled(history: &mut History) {
     assert_eq!(status.verdict, Verdict::Healthy, "{:?}", status.reasons);
     let members: BTreeSet<&HostName> = world.etcd.keys().filter(|host| world.has_quorum(host)).collect();
     assert_eq!(members, world.inventory.etcd.hosts.iter().collect());
+
+    let balancers = world.inventory.load_balancer.iter().flat_map(|balancer| &balancer.hosts);
+    for balancer in balancers.filter(|_| world.inventory.kuboard.is_present()) {
+        assert_eq!(world.log_in_through(balancer), Ok(()));
+    }
+    assert_eq!(world.files_in_use_with(HAND_EDIT), [""; 0], "a service still uses a hand edit");
 }

@@ -13,15 +13,18 @@ impl From<u64> for Seed {
 
 impl Seed {
     /// Takes the seed from `KUBOARD_HA_SEED` or else from the clock, and prints it.
+    #[expect(clippy::print_stderr, reason = "a failed test must show its seed")]
     pub fn new(what: &str) -> Self {
         let given = std::env::var("KUBOARD_HA_SEED").ok().and_then(|text| text.parse().ok());
-        let clock = || u64::from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().subsec_micros());
+        let clock =
+            || u64::from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_micros());
         let seed = given.unwrap_or_else(clock);
         eprintln!("{what}: KUBOARD_HA_SEED={seed}");
         Self(seed)
     }
 
     /// A separate stream for one part of a test, so that parts do not influence each other.
+    #[must_use]
     pub fn fork(&self, part: usize) -> Self {
         let mut fork = Self(self.0 ^ (part as u64 + 1).wrapping_mul(0xd6e8_feb8_6659_fd93));
         fork.below(1);
@@ -41,7 +44,7 @@ impl Seed {
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         mixed ^= mixed >> 31;
-        usize::try_from(mixed % below.max(1) as u64).unwrap()
+        usize::try_from(mixed % below.max(1) as u64).expect("it is below a usize")
     }
 
     /// Changes the order at random.
