@@ -15,6 +15,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::resource::HostName;
 use crate::services::common::names::ENV_FILE;
+use crate::services::common::placement::Placement;
 use crate::services::common::units;
 
 /// The hosts of the leaving members, according to the healthy ones.
@@ -32,7 +33,12 @@ pub(super) fn members<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i Ho
 /// The hosts that still have a replica, although they have lost this role.
 pub(crate) fn replicas<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
     let former = inventory.hosts.keys().filter(|host| !inventory.kuboard.hosts.contains(host));
-    former.filter(|host| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE))).collect()
+    let has_replica =
+        |host: &&HostName| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
+    let hosts: Vec<_> = former.filter(has_replica).collect();
+
+    debug_assert_eq!(hosts, Placement::of(inventory, facts).leaving(Service::Kuboard));
+    hosts
 }
 
 /// The host of a leaving member; `None` if this run cannot change its list.
@@ -41,7 +47,9 @@ pub(crate) fn host_of<'i>(inventory: &'i Inventory, facts: &Facts, member: &Memb
     let mut former = inventory.hosts.keys().filter(|host| !inventory.etcd.hosts.contains(host));
     let host = former.find(|host| inventory.address(host) == address)?;
 
-    facts.host(host)?.has_written(units::ETCD.file).then_some(host)
+    let has_member = facts.host(host)?.has_written(units::ETCD.file);
+    debug_assert_eq!(has_member, Placement::of(inventory, facts).leaving(Service::Etcd).contains(&host));
+    has_member.then_some(host)
 }
 
 pub(crate) fn address(member: &Member) -> Option<IpAddr> {

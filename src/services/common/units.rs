@@ -1,6 +1,7 @@
 //! The table of all systemd units. `logs`, `down` and the automatic restarts read it, so a new unit needs only a row here.
 
 use super::names::ENV_FILE;
+use crate::facts::HostFacts;
 use crate::inventory::{Inventory, Service};
 use crate::language::Text;
 use crate::render::Template;
@@ -126,6 +127,16 @@ units! {
 
 /// The units that change routes or the packet filter.
 pub(crate) const ROUTING: [Unit; 4] = [DOCKER, KEEPALIVED, PORTS, OUTGOING];
+
+impl Unit {
+    /// Whether kuboard-ha has set it up on this host.
+    pub fn is_used(self, observed: &HostFacts) -> bool {
+        match self.restart {
+            Restart::With(configuration, _) => observed.has_written(configuration),
+            Restart::WithUnit | Restart::Itself => observed.has_written(self.file),
+        }
+    }
+}
 
 impl Owner {
     /// Whether the roles of a host may need the units of this owner.

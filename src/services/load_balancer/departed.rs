@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use crate::facts::manifest::file_entry;
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
@@ -15,6 +16,7 @@ use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::common::names::removal_command;
+use crate::services::common::placement::Placement;
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
@@ -31,7 +33,10 @@ pub(super) fn former(inventory: &Inventory, facts: &Facts) -> Vec<HostName> {
                 .host(host)
                 .is_some_and(|observed| set_up.iter().any(|entry| observed.manifest.contains_key(entry)))
     };
-    inventory.hosts.keys().filter(is_former).cloned().collect()
+    let hosts: Vec<_> = inventory.hosts.keys().filter(is_former).collect();
+
+    debug_assert_eq!(hosts, Placement::of(inventory, facts).leaving(Service::LoadBalancer));
+    hosts.into_iter().cloned().collect()
 }
 
 /// Adds the job that stops HAProxy and Keepalived on a former balancer and removes their configuration and the certificate.

@@ -27,14 +27,6 @@ pub(super) fn restarted() -> impl Iterator<Item = Unit> {
 }
 
 impl Unit {
-    /// Whether kuboard-ha has set it up on this host.
-    pub(super) fn is_used(self, observed: &HostFacts) -> bool {
-        match self.restart {
-            Restart::With(configuration, _) => observed.has_written(configuration),
-            Restart::WithUnit | Restart::Itself => observed.has_written(self.file),
-        }
-    }
-
     /// The directories that it reads or writes.
     pub(super) fn paths(self, inventory: &Inventory, observed: &HostFacts) -> Vec<String> {
         let questdb = inventory.questdb.iter().map(|questdb| questdb.data_dir.clone());

@@ -1,0 +1,69 @@
+//! The table of where each service is installed, and where the inventory wants it.
+
+use super::units::{self, Unit};
+use crate::facts::{Facts, HostFacts};
+use crate::inventory::{Inventory, Service};
+use crate::resource::HostName;
+
+/// One service on one host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Presence {
+    /// Wanted, and not installed. If the other hosts expect the service there, it is lost.
+    Joining,
+    Staying,
+    /// Installed, and not wanted.
+    Leaving,
+    /// Neither wanted nor installed. Its data stays, and files or secrets may be left over.
+    Absent,
+    /// The host did not answer.
+    Unknown,
+}
+
+impl Service {
+    /// The units that read its configuration.
+    fn configured_by(self) -> &'static [Unit] {
+        match self {
+            Self::Etcd => &[units::ETCD],
+            Self::Questdb => &[units::QUESTDB],
+            Self::EtcdProxy => &[units::ETCD_PROXY],
+            Self::Kuboard => &[units::DOCKER],
+            Self::LoadBalancer => &[units::KEEPALIVED, units::HAPROXY],
+        }
+    }
+
+    /// Whether a host has this service, such as a member or a replica: its manifest lists the configuration. A stopped service and a
+    /// deleted or edited file make no difference.
+    pub(crate) fn is_installed(self, observed: &HostFacts) -> bool {
+        self.configured_by().iter().any(|unit| unit.is_used(observed))
+    }
+}
+
+/// The presence of each service on each host of the inventory.
+#[derive(Clone, Copy)]
+pub(crate) struct Placement<'i, 'f> {
+    inventory: &'i Inventory,
+    facts: &'f Facts,
+}
+
+impl<'i, 'f> Placement<'i, 'f> {
+    /// With predicted facts, it is the table after the jobs so far.
+    pub fn of(inventory: &'i Inventory, facts: &'f Facts) -> Self {
+        Self { inventory, facts }
+    }
+
+    pub fn presence(self, service: Service, host: &HostName) -> Presence {
+        let Some(observed) = self.facts.host(host) else { return Presence::Unknown };
+        match (service.hosts(self.inventory).contains(host), service.is_installed(observed)) {
+            (true, true) => Presence::Staying,
+            (false, true) => Presence::Leaving,
+            _ if observed.is_partial() => Presence::Unknown,
+            (true, false) => Presence::Joining,
+            (false, false) => Presence::Absent,
+        }
+    }
+
+    /// The hosts that still have a service, although they have lost this role.
+    pub fn leaving(self, service: Service) -> Vec<&'i HostName> {
+        self.inventory.hosts.keys().filter(|host| self.presence(service, host) == Presence::Leaving).collect()
+    }
+}
