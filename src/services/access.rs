@@ -132,8 +132,17 @@ pub fn unlisted_clients(
     facts: &Facts,
     host: &HostName,
 ) -> BTreeSet<IpAddr> {
-    let Some(observed) = facts.host(host) else { return BTreeSet::new() };
     let wanted = AccessList::wanted(service, inventory, facts, host);
+    facts.host(host).map(|observed| cut_off_by(&wanted, service, inventory, observed)).unwrap_or_default()
+}
+
+/// The connected clients that a new list would refuse.
+fn cut_off_by(
+    wanted: &AccessList,
+    service: Service,
+    inventory: &Inventory,
+    observed: &HostFacts,
+) -> BTreeSet<IpAddr> {
     let present = AccessList::present(service, observed).filter(|_| service.is_enforced(observed));
     let connected = observed.callers.get(&service.client_port(inventory)).into_iter().flatten();
     connected

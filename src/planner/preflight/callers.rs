@@ -11,7 +11,7 @@ use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
-use crate::services::access::{filter, forward, leaving, outgoing, unlisted_clients};
+use crate::services::access::{filter, forward, outgoing, unlisted_clients};
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     for host in inventory.hosts.keys() {
@@ -20,8 +20,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
     for service in Service::RESTRICTED {
         let mut connected: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
         for host in service.hosts(inventory) {
-            let clients = unlisted_clients(service, inventory, facts, host).into_iter();
-            for ip in clients.filter(|ip| !is_leaving_replica(inventory, facts, *ip)) {
+            for ip in unlisted_clients(service, inventory, facts, host) {
                 connected.entry(ip).or_default().insert(host.as_str());
             }
         }
@@ -47,11 +46,6 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
             );
         }
     }
-}
-
-/// Whether the address is that of a host whose replica this run stops, before it narrows the lists.
-fn is_leaving_replica(inventory: &Inventory, facts: &Facts, ip: IpAddr) -> bool {
-    leaving::replicas(inventory, facts).into_iter().any(|host| inventory.address(host) == ip)
 }
 
 /// Clients whose own address the service does not see: containers and users of a host, and those of a forwarded port.

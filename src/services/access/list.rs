@@ -7,7 +7,6 @@ use minijinja::context;
 use minijinja::value::Serde;
 use serde::Serialize;
 
-use super::leaving;
 use super::networks::{admitted, has_bridge};
 use crate::facts::model::{Address, Facts, HostFacts};
 use crate::inventory::Inventory;
@@ -16,6 +15,7 @@ use crate::resource::{Content, HostName, Network};
 use crate::services::Service;
 use crate::services::common::earlier_plans;
 use crate::services::common::names::PROXY_BRIDGE;
+use crate::services::common::placement::{Placement, Presence};
 use crate::template;
 
 /// Names of entries that are not hosts. Host names contain no spaces.
@@ -38,44 +38,25 @@ struct ListEntry<'a> {
 }
 
 impl AccessList {
-    /// The list that the service on `host` needs. An unreachable client keeps its addresses from the current list.
+    /// The list that the service on `host` needs: it admits the joining, the staying and the leaving clients. A leaving or unreachable
+    /// client keeps its addresses from the current list.
     pub fn wanted(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> Self {
-        Self::for_clients(service, inventory, facts, host, &service.client_hosts(inventory))
-    }
-
-    /// The same until a change has ended: it also admits the members and replicas that have yet to leave.
-    pub(super) fn during_change(
-        service: Service,
-        inventory: &Inventory,
-        facts: &Facts,
-        host: &HostName,
-    ) -> Self {
-        let mut clients = service.client_hosts(inventory);
-        // A service that runs admits them already, unless an earlier run has locked them out for good.
-        if facts.host(host).is_some_and(|observed| !service.is_running(observed)) {
-            clients.extend(leaving::replicas(inventory, facts));
+        let placement = Placement::of(inventory, facts);
+        let staying = service.client_hosts(inventory);
+        let mut clients = staying.clone();
+        if facts.host(host).is_none_or(|observed| !earlier_plans::is_before_1_3(observed)) {
+            clients.extend(placement.leaving(Service::Kuboard));
+            clients.extend(placement.leaving(Service::Etcd).into_iter().filter(|_| service == Service::Etcd));
         }
-        if service == Service::Etcd {
-            clients.extend(leaving::members(inventory, facts));
-        }
-        Self::for_clients(service, inventory, facts, host, &clients)
-    }
 
-    fn for_clients(
-        service: Service,
-        inventory: &Inventory,
-        facts: &Facts,
-        host: &HostName,
-        clients: &BTreeSet<&HostName>,
-    ) -> Self {
         let listens_on = inventory.address(host);
         let observed = facts.host(host);
         let present = observed.and_then(|observed| Self::present(service, observed)).unwrap_or_default();
         let balancer = inventory.load_balancer.as_ref().filter(|balancer| !balancer.hosts.is_empty());
         let floating = balancer.map(|balancer| balancer.address);
         let mut list = Self::default();
-        for client in clients {
-            let known = match facts.host(client) {
+        for client in &clients {
+            let known = match facts.host(client).filter(|_| staying.contains(client)) {
                 Some(observed) => source_addresses(observed, listens_on, floating),
                 None => present.0.get(client.as_str()).cloned().unwrap_or_default(),
             };
@@ -88,8 +69,10 @@ impl AccessList {
         {
             list.add(FLOATING, [balancer.address.into()]);
         }
-        if inventory.kuboard.hosts.contains(host) {
-            let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
+        let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
+        if placement.presence(Service::Kuboard, host) == Presence::Leaving {
+            list.add(CONTAINERS, before());
+        } else if inventory.kuboard.hosts.contains(host) {
             let known = observed
                 .filter(|observed| has_bridge(inventory, observed) || !present.0.contains_key(CONTAINERS));
             list.add(CONTAINERS, known.map_or_else(before, |observed| admitted(inventory, observed)));

@@ -1,7 +1,7 @@
 //! A list changes in two parts, so that no client loses access during a run: new clients are admitted first, and addresses that are
 //! no longer needed are removed last.
 
-use super::{AccessList, filter, outgoing, unlisted_clients};
+use super::{AccessList, cut_off_by, filter, outgoing};
 use crate::facts::model::HostFacts;
 use crate::language::tr;
 use crate::limits;
@@ -55,11 +55,7 @@ fn widened(
     let (inventory, facts) = (builder.inventory, builder.observed);
     let is_earlier_plan = earlier_plans::is_before_1_3(observed);
     let present = AccessList::present(service, observed);
-    let mut needed = if is_earlier_plan {
-        AccessList::wanted(service, inventory, facts, host)
-    } else {
-        AccessList::during_change(service, inventory, facts, host)
-    };
+    let mut needed = AccessList::wanted(service, inventory, facts, host);
 
     if service.is_running(observed) {
         return present.filter(|present| !present.admits_all_of(&needed)).map(|present| present.and(needed));
@@ -114,7 +110,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     observed.own_text(&unit_file)?;
     let wanted = AccessList::wanted(service, builder.inventory, &builder.facts, host);
     let undo = undo(service, observed);
-    let is_in_use = !unlisted_clients(service, builder.inventory, builder.observed, host).is_empty()
+    let is_in_use = !cut_off_by(&wanted, service, builder.inventory, builder.observed.host(host)?).is_empty()
         || outgoing::strangers(builder.inventory, builder.observed, host)
             .iter()
             .any(|(other, _)| *other == service);
