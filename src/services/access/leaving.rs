@@ -14,7 +14,6 @@ use crate::limits;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::resource::HostName;
-use crate::services::common::names::ENV_FILE;
 use crate::services::common::placement::Placement;
 use crate::services::common::units;
 
@@ -27,17 +26,6 @@ pub(super) fn members<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i Ho
     let mut hosts: Vec<&HostName> = listed.filter_map(|member| host_of(inventory, facts, member)).collect();
     hosts.sort();
     hosts.dedup();
-    hosts
-}
-
-/// The hosts that still have a replica, although they have lost this role.
-pub(crate) fn replicas<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
-    let former = inventory.hosts.keys().filter(|host| !inventory.kuboard.hosts.contains(host));
-    let has_replica =
-        |host: &&HostName| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
-    let hosts: Vec<_> = former.filter(has_replica).collect();
-
-    debug_assert_eq!(hosts, Placement::of(inventory, facts).leaving(Service::Kuboard));
     hosts
 }
 

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use minijinja::context;
 use minijinja::value::Serde;
 
-use super::{forward, leaving, networks};
+use super::{forward, networks};
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -22,6 +22,7 @@ use crate::resource::{Content, HostName, Network, ResourceId};
 use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, proxy_network};
+use crate::services::common::placement::Placement;
 use crate::services::common::units::OUTGOING;
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
@@ -192,7 +193,7 @@ pub(crate) fn before_replica(builder: &PlanBuilder<'_>, host: &HostName) -> Opti
 /// Adds a job for each host. Call it after the replicas are planned.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
-    let leaving = leaving::replicas(inventory, facts);
+    let leaving = Placement::of(inventory, facts).leaving(Service::Kuboard);
     for host in inventory.hosts.keys() {
         let Some(observed) =
             facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))

@@ -83,7 +83,7 @@ fn neighbours<'i>(inventory: &'i Inventory, replica: &'i HostName) -> impl Itera
 
 pub(super) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     let replicas = inventory.kuboard.hosts.iter().filter_map(|host| Some((host, facts.host(host)?)));
-    let ours = replicas.filter(|(_, observed)| observed.has_written(kuboard::ENV_FILE));
+    let ours = replicas.filter(|(_, observed)| Service::Kuboard.is_installed(observed));
     ours.flat_map(|(host, observed)| faults_of(inventory, facts, host, observed)).collect()
 }
 

@@ -18,8 +18,8 @@ use crate::profile::overlap;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
-use crate::services::access::leaving;
 use crate::services::common::directories::DataDirectory;
+use crate::services::common::placement::Placement;
 use crate::services::common::usage::hosts_that_served;
 use crate::services::etcd;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
@@ -291,7 +291,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     keep_last_replica(builder);
 }
 
-/// HAProxy and the access lists drop a leaving replica even if it keeps running. So the run must reach a replica that stays.
+/// HAProxy drops a leaving replica even if it keeps running. So the run must reach a replica that stays.
 fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     let staying = &inventory.kuboard.hosts;
@@ -301,7 +301,10 @@ fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
     }
 
     let serves = |host: &&HostName| builder.availability.serves(Service::Kuboard, host).takes_users();
-    let Some(host) = leaving::replicas(inventory, facts).into_iter().find(serves) else { return };
+    let Some(host) = Placement::of(inventory, facts).leaving(Service::Kuboard).into_iter().find(serves)
+    else {
+        return;
+    };
     let message = tr!(
         "The replica on {host} cannot leave, because no host in kuboard.hosts is reachable. Users might lose Kuboard.",
         "kuboard.hosts 中的主机都无法连接，所以不能移除 {host} 上的副本，否则用户可能无法使用 Kuboard。"

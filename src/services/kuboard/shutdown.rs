@@ -7,6 +7,7 @@ use crate::facts::manifest::{DOCKER_ROOT, file_entry};
 use crate::facts::model::{ContainerFact, Docker, HostFacts, Observed};
 use crate::facts::requests::FactRequests;
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
@@ -35,7 +36,7 @@ fn replica(observed: &HostFacts) -> Option<&ContainerFact> {
 /// Whether the host has Docker, and a replica was set up there.
 fn is_set_up(observed: &HostFacts) -> bool {
     observed.docker != Observed::Known(None)
-        && (observed.has_written(ENV_FILE) || replica(observed).is_some())
+        && (Service::Kuboard.is_installed(observed) || replica(observed).is_some())
 }
 
 /// Only a running Docker can change its containers.
@@ -68,7 +69,7 @@ pub(crate) fn shut_down(job: &mut JobBuilder<'_, '_>, was_stopped: bool) {
 /// earlier run did it.
 pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
     let Some(observed) = job.host() else { return };
-    let has_files = observed.has_written(ENV_FILE);
+    let has_files = Service::Kuboard.is_installed(observed);
     // A host that has lost the role still has the image.
     let may_have_image = engine(observed).is_some() && !was_removed;
     if is_set_up(observed) || may_have_image || removes_docker(observed) {

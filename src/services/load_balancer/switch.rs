@@ -4,7 +4,7 @@ use super::{departed, strict_audit};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
 use crate::plan::builder::PlanBuilder;
-use crate::services::access::leaving;
+use crate::services::common::placement::Placement;
 
 /// Whether HAProxy keeps its configuration until the first replica works. Its job and the drains both follow this, so that they
 /// never wait for each other.
@@ -28,6 +28,6 @@ pub(crate) fn changes_port(inventory: &Inventory, facts: &Facts) -> bool {
 fn all_replicas_leave(builder: &PlanBuilder<'_>) -> bool {
     let mut staying = builder.inventory.kuboard.hosts.iter();
 
-    !leaving::replicas(builder.inventory, builder.observed).is_empty()
+    !Placement::of(builder.inventory, builder.observed).leaving(Service::Kuboard).is_empty()
         && staying.all(|host| !builder.availability.serves(Service::Kuboard, host).takes_users())
 }
