@@ -3,7 +3,6 @@
 
 pub(crate) mod filter;
 pub(crate) mod forward;
-pub(crate) mod leaving;
 mod list;
 pub(crate) mod networks;
 pub(crate) mod outgoing;
@@ -24,6 +23,7 @@ use crate::services::common::units;
 pub use list::AccessList;
 pub(crate) use list::{is_primary, is_virtual};
 pub use networks::{container_bridge, container_networks};
+pub(crate) use plan::admit_new_members;
 pub use plan::{admit, restrict};
 
 /// nftables rules that users created from the hint of version 1.0. `up` takes over their unit, [`PORTS_UNIT`], and leaves the file.

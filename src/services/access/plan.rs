@@ -13,6 +13,7 @@ use crate::services::Service;
 use crate::services::common::earlier_plans;
 use crate::services::common::jobs::admit_job;
 use crate::services::common::names::CONTAINER;
+use crate::services::common::placement::Placement;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -37,6 +38,32 @@ pub fn admit(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -
         }
     }
     job.done()
+}
+
+/// Adds the jobs after which the leaving members admit the new ones. Any member can become the leader, and only the leader sends data to
+/// a learner. systemd applies a list to packets in both directions (`IPAddressAllow=` in systemd.resource-control(5)).
+pub(crate) fn admit_new_members(builder: &mut PlanBuilder<'_>) -> Vec<JobId> {
+    let (inventory, facts, service) = (builder.inventory, builder.observed, Service::Etcd);
+    let mut jobs = Vec::new();
+    for host in Placement::of(inventory, facts).leaving(service) {
+        let Some(observed) = facts.host(host) else { continue };
+        let Some(mut list) = AccessList::present(service, observed) else { continue };
+        list.keep_admitting(AccessList::wanted(service, inventory, facts, host));
+
+        // An earlier run may have ended after it wrote the list, so it is always loaded.
+        let mut job = builder.job(&admit_job(service), service.section(), host);
+        write(&mut job, service, &list);
+        let reason = Reason::Needed(tr!(
+            "until this member leaves, it may have to send data to the new ones",
+            "这个成员离开之前，可能需要向新成员发送数据"
+        ));
+        job.unit(&service.unit(), UnitChange::DaemonReload, &[], reason.clone(), Risk::None, limits::QUICK);
+        if filter::is_installed(observed) {
+            job.step(filter::resource(), filter::reload(), reason, Risk::None, limits::QUICK);
+        }
+        jobs.push(job.done());
+    }
+    jobs
 }
 
 /// Whether an earlier run has ended between writing the list and loading it. Without its file, a unit must not be reloaded.
@@ -137,7 +164,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     Some(job.done())
 }
 
-pub(super) fn write(job: &mut JobBuilder<'_, '_>, service: Service, list: &AccessList) -> bool {
+fn write(job: &mut JobBuilder<'_, '_>, service: Service, list: &AccessList) -> bool {
     match list.content(service) {
         Ok(content) => job.file(FileWanted::new(&service.access_file(), 0o644, content)),
         Err(error) => {

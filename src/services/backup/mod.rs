@@ -217,9 +217,9 @@ pub fn members(inventory: &Inventory) -> &[HostName] {
 /// Those of them that are set up, or will be with this plan.
 fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     let is_external = builder.inventory.external_etcd.is_some();
-    let file = if is_external { kuboard::ENV_FILE } else { etcd::ENV_FILE };
+    let service = if is_external { Service::Kuboard } else { Service::Etcd };
     let is_set_up =
-        |host: &&HostName| builder.facts.host(host).is_some_and(|observed| observed.has_written(file));
+        |host: &&HostName| builder.facts.host(host).is_some_and(|observed| service.is_installed(observed));
     members(builder.inventory).iter().filter(is_set_up).cloned().collect()
 }
 
@@ -336,10 +336,9 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     let (name, units) = (choose("the backups", "备份"), &[timer][..]);
     let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
     builder.retire(&role, members(builder.inventory), |_, observed| {
-        let has = |path| observed.has_written(path);
         let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts();
         let secrets = || observed.secrets.keys().filter(is_left).cloned().collect();
-        (has(SCRIPT) && !has(etcd::ENV_FILE)).then(secrets)
+        (observed.has_written(SCRIPT) && !Service::Etcd.is_installed(observed)).then(secrets)
     });
 }
 

@@ -1,11 +1,12 @@
 //! The members of a cluster that does not run. It gets a quorum only among them, whatever the inventory names now.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use super::assessment::{Assessment, ClusterState, MemberState};
 use super::member_view::MemberView;
 use super::{config, member_to_save};
+use crate::facts::service::Member;
 use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
@@ -18,6 +19,10 @@ pub(super) type Peers = BTreeMap<String, SocketAddr>;
 
 pub(super) fn peer_address(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
+}
+
+pub(super) fn address(member: &Member) -> Option<IpAddr> {
+    Some(peer_address(member.peer_urls.first()?)?.ip())
 }
 
 /// Parses `etcd1=http://10.99.16.11:2380,…`.

@@ -15,6 +15,7 @@ use crate::codes::REPAIR_REFUSED;
 use crate::facts::Facts;
 use crate::facts::model::{FileState, HostFacts};
 use crate::facts::operations::Journal;
+use crate::inventory::Service;
 use crate::inventory::model::{Download, Etcd};
 use crate::inventory::release::any_etcd_address;
 use crate::inventory::{EtcdTls, Inventory};
@@ -64,7 +65,7 @@ fn waiting_hosts<'a>(inventory: &'a Inventory, facts: &Facts, urgency: Urgency) 
 
     let is_added = |host: &&HostName| {
         !members.contains(&inventory.address(host))
-            && facts.host(host).is_none_or(|observed| !observed.has_written(ENV_FILE))
+            && facts.host(host).is_none_or(|observed| !Service::Etcd.is_installed(observed))
     };
     let mut added: Vec<&HostName> = inventory.etcd.hosts.iter().filter(is_added).collect();
     added.sort_by_key(|host| !has_token(facts, host));

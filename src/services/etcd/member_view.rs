@@ -1,10 +1,11 @@
 //! The facts of one member host.
 
-use super::{BOOTSTRAP, CLUSTER_ID, DISK, ENV_FILE, UNIT};
+use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
 use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::language::choose;
 use crate::resource::HostName;
 
@@ -81,7 +82,7 @@ impl<'a> MemberView<'a> {
 
     /// Whether the member has its environment file. A host that has lost the role keeps only its data and its records.
     pub fn is_configured(&self) -> bool {
-        self.reached.is_some_and(|observed| observed.has_written(ENV_FILE))
+        self.reached.is_some_and(|observed| Service::Etcd.is_installed(observed))
     }
 
     /// The status, if the member answers.

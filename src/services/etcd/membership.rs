@@ -2,6 +2,7 @@
 
 use super::assessment::MemberState;
 use super::config::InitialState;
+use super::former_members::address;
 use super::jobs::{EtcdPlanner, STAMP, addresses};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
@@ -18,7 +19,6 @@ use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
-use crate::services::access::leaving;
 use crate::services::common::jobs::ETCD_JOIN_JOB;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -200,7 +200,7 @@ impl EtcdPlanner<'_, '_> {
         let args = [
             ("survivors", self.survivors(quorum)),
             ("successors", successors.join(" ")),
-            ("address", leaving::address(member).map(|address| address.to_string()).unwrap_or_default()),
+            ("address", address(member).map(|address| address.to_string()).unwrap_or_default()),
             ("port", self.builder.inventory.etcd.client_port.to_string()),
             ("url", member.peer_urls.first().cloned().unwrap_or_default()),
             ("id", decimal(&member.id)),

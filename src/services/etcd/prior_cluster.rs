@@ -1,14 +1,16 @@
 //! Refuses a start that would hide the data of a cluster on other hosts.
 
+use super::CLUSTER_ID;
 use super::assessment::{Assessment, ClusterState};
 use super::findings::join;
 use super::member_view::MemberView;
-use super::{CLUSTER_ID, ENV_FILE};
+use crate::inventory::Service;
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
+use crate::services::common::placement::Placement;
 use crate::services::common::usage::hosts_that_served;
 
 const SERVED_BEFORE: &str = "etcd.served-before";
@@ -22,9 +24,7 @@ pub(super) fn report_outdated_data(builder: &mut PlanBuilder<'_>) -> bool {
         return false;
     }
 
-    let has_member =
-        |host: &&HostName| facts.host(host).is_some_and(|observed| observed.has_written(ENV_FILE));
-    let leaving: Vec<&HostName> = inventory.hosts.keys().filter(has_member).collect();
+    let leaving = Placement::of(inventory, facts).leaving(Service::Etcd);
     if leaving.is_empty() {
         return false;
     }

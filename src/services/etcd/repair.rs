@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::assess;
 use super::assessment::{Assessment, ClusterState, MemberState};
+use super::former_members::address;
 use super::installed::peer_urls_that;
 use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
@@ -13,12 +14,14 @@ use crate::facts::Facts;
 use crate::facts::operations::Journal;
 use crate::facts::service::Member;
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::access::leaving;
+use crate::services::access;
 use crate::services::common::earlier_plans;
+use crate::services::common::placement::Placement;
 
 /// One change of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +63,7 @@ impl EtcdPlanner<'_, '_> {
                 Some(Repair::Retire(host, state)) => last = vec![self.retire(&host, &state, &quorum, &last)],
                 Some(Repair::Join(host)) => {
                     if !are_admitted && self.is_newcomer(&host) {
-                        last.extend(leaving::admit_new_members(self.builder));
+                        last.extend(access::admit_new_members(self.builder));
                         are_admitted = true;
                     }
                     last = vec![self.join(&host, &quorum, &last)];
@@ -85,8 +88,10 @@ impl EtcdPlanner<'_, '_> {
         }
 
         let (inventory, facts) = (self.builder.inventory, self.builder.observed);
-        let mut closed =
-            assessment.extras.iter().filter(|member| leaving::host_of(inventory, facts, member).is_none());
+        let leaving = Placement::of(inventory, facts).leaving(Service::Etcd);
+        let is_ours =
+            |member: &Member| leaving.iter().any(|host| Some(inventory.address(host)) == address(member));
+        let mut closed = assessment.extras.iter().filter(|member| !is_ours(member));
         closed.find(|member| quorum.survives_without(member)).cloned().map_or(next, Repair::Remove)
     }
 
