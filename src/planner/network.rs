@@ -10,7 +10,7 @@ use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::services::access::container_networks;
 use crate::services::access::networks::bridge_on;
-use crate::services::network::{self, Connection, Origin, is_installed};
+use crate::services::network::{self, Connection, Origin, has_run};
 use crate::services::{Service, kuboard};
 
 /// What each host must test. The observation tests the connections of services that run.
@@ -76,11 +76,7 @@ fn client<'f>(
     let (service, host) = connection.to?;
     let client = match connection.from {
         Origin::Host(client) => client,
-        Origin::Replica(client)
-            if client == host && !is_installed(Service::Kuboard, inventory, host, server) =>
-        {
-            client
-        }
+        Origin::Replica(client) if client == host && !has_run(Service::Kuboard, server) => client,
         // One other host is enough to test what browsers and agents need.
         Origin::Users if service == Service::LoadBalancer => {
             facts.hosts.keys().find(|other| *other != host)?
@@ -122,11 +118,8 @@ fn add_vrrp(
     facts: &Facts,
     [one, other]: [&HostName; 2],
 ) {
-    let runs = |host: &HostName| {
-        facts
-            .host(host)
-            .is_some_and(|observed| is_installed(Service::LoadBalancer, inventory, host, observed))
-    };
+    let runs =
+        |host: &HostName| facts.host(host).is_some_and(|observed| has_run(Service::LoadBalancer, observed));
     if inventory.address(one).is_ipv4() && !(runs(one) && runs(other)) {
         let own = || (inventory.address(one), BTreeMap::new());
         let (_, peers) = all.entry(one.clone()).or_default().vrrp.get_or_insert_with(own);

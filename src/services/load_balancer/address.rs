@@ -5,11 +5,13 @@ use std::net::IpAddr;
 use crate::codes::{VIP_BY_HAND, VIP_TWO_HOLDERS};
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
+use crate::services::common::placement::Placement;
 
 use super::files::{HAPROXY_CFG, KEEPALIVED_CONF};
 use super::requests::Public;
@@ -61,7 +63,7 @@ pub(super) fn find(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
     findings.extend(departed::replicas(builder, balancer));
     findings.extend(adverts::find(builder, balancer));
     findings.extend(configured_manually(builder.observed, balancer));
-    if departed::former(builder.inventory, builder.observed).is_empty() {
+    if Placement::of(builder.inventory, builder.observed).leaving(Service::LoadBalancer).is_empty() {
         findings.extend(taken(builder.inventory, builder.observed, balancer));
     }
     findings.extend(proxy_arp(builder.observed, balancer));
@@ -77,7 +79,7 @@ pub(super) fn find(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
 /// Hosts in the inventory that hold the address but are neither balancers nor former ones, which `up` stops.
 fn on_other_hosts(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Finding> {
     let address = balancer.address;
-    let former = departed::former(builder.inventory, builder.observed);
+    let former = Placement::of(builder.inventory, builder.observed).leaving(Service::LoadBalancer);
     let others = builder
         .inventory
         .hosts

@@ -4,10 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use crate::facts::manifest::file_entry;
-use crate::facts::model::{Facts, HostFacts};
-use crate::inventory::Inventory;
-use crate::inventory::Service;
+use crate::facts::model::HostFacts;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
@@ -16,28 +13,11 @@ use crate::plan::retire::Role;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::common::names::removal_command;
-use crate::services::common::placement::Placement;
 
 use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
 use super::{HAPROXY, KEEPALIVED};
 
 const GONE: &str = "balancer.gone";
-
-/// Hosts in the inventory that are no longer balancers, but may still run HAProxy and Keepalived.
-pub(super) fn former(inventory: &Inventory, facts: &Facts) -> Vec<HostName> {
-    let balancers = inventory.load_balancer.as_ref().map(|balancer| &balancer.hosts);
-    let set_up = [KEEPALIVED_CONF, HAPROXY_CFG].map(file_entry);
-    let is_former = |host: &&HostName| {
-        !balancers.is_some_and(|balancers| balancers.contains(host))
-            && facts
-                .host(host)
-                .is_some_and(|observed| set_up.iter().any(|entry| observed.manifest.contains_key(entry)))
-    };
-    let hosts: Vec<_> = inventory.hosts.keys().filter(is_former).collect();
-
-    debug_assert_eq!(hosts, Placement::of(inventory, facts).leaving(Service::LoadBalancer));
-    hosts.into_iter().cloned().collect()
-}
 
 /// Adds the job that stops HAProxy and Keepalived on a former balancer and removes their configuration and the certificate.
 ///

@@ -23,12 +23,14 @@ mod switch;
 use crate::facts::model::{Facts, HostFacts, Observed};
 use crate::facts::service::BalancerFacts;
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Severity, Step, UnitChange};
 use crate::plan::retire::NAME as RETIRE;
 use crate::resource::HostName;
+use crate::services::common::placement::Placement;
 use crate::services::common::units;
 
 pub use address::has_unapplied_address;
@@ -80,9 +82,9 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 /// Adds the jobs that stop HAProxy and Keepalived on former balancers if no host is a balancer now. Otherwise [`plan`] has added them.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     let before = builder.job_ids();
-    for host in departed::former(builder.inventory, &builder.facts) {
+    for host in Placement::of(builder.inventory, &builder.facts).leaving(Service::LoadBalancer) {
         builder.stage("balancer", choose("Load balancer", "负载均衡"));
-        departed::retire(builder, &host, &before);
+        departed::retire(builder, host, &before);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::facts::model::{Active, Observed};
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::limits;
@@ -16,6 +17,7 @@ use crate::secret::SecretId;
 use crate::services::access::forward;
 use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{BALANCER_ADDRESS_JOB, HAPROXY_JOB};
+use crate::services::common::placement;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -37,7 +39,9 @@ pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
     let mut hosts: Vec<HostName> =
         balancer.hosts.iter().filter(|host| builder.observed.host(host).is_some()).cloned().collect();
     hosts.sort_by_key(|host| serving.contains(host)); // stable sort: keeps the order of the inventory
-    let former = departed::former(builder.inventory, builder.observed);
+    let leaving =
+        placement::Placement::of(builder.inventory, builder.observed).leaving(Service::LoadBalancer);
+    let former: Vec<HostName> = leaving.into_iter().cloned().collect();
     let mut progress =
         Progress { serving: !serving.is_empty() || !former.is_empty(), former, ..Progress::default() };
     let overlaps = can_overlap(builder, balancer, &serving);

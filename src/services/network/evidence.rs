@@ -11,7 +11,7 @@ use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
 use crate::resource::HostName;
 use crate::services::access::{container_networks, outgoing};
-use crate::services::{etcd, etcd_proxy, kuboard, load_balancer, questdb};
+use crate::services::kuboard;
 
 /// Whether the connection works; `None` if nothing has tried it, its server does not listen, or our own filters stop it.
 pub(super) fn works(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) -> Option<bool> {
@@ -138,21 +138,14 @@ pub(crate) fn is_new(inventory: &Inventory, facts: &Facts, connection: &Connecti
 
 pub(super) fn lacks_service(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
     let Some(observed) = facts.host(host) else { return false };
-    Service::on(inventory, host).into_iter().any(|service| !is_installed(service, inventory, host, observed))
+    Service::on(inventory, host).into_iter().any(|service| !has_run(service, observed))
 }
 
-pub(crate) fn is_installed(
-    service: Service,
-    inventory: &Inventory,
-    host: &HostName,
-    observed: &HostFacts,
-) -> bool {
-    let profile = match service {
-        Service::Kuboard => return observed.manifest.contains_key(kuboard::SERVED),
-        Service::Etcd => etcd::profile(inventory, host),
-        Service::Questdb => questdb::profile(inventory, host),
-        Service::EtcdProxy => etcd_proxy::profile(inventory, host),
-        Service::LoadBalancer => load_balancer::profile(inventory, host),
-    };
-    observed.has_written(profile.configuration)
+/// Whether a service has had its connections on a host. The files of a replica are written long before its first start.
+pub(crate) fn has_run(service: Service, observed: &HostFacts) -> bool {
+    if service == Service::Kuboard {
+        observed.manifest.contains_key(kuboard::SERVED)
+    } else {
+        service.is_installed(observed)
+    }
 }

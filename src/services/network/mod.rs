@@ -15,7 +15,7 @@ mod table;
 mod tests;
 
 pub(crate) use entrance::{locks_users_out, socket_to_test};
-pub(crate) use evidence::{is_admitted, is_installed, is_new};
+pub(crate) use evidence::{has_run, is_admitted, is_new};
 pub(crate) use firewall::allow_port;
 pub(crate) use table::{Connection, Origin, connections};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::entrance::has_stranger;
-use super::evidence::{is_installed, works};
+use super::evidence::{has_run, works};
 use super::path::Paths;
 use super::table::Connection;
 use super::{Harm, Problem, Stake};
@@ -41,7 +41,7 @@ pub(super) fn problems<'f>(
         let (Some((service, host)), Some(port)) = (connection.to, connection.port) else { continue };
         let Some(observed) = paths.facts.host(host) else { continue };
         let rule = rule(paths, connection);
-        let is_new = !is_installed(service, inventory, host, observed);
+        let is_new = !has_run(service, observed);
 
         let may_translate = || paths.before_nat(connection).is_some_and(|nat| !nat.passes_for_certain());
         // The test connects to the host's own address, also in place of the floating one.
