@@ -2,8 +2,10 @@
 
 use std::borrow::Cow;
 
+use super::placement::{Placement, Presence};
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::resource::HostName;
 
 /// An inventory with the installed hosts and settings, and the facts that belong to it. Each service corrects its own part.
@@ -27,49 +29,42 @@ impl<'a> Installed<'a> {
         }
     }
 
-    /// The observed hosts on which kuboard-ha has written this file.
-    pub fn with_file(
-        &self,
-        path: &'a str,
-    ) -> impl Iterator<Item = (&'a HostName, &'a HostFacts)> + Clone + use<'a> {
-        let facts = self.observed;
-        let reached = self.wanted.hosts.keys().filter_map(move |host| Some((host, facts.host(host)?)));
-        reached.filter(move |(_, observed)| observed.has_written(path))
+    pub fn presence(&self, service: Service, host: &HostName) -> Presence {
+        Placement::of(self.wanted, self.observed).presence(service, host)
     }
 
-    /// The hosts of a service: the `wanted` ones unless they are new, then the former ones on which it still `serves`. If the service is
+    /// The staying and the leaving hosts of a service.
+    pub fn with(&self, service: Service) -> Vec<(&'a HostName, &'a HostFacts)> {
+        let reached = self.wanted.hosts.keys().filter_map(|host| Some((host, self.observed.host(host)?)));
+        reached.filter(|(_, observed)| service.is_installed(observed)).collect()
+    }
+
+    /// The hosts of a service: the wanted ones unless they are new, then the leaving ones on which it still `serves`. If the service is
     /// installed nowhere, these are all wanted hosts.
     ///
-    /// A host without the file at `path` is new unless the others `expect` it. If they do, it has lost the service.
+    /// A joining host is new unless the others `expect` it. If they do, it has lost the service.
     pub fn hosts(
         &self,
-        wanted: &[HostName],
-        path: &'a str,
+        service: Service,
         serves: impl Fn(&HostFacts) -> bool,
         expect: impl Fn(&HostName) -> bool,
     ) -> Vec<HostName> {
-        let (kept, mut former): (Vec<_>, Vec<_>) =
-            self.with_file(path).partition(|(host, _)| wanted.contains(host));
-        former.retain(|(_, observed)| serves(observed));
-        if kept.is_empty() && former.is_empty() {
-            return wanted.to_vec();
-        }
+        let mut hosts = service.hosts(self.wanted).to_vec();
+        let (staying, mut leaving): (Vec<_>, Vec<_>) =
+            self.with(service).into_iter().partition(|(host, _)| hosts.contains(host));
+        leaving.retain(|(_, observed)| serves(observed));
 
-        let mut hosts = wanted.to_vec();
-        hosts.retain(|host| !self.lacks(host, path) || expect(host));
-        hosts.extend(former.into_iter().map(|(host, _)| host.clone()));
+        if !staying.is_empty() || !leaving.is_empty() {
+            hosts.retain(|host| self.presence(service, host) != Presence::Joining || expect(host));
+            hosts.extend(leaving.into_iter().map(|(host, _)| host.clone()));
+        }
         hosts
     }
 
-    /// Whether it is known that kuboard-ha has not written this file on a host.
-    pub fn lacks(&self, host: &HostName, path: &str) -> bool {
-        self.observed.host(host).is_some_and(|observed| !observed.is_partial() && !observed.has_written(path))
-    }
-
-    /// Whether the file of a wanted host satisfies `test`, or could not be read. The files of former hosts are not observed.
-    pub fn any_file(&self, wanted: &[HostName], path: &'a str, test: impl Fn(&str) -> bool) -> bool {
-        let mut kept = self.with_file(path).filter(|(host, _)| wanted.contains(host));
-        kept.any(|(_, observed)| observed.own_text(path).is_none_or(&test))
+    /// Whether a file of ours on a staying host satisfies `test`, or could not be read.
+    pub fn any_file(&self, service: Service, path: &str, test: impl Fn(&str) -> bool) -> bool {
+        let mut staying = service.hosts(self.wanted).iter().filter_map(|host| self.observed.host(host));
+        staying.any(|observed| observed.has_written(path) && observed.own_text(path).is_none_or(&test))
     }
 }
 

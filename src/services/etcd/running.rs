@@ -9,6 +9,7 @@ use crate::facts::requests::Probe;
 use crate::facts::service::{EtcdFacts, RunningEtcd};
 use crate::facts::{HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::installed::Installed;
@@ -48,7 +49,7 @@ fn read_member(output: &str, facts: &mut HostFacts) {
 /// Corrects the members and their settings.
 pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     let wanted = &installed.wanted.etcd.hosts;
-    for (host, observed) in installed.with_file(ENV_FILE) {
+    for (host, observed) in installed.with(Service::Etcd) {
         if let Some(process) = MemberView::of(installed.wanted, installed.observed, host).process() {
             take_settings(installed, host, process);
         }
@@ -57,20 +58,20 @@ pub(crate) fn find_installed(installed: &mut Installed<'_>) {
         }
     }
 
-    let kept = installed.with_file(ENV_FILE).filter(|(host, _)| wanted.contains(host));
-    let keeps_any = kept.clone().next().is_some();
-    let clusters: Vec<&str> = kept.filter_map(|(_, observed)| observed.recorded_cluster()).collect();
+    let mut staying = installed.with(Service::Etcd);
+    staying.retain(|(host, _)| wanted.contains(host));
+    let clusters: Vec<&str> =
+        staying.iter().filter_map(|(_, observed)| observed.recorded_cluster()).collect();
     let views = MemberView::all(&installed.inventory, &installed.facts);
     let listed = listing(&views);
     let hosts = installed.hosts(
-        wanted,
-        ENV_FILE,
+        Service::Etcd,
         |observed| {
             answering_cluster(observed).is_some_and(|id| clusters.is_empty() || clusters.contains(&id))
         },
         |host| {
             let url = peer_url(&installed.inventory, host);
-            listed.map_or(keeps_any, |members| members.iter().any(|member| member.is_at(&url)))
+            listed.map_or(!staying.is_empty(), |members| members.iter().any(|member| member.is_at(&url)))
         },
     );
     installed.inventory.etcd.hosts = hosts;

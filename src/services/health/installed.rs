@@ -3,11 +3,13 @@
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::installed::Installed;
+use crate::services::common::placement::Presence;
 use crate::services::common::units::QUESTDB;
 use crate::services::{etcd, kuboard, load_balancer, network, questdb};
 
@@ -50,11 +52,11 @@ fn read_login(output: &str, facts: &mut HostFacts) {
 
 fn find_questdb(installed: &mut Installed<'_>) {
     let Some(wanted) = &installed.wanted.questdb else { return };
-    if !installed.lacks(&wanted.host, questdb::ENV_FILE) {
+    if installed.presence(Service::Questdb, &wanted.host) != Presence::Joining {
         return;
     }
 
-    let mut set_up = installed.with_file(questdb::ENV_FILE);
+    let mut set_up = installed.with(Service::Questdb).into_iter();
     let former = set_up.find(|(_, observed)| login(observed) == Some(true));
     let is_unused = installed.wanted.audit_log().is_some() && installed.inventory.audit_log().is_none();
     if let Some((host, _)) = former {

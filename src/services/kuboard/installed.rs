@@ -2,8 +2,10 @@
 
 use super::content::agent_endpoint;
 use super::names::{CONTAINER, ENV_FILE};
+use super::state::state;
 use super::store::{used_endpoints, used_members, uses_external};
-use crate::facts::{HostFacts, Observed};
+use crate::facts::HostFacts;
+use crate::inventory::Service;
 use crate::inventory::model::{Audit, ExternalEtcd};
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
 use crate::inventory::{EtcdTls, Inventory};
@@ -14,13 +16,13 @@ use crate::services::common::installed::{Installed, setting};
 pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     let wanted = installed.wanted;
     installed.inventory.kuboard.hosts = installed.hosts(
-        &wanted.kuboard.hosts,
-        ENV_FILE,
-        |observed| observed.kuboard.as_ref().is_some_and(|replica| replica.web == Observed::Known(true)),
-        |host| installed.any_file(&wanted.kuboard.hosts, ENV_FILE, |text| names_replica(text, wanted, host)),
+        Service::Kuboard,
+        |observed| state(wanted, observed).serves().is_in_use(),
+        |host| installed.any_file(Service::Kuboard, ENV_FILE, |text| names_replica(text, wanted, host)),
     );
 
-    let replicas: Vec<&HostFacts> = installed.with_file(ENV_FILE).map(|(_, observed)| observed).collect();
+    let replicas: Vec<&HostFacts> =
+        installed.with(Service::Kuboard).into_iter().map(|(_, observed)| observed).collect();
     take_settings(&mut installed.inventory, &replicas);
     take_store(&mut installed.inventory, &replicas);
     forget_other_sockets(installed);

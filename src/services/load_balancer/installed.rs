@@ -5,18 +5,19 @@ use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT, bracketed};
 use crate::facts::signs::Sign;
 use crate::facts::traffic::Entrance;
 use crate::facts::{HostFacts, Observed, history};
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::tr;
 use crate::resource::HostName;
 use crate::services::common::installed::{Installed, setting};
+use crate::services::common::placement::Presence;
+use crate::services::common::units::KEEPALIVED;
 use crate::services::common::usage::hosts_that_served;
 
 /// Corrects the balancer. The URL of the replicas must be corrected already.
 pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     let Some(wanted) = &installed.wanted.load_balancer else { return };
-    let has_keepalived = installed.with_file(KEEPALIVED_CONF).next().is_some();
-    let path = if has_keepalived { KEEPALIVED_CONF } else { HAPROXY_CFG };
-    let set_up: Vec<_> = installed.with_file(path).collect();
+    let set_up = installed.with(Service::LoadBalancer);
     if set_up.is_empty() {
         return find_earlier_entrance(installed, wanted);
     }
@@ -31,11 +32,13 @@ pub(crate) fn find_installed(installed: &mut Installed<'_>) {
     }
 
     let mut balancer = wanted.clone();
-    balancer.hosts = installed.hosts(&wanted.hosts, path, serves, |host| {
+    balancer.hosts = installed.hosts(Service::LoadBalancer, serves, |host| {
         let address = installed.wanted.address(host).to_string();
         // Only the file of Keepalived names the other balancers.
-        !has_keepalived
-            || installed.any_file(&wanted.hosts, path, |text| text.lines().any(|line| line.trim() == address))
+        set_up.iter().all(|(_, observed)| !KEEPALIVED.is_used(observed))
+            || installed.any_file(Service::LoadBalancer, KEEPALIVED_CONF, |text| {
+                text.lines().any(|line| line.trim() == address)
+            })
     });
     balancer.forward.retain(|port, _| has_port(installed, wanted, *port));
     take_entrance(installed, &mut balancer, &set_up);
@@ -51,21 +54,17 @@ fn serves(observed: &HostFacts) -> bool {
 /// Whether a balancer forwards this port, or answers on it itself.
 fn has_port(installed: &Installed<'_>, wanted: &LoadBalancer, port: u16) -> bool {
     let (backend, number) = (format!("backend port-{port}"), port.to_string());
-    let is_forwarded =
-        installed.any_file(&wanted.hosts, HAPROXY_CFG, |text| text.lines().any(|line| line == backend));
-    let is_direct = installed.any_file(&wanted.hosts, MACHINE_SCRIPT, |text| {
+    let is_forwarded = installed
+        .any_file(Service::LoadBalancer, HAPROXY_CFG, |text| text.lines().any(|line| line == backend));
+    let is_direct = installed.any_file(Service::LoadBalancer, MACHINE_SCRIPT, |text| {
         setting(text, "ports").is_none_or(|list| list.split(['(', ' ', ')']).any(|word| word == number))
     });
 
-    // The files of former balancers are not observed.
     is_forwarded || is_direct || are_all_new(installed, wanted)
 }
 
 fn are_all_new(installed: &Installed<'_>, wanted: &LoadBalancer) -> bool {
-    wanted
-        .hosts
-        .iter()
-        .all(|host| installed.lacks(host, HAPROXY_CFG) && installed.lacks(host, KEEPALIVED_CONF))
+    wanted.hosts.iter().all(|host| installed.presence(Service::LoadBalancer, host) == Presence::Joining)
 }
 
 /// Drops a balancer that is installed nowhere, if users come in another way: at another URL, or through their own balancer.
