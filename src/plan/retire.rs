@@ -46,6 +46,11 @@ impl Role<'_> {
     }
 }
 
+/// The step that stops these units, and removes these files and secrets.
+pub(crate) fn removal(title: String, units: &[&str], files: &[String], secrets: &[SecretId]) -> Procedure {
+    Role { name: "", stage: "", units, container: None, files, entry: None }.procedure(title, secrets)
+}
+
 impl PlanBuilder<'_> {
     /// Adds a job for each host that lost the role, which `hosts` have now. `left` returns the secrets that a
     /// host needs only for this role, or `None` if it never had the role. Call it after all services were

@@ -24,8 +24,8 @@ use crate::plan::order::order;
 use crate::resource::HostName;
 use crate::services::common::jobs::misspelt;
 use crate::services::{
-    Service, access, adoption, backup, clusters, down, etcd, former_roles, health, monitoring, moving,
-    questdb, recovery, system, tls_change, unused_secrets,
+    Service, access, adoption, backup, clusters, down, etcd, health, monitoring, moving, questdb, recovery,
+    sweep, system, tls_change,
 };
 
 pub(crate) use prepare::is_conflict;
@@ -221,8 +221,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     access::filter::retire(builder);
     access::restrict(builder);
     recovery::plan(builder);
-    former_roles::plan(builder);
-    unused_secrets::plan(builder);
+    sweep::plan(builder);
     clear_stages(builder);
     for finding in preflight::preflight(builder.inventory, builder.observed, &builder.busy()) {
         builder.find(finding);

@@ -36,16 +36,6 @@ impl Service {
     /// QuestDB's login is not encrypted.
     pub const RESTRICTED: [Self; 2] = [Self::Etcd, Self::Questdb];
 
-    /// `etcd.service`.
-    pub fn unit(self) -> String {
-        format!("{}.service", self.section())
-    }
-
-    /// The path of the drop-in with the list.
-    pub fn access_file(self) -> String {
-        format!("/etc/systemd/system/{}.d/kuboard-ha-access.conf", self.unit())
-    }
-
     /// The hosts that connect to the service: its own hosts, which check its health, and those of the services that use its ports.
     pub fn client_hosts(self, inventory: &Inventory) -> BTreeSet<&HostName> {
         let hosts = self.hosts(inventory);

@@ -35,7 +35,7 @@ pub(crate) mod system;
 pub(crate) use common::usage::data_history;
 pub use common::usage::{hosts_that_served, stores_users, users_are_expected, users_prefix};
 pub use goals::{adoption, moving};
-pub(crate) use goals::{down, exec, former_roles, tls_change, unused_secrets};
+pub(crate) use goals::{down, exec, sweep, tls_change};
 
 /// Everything that the services observe on a host.
 pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {

@@ -14,7 +14,7 @@ use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
 use crate::plan::model::{BEFORE_CHANGE, Finding, JobId, Reason, Risk};
-use crate::plan::retire::Role;
+use crate::plan::retire;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
@@ -113,14 +113,13 @@ pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
 }
 
 fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
-    let files = paths();
-    let role =
-        Role { name: "backups", stage: STAGE, units: &[TIMER], container: None, files: &files, entry: None };
-    let procedure = role.procedure(
+    let procedure = retire::removal(
         tr!(
             "end the backups of the audit log (the existing ones are kept)",
             "停止备份审计日志（已有的备份保留）"
         ),
+        &[TIMER],
+        &paths(),
         &[],
     );
     let mut job = builder.job("backup.no-audit-log", STAGE, host);

@@ -13,7 +13,7 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, JobId, Reason, Risk, Severity, Step};
-use crate::plan::retire::Role;
+use crate::plan::retire;
 use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
@@ -177,11 +177,8 @@ fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         if !builder.facts.host(host).is_some_and(|observed| observed.secrets.contains_key(&id)) {
             continue;
         }
-        let files = [SCRIPT.to_owned()];
-        let role =
-            Role { name: "copies", stage: STAGE, units: &[], container: None, files: &files, entry: None };
         let title = tr!("remove the configuration of rclone", "删除 rclone 的配置");
-        let procedure = role.procedure(title, std::slice::from_ref(&id));
+        let procedure = retire::removal(title, &[], &[SCRIPT.to_owned()], std::slice::from_ref(&id));
         let mut job = builder.job("backup.off-site", STAGE, host);
         job.after([&JobId::new(SCHEDULE_JOB, host)]);
         let reason = Reason::Needed(tr!("this host copies no backups any more", "这台主机不再复制备份"));

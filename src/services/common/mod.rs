@@ -6,6 +6,7 @@ pub(crate) mod ingress;
 pub(crate) mod installed;
 pub(crate) mod jobs;
 pub(crate) mod names;
+pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod timers;
 pub(crate) mod units;

@@ -62,6 +62,16 @@ impl Service {
         format!("adopted {}", self.section())
     }
 
+    /// `etcd.service`.
+    pub fn unit(self) -> String {
+        format!("{}.service", self.section())
+    }
+
+    /// The path of the drop-in with its access list.
+    pub fn access_file(self) -> String {
+        format!("/etc/systemd/system/{}.d/kuboard-ha-access.conf", self.unit())
+    }
+
     /// The service of a job, `None` for shared secrets.
     pub fn of(job: &Job) -> Option<Self> {
         Self::ALL.into_iter().find(|service| service.stage() == job.stage.0)

@@ -1,6 +1,7 @@
 //! The table of all systemd units. `logs`, `down` and the automatic restarts read it, so a new unit needs only a row here.
 
 use super::names::ENV_FILE;
+use super::owners::{ETCD_ENV, HAPROXY_CFG, KEEPALIVED_CONF, QUESTDB_ENV};
 use crate::facts::HostFacts;
 use crate::inventory::{Inventory, Service};
 use crate::language::Text;
@@ -81,9 +82,9 @@ macro_rules! units {
 // The name and the folder of its template, the owner, the name in `logs`, the place in `down`, the restart rule.
 units! {
     ETCD = "etcd.service" from "etcd", Owner::Service(Service::Etcd), Some("etcd"),
-        Down::At(2, Text("one member after another, the leader last", "逐个停止成员，leader 最后")), Restart::With("/etc/etcd.env", None);
+        Down::At(2, Text("one member after another, the leader last", "逐个停止成员，leader 最后")), Restart::With(ETCD_ENV, None);
     QUESTDB = "questdb.service" from "questdb", Owner::Service(Service::Questdb), Some("questdb"),
-        Down::At(1, Text("no replica writes to it any more", "已没有副本向它写入")), Restart::With("/etc/questdb.env", None);
+        Down::At(1, Text("no replica writes to it any more", "已没有副本向它写入")), Restart::With(QUESTDB_ENV, None);
     ETCD_PROXY = "kuboard-etcd-proxy.service" from "etcd-proxy", Owner::Service(Service::EtcdProxy), Some("etcd-proxy"),
         Down::At(3, Text("no replica uses it any more", "已没有副本使用它")), Restart::Itself;
 
@@ -98,9 +99,9 @@ units! {
 
     // HAProxy restarts before Keepalived has seen two failed checks.
     HAPROXY = "haproxy.service", Owner::Service(Service::LoadBalancer), Some("haproxy"),
-        Down::At(6, Text("last, so that users get an answer", "最后停止，使用户能得到响应")), Restart::With("/etc/haproxy/haproxy.cfg", Some("500ms"));
+        Down::At(6, Text("last, so that users get an answer", "最后停止，使用户能得到响应")), Restart::With(HAPROXY_CFG, Some("500ms"));
     KEEPALIVED = "keepalived.service", Owner::Service(Service::LoadBalancer), Some("keepalived"),
-        Down::At(5, Text("it releases the address", "它会释放地址")), Restart::With("/etc/keepalived/keepalived.conf", Some("1s"));
+        Down::At(5, Text("it releases the address", "它会释放地址")), Restart::With(KEEPALIVED_CONF, Some("1s"));
 
     BACKUP = "kuboard-ha-backup.service" from "backup", Owner::Backup(Service::Etcd), Some("backup"),
         Down::First, Restart::WithUnit;

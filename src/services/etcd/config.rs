@@ -10,9 +10,9 @@ use crate::catalog::Minor;
 use crate::facts::model::HostFacts;
 use crate::inventory::ports::metrics_source;
 use crate::inventory::{Inventory, Service};
-use crate::plan::manual;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName};
+use crate::services::common::owners::first_start_file;
 use crate::services::common::units;
 use crate::template;
 
@@ -102,11 +102,6 @@ pub(super) fn member_unit(inventory: &Inventory) -> Result<Content, RenderError>
 fn unit_with(inventory: &Inventory, assertion: Value) -> Result<Content, RenderError> {
     let data_dir = inventory.etcd.data_dir.replace('%', "%%");
     render(units::ETCD.template, &context! { cluster => &inventory.cluster, data_dir, ..assertion })
-}
-
-/// The file that allows a member to start without data.
-pub(crate) fn first_start_file(inventory: &Inventory) -> String {
-    format!("{}/etcd-first-start", manual::state(inventory))
 }
 
 /// The expected environment of the running process, without the variables that only a first start reads.

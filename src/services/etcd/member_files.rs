@@ -9,6 +9,7 @@ use crate::language::choose;
 use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
 use crate::resource::{Artifact, Content, HostName};
+use crate::services::common::owners::first_start_file;
 
 const FIRST_START: &str = "While this file exists, etcd may start without data.\n";
 
@@ -45,7 +46,7 @@ pub(super) fn files_with(
     match (config::env_with(inventory, host, state, listeners), config::member_unit(inventory)) {
         (Ok(env), Ok(unit)) => {
             listeners.record(job);
-            let first_start = config::first_start_file(inventory);
+            let first_start = first_start_file(inventory);
             if state == InitialState::Existing {
                 job.no_file(
                     &first_start,

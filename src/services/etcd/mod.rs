@@ -61,10 +61,10 @@ use std::net::IpAddr;
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::plan::builder::{PlanBuilder, Rest};
-use crate::plan::retire::Role;
 use crate::resource::HostName;
-use crate::secret::SecretId;
+use crate::services::common::owners;
 use crate::services::common::units;
 
 use member_view::MemberView;
@@ -74,7 +74,6 @@ pub use assessment::{Assessment, ClusterState, MemberState};
 pub use causes::cause;
 pub(crate) use causes::is_stalled;
 pub use cluster_view::assess;
-pub(crate) use config::first_start_file;
 pub use config::{InitialState, env, unit};
 pub use effects::effects;
 pub(crate) use former_members::remember_members;
@@ -100,7 +99,7 @@ pub(crate) use wal::ids as data_ids;
 /// The systemd unit.
 pub const UNIT: &str = units::ETCD.name;
 /// The environment file.
-pub const ENV_FILE: &str = "/etc/etcd.env";
+pub const ENV_FILE: &str = owners::ETCD_ENV;
 /// The unit file.
 pub const UNIT_FILE: &str = units::ETCD.file;
 /// The folder with all installed versions.
@@ -163,17 +162,9 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
             .host(host)
             .is_some_and(|observed: &HostFacts| observed.manifest.contains_key(CLUSTER_ID))
     };
-    if !hosts.iter().any(is_member) {
-        return;
+    if hosts.iter().any(is_member) {
+        owners::Belongings::of(Service::Etcd, builder.inventory).retire(builder);
     }
-    let files = [ENV_FILE.to_owned()];
-    let role =
-        Role { name: "etcd", stage: "etcd", units: &[UNIT], container: None, files: &files, entry: None };
-    builder.retire(&role, hosts, |_, observed| {
-        let is_set_up = observed.has_written(ENV_FILE);
-        let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts();
-        is_set_up.then(|| observed.secrets.keys().filter(is_left).cloned().collect())
-    });
 }
 
 /// A healthy member, if possible not the leader.

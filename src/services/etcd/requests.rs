@@ -10,6 +10,7 @@ use crate::inventory::Inventory;
 use crate::inventory::release;
 use crate::limits;
 use crate::resource::{Arch, HostName};
+use crate::services::common::owners::first_start_file;
 use crate::shell::Procedure;
 
 const LOCAL: &str = include_str!("sh/probe_local.sh");
@@ -54,7 +55,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let token = "ETCD_INITIAL_CLUSTER_TOKEN".to_owned();
     requests.files.insert(ENV_FILE.to_owned(), FileRequest::Masked(vec![token]));
     requests.files.insert(UNIT_FILE.to_owned(), FileRequest::default());
-    requests.files.insert(super::config::first_start_file(inventory), FileRequest::Hidden);
+    requests.files.insert(first_start_file(inventory), FileRequest::Hidden);
     requests.units.insert(UNIT.to_owned(), vec![ENV_FILE.to_owned(), UNIT_FILE.to_owned()]);
 
     let own = inventory.address(host).to_string();

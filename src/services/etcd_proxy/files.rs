@@ -15,6 +15,7 @@ use crate::plan::model::Check;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, Part, SecretForm};
 use crate::secret::SecretId;
+use crate::services::common::owners;
 use crate::services::common::units;
 use crate::services::etcd::tls::certificates;
 use crate::template;
@@ -29,11 +30,11 @@ pub const UNIT_FILE: &str = units::ETCD_PROXY.file;
 /// The folder of the other files.
 pub const FOLDER: &str = "/etc/kuboard-etcd-proxy";
 /// HAProxy's configuration.
-pub const CONFIGURATION: &str = "/etc/kuboard-etcd-proxy/haproxy.cfg";
+pub const CONFIGURATION: &str = owners::PROXY_CFG;
 /// The certificates of the authorities.
-const CA: &str = "/etc/kuboard-etcd-proxy/ca.crt";
+const CA: &str = owners::PROXY_CA;
 /// The client's certificate and its private key.
-pub const CLIENT: &str = "/etc/kuboard-etcd-proxy/client.pem";
+pub const CLIENT: &str = owners::PROXY_CLIENT;
 /// The files that only TLS needs.
 pub const CERTIFICATES: [&str; 2] = [CA, CLIENT];
 /// Every file that the process reads at its start, in the order of the stamp.

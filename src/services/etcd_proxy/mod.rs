@@ -20,7 +20,7 @@ use crate::services::common::{MIB, state_folder};
 pub use causes::cause;
 pub(crate) use causes::managed_cause;
 pub use effects::effects;
-pub(crate) use files::{FOLDER, STAMP, UNIT, USER};
+pub(crate) use files::{FOLDER, UNIT, USER};
 pub use files::{curl_options, member_name};
 pub use plan::{create_network, retire, start};
 pub(crate) use requests::ready;

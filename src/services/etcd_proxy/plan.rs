@@ -15,12 +15,12 @@ use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::effects::recorded_key;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity, UnitChange};
-use crate::plan::retire::Role;
 use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB};
+use crate::services::common::owners::Belongings;
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
 
@@ -205,18 +205,5 @@ fn sharing(etcd: &ExternalEtcd) -> Finding {
 
 /// Adds the jobs that stop the proxy on hosts that no longer need it, and remove its files and its key.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    let files = STAMP.map(str::to_owned);
-    let role = Role {
-        name: choose("the proxy to etcd", "etcd 代理"),
-        stage: STAGE,
-        units: &[UNIT],
-        container: None,
-        files: &files,
-        entry: None,
-    };
-    let hosts = Service::EtcdProxy.hosts(builder.inventory);
-    builder.retire(&role, hosts, |_, observed| {
-        let is_set_up = observed.has_written(files::UNIT_FILE);
-        is_set_up.then(|| vec![SecretId::new(SecretId::ETCD_CLIENT_KEY)])
-    });
+    Belongings::of(Service::EtcdProxy, builder.inventory).retire(builder);
 }

@@ -3,7 +3,6 @@
 pub mod adoption;
 pub(crate) mod down;
 pub(crate) mod exec;
-pub(crate) mod former_roles;
 pub mod moving;
+pub(crate) mod sweep;
 pub(crate) mod tls_change;
-pub(crate) mod unused_secrets;

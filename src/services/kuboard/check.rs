@@ -13,21 +13,18 @@ use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
-use crate::plan::retire::Role;
 use crate::profile::overlap;
 use crate::resource::{Arch, HostName};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::Service;
 use crate::services::common::directories::DataDirectory;
+use crate::services::common::owners::Belongings;
 use crate::services::common::placement::Placement;
 use crate::services::common::usage::hosts_that_served;
 use crate::services::etcd;
 use crate::services::kuboard::agents::{AGENTS, imported_clusters};
-use crate::services::kuboard::names::{
-    ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, SERVED, folder_key,
-};
-use crate::services::kuboard::plan::STAGE;
-use crate::services::kuboard::{docker, etcd_watch};
+use crate::services::kuboard::docker;
+use crate::services::kuboard::names::{CONTAINER, FOLDER_OWNER, folder_key};
 
 /// Reports a container named `kuboard` that kuboard-ha did not create.
 pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
@@ -260,34 +257,7 @@ pub fn ignored_admin_password(
 
 /// Adds the jobs that stop replicas on hosts that lost the role, and remove their files and secrets.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    let inventory = builder.inventory;
-    let questdb = inventory.questdb.as_ref().map(|questdb| &questdb.host);
-    let role = Role {
-        name: "Kuboard",
-        stage: STAGE,
-        units: &[BOOT_UNIT, etcd_watch::UNIT],
-        container: Some(CONTAINER),
-        files: &[
-            ENV_FILE,
-            ADMIN_FILE,
-            BOOT_FILE,
-            etcd_watch::SCRIPT,
-            etcd_watch::UNIT_FILE,
-            &folder_key(inventory),
-        ]
-        .map(str::to_owned),
-        entry: Some(SERVED),
-    };
-    builder.retire(&role, &inventory.kuboard.hosts, |host, observed| {
-        let had_role = observed.manifest.contains_key(SERVED)
-            || observed.secrets.contains_key(&SecretId::new(SecretId::AGENT_KEY));
-        let is_ours = |id: &&SecretId| match id.as_str() {
-            SecretId::TLS_KEY => false,
-            SecretId::QUESTDB_PASSWORD => questdb != Some(host),
-            _ => id.belongs_to_services(),
-        };
-        had_role.then(|| observed.secrets.keys().filter(is_ours).cloned().collect())
-    });
+    Belongings::of(Service::Kuboard, builder.inventory).retire(builder);
     keep_last_replica(builder);
 }
 

@@ -13,6 +13,7 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
+use crate::services::common::owners;
 use crate::services::common::units;
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE, KEY_IN_CONTAINER};
 use crate::services::kuboard::plan::STAGE;
@@ -21,7 +22,7 @@ use crate::template;
 
 pub(crate) const UNIT: &str = units::ETCD_WATCH.name;
 pub(super) const UNIT_FILE: &str = units::ETCD_WATCH.file;
-pub(super) const SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
+pub(super) const SCRIPT: &str = owners::WATCH_SCRIPT;
 /// Exists while the watch cannot insert its rule, with the error.
 pub(crate) const ERROR_FILE: &str = "/run/kuboard-etcd-watch.error";
 const STAMP: [&str; 2] = [SCRIPT, UNIT_FILE];

@@ -9,11 +9,12 @@ use crate::plan::model::ContainerSpec;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 pub use crate::services::common::names::{BOOT_UNIT, CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
+use crate::services::common::owners;
 use crate::services::common::units;
 use crate::services::etcd_proxy;
 
 /// Tells `kuboard-admin` in the container where etcd is.
-pub const ADMIN_FILE: &str = "/etc/kuboard-admin.yaml";
+pub const ADMIN_FILE: &str = owners::ADMIN_FILE;
 /// Manifest entry: a restore has stopped the replica.
 pub(super) const PAUSED: &str = "kuboard paused";
 /// Docker's unit.

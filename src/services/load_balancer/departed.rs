@@ -5,17 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use crate::facts::model::HostFacts;
+use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
-use crate::plan::retire::Role;
 use crate::resource::HostName;
-use crate::secret::SecretId;
 use crate::services::common::names::removal_command;
+use crate::services::common::owners::Belongings;
 
-use super::files::{CERTIFICATE, HAPROXY_CFG, KEEPALIVED_CONF, SYSCTL};
-use super::{HAPROXY, KEEPALIVED};
+use super::files::HAPROXY_CFG;
 
 const GONE: &str = "balancer.gone";
 
@@ -24,17 +23,7 @@ const GONE: &str = "balancer.gone";
 /// While other balancers exist, this must come after one of them can answer, and before their Keepalived forgets this host: without
 /// adverts from the others, the Keepalived of this host would take the floating address too.
 pub(super) fn retire(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> JobId {
-    // The last file has the entry that marks a former balancer, so an interrupted job is repeated.
-    let files = [CERTIFICATE, SYSCTL, HAPROXY_CFG, KEEPALIVED_CONF].map(str::to_owned);
-    let role = Role {
-        name: choose("the load balancer", "负载均衡"),
-        stage: "balancer",
-        units: &[KEEPALIVED, HAPROXY],
-        container: None,
-        files: &files,
-        entry: None,
-    };
-    builder.retire_host(&role, host, &[SecretId::new(SecretId::TLS_KEY)], after)
+    Belongings::of(Service::LoadBalancer, builder.inventory).retire_on(builder, host, after)
 }
 
 /// Peers in the configuration of our Keepalived that are no longer in the inventory.

@@ -23,6 +23,11 @@ use crate::template;
 use super::place::Placement;
 use super::{HEALTH_PORT, TLS_PORT, strict_audit};
 
+pub(super) use crate::services::common::owners::{
+    BALANCER_SYSCTL as SYSCTL, CERTIFICATE, HAPROXY_CFG, HAPROXY_SCRIPT as SCRIPT, KEEPALIVED_CONF,
+    MACHINE_SCRIPT,
+};
+
 /// The port of kube-apiserver, which reports its health at `/readyz`.
 pub(super) const APISERVER_PORT: u16 = 6443;
 
@@ -35,18 +40,10 @@ const STARTUP_DELAY: ProgramVersion = ProgramVersion(2, 0, 19);
 /// This version renamed `vrrp_track_file`, and warns about the former name.
 const TRACK_FILE: ProgramVersion = ProgramVersion(2, 1, 0);
 
-pub(super) const HAPROXY_CFG: &str = "/etc/haproxy/haproxy.cfg";
-pub(super) const CERTIFICATE: &str = "/etc/haproxy/kuboard-ha.pem";
-pub(super) const KEEPALIVED_CONF: &str = "/etc/keepalived/keepalived.conf";
 /// SELinux allows Keepalived to run scripts in this directory. Every component of the path must belong to root.
 pub(super) const SCRIPT_DIRECTORY: &str = "/usr/libexec/keepalived";
-pub(super) const SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
-pub(super) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serves";
 /// The first lines of both scripts. They need `$timeout`, as in `keepalived.conf`.
 pub(super) const OVERDUE: &str = include_str!("overdue.sh");
-pub(super) const SYSCTL: &str = "/etc/sysctl.d/90-kuboard-ha-balancer.conf";
-/// The files of a balancer besides the configurations of HAProxy and Keepalived.
-pub(crate) const FURTHER_FILES: [&str; 4] = [CERTIFICATE, SYSCTL, SCRIPT, MACHINE_SCRIPT];
 
 /// The kernel setting that allows HAProxy to bind the floating address while another host holds it.
 pub(super) fn nonlocal_bind(address: IpAddr) -> &'static str {

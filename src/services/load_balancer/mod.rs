@@ -44,8 +44,8 @@ pub(crate) use drain::{
     resume, stands_by,
 };
 pub use external::external_configuration;
+pub(crate) use files::FULL_HAPROXY;
 pub use files::machine_name;
-pub(crate) use files::{FULL_HAPROXY, FURTHER_FILES};
 pub(crate) use installed::find_installed;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;

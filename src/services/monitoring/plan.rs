@@ -11,7 +11,7 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
-use crate::plan::retire::Role;
+use crate::plan::retire;
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, PROXY_INSTALL_JOB};
 use crate::shell::{Procedure, TITLE};
@@ -101,9 +101,8 @@ fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
         return;
     }
     let files = STAMP.map(str::to_owned);
-    let role =
-        Role { name: PROXY.get(), stage: STAGE, units: &[UNIT], container: None, files: &files, entry: None };
-    let procedure = role.procedure(tr!("stop and remove {PROXY}", "停止并删除{PROXY}"), &[]);
+    let procedure =
+        retire::removal(tr!("stop and remove {PROXY}", "停止并删除{PROXY}"), &[UNIT], &files, &[]);
     let reason = Reason::Needed(tr!(
         "the inventory no longer publishes metrics of this host",
         "清单不再发布这台主机的指标"

@@ -1,14 +1,13 @@
 //! Findings about QuestDB's host, except its data.
 
+use crate::inventory::Service;
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
-use crate::plan::retire::Role;
-use crate::resource::{Artifact, HostName};
-use crate::secret::SecretId;
-use crate::services::questdb::names::{ENV_FILE, JAVA_NEEDED, JAVA_PACKAGE, SERVED, UNIT, release};
-use crate::services::questdb::plan::STAGE;
+use crate::resource::Artifact;
+use crate::services::common::owners::Belongings;
+use crate::services::questdb::names::{JAVA_NEEDED, JAVA_PACKAGE, release};
 
 /// The release for QuestDB's host and its directory; reports a release without a digest. Preflight reports unsupported architectures.
 pub fn release_for(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> Option<(Artifact, String)> {
@@ -55,20 +54,5 @@ pub fn java(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
 /// Adds the job that stops QuestDB on a host that lost the role; its data stays.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     super::retention::retire(builder);
-    let inventory = builder.inventory;
-    let hosts: Vec<HostName> = inventory.questdb.iter().map(|questdb| questdb.host.clone()).collect();
-    let role = Role {
-        name: "QuestDB",
-        stage: STAGE,
-        units: &[UNIT],
-        container: None,
-        files: &[ENV_FILE.to_owned()],
-        entry: Some(SERVED),
-    };
-    builder.retire(&role, &hosts, |host, observed| {
-        let password = SecretId::new(SecretId::QUESTDB_PASSWORD);
-        let is_left = observed.secrets.contains_key(&password) && !inventory.kuboard.hosts.contains(host);
-        let is_set_up = observed.manifest.contains_key(SERVED) || observed.has_written(ENV_FILE);
-        is_set_up.then(|| is_left.then_some(password).into_iter().collect())
-    });
+    Belongings::of(Service::Questdb, builder.inventory).retire(builder);
 }

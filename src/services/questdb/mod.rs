@@ -21,7 +21,7 @@ pub use data::installed_version;
 pub(crate) use data::{AUDIT, VERSION, restart_after_failed_write};
 pub use effects::effects;
 pub use import::import;
-pub(crate) use names::{CLAIMED, ENV_FILE, SERVED, SYSCTL_FILE, TABLE, UNIT, USER};
+pub(crate) use names::{CLAIMED, ENV_FILE, SERVED, TABLE, UNIT, USER};
 pub use names::{PG_DATABASE, PG_USER, release};
 pub(crate) use plan::remember_limits;
 pub use plan::{BACKUP_FOLDER, java, plan};

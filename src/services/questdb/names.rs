@@ -3,6 +3,7 @@
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::inventory::release::{NoDigest, questdb_artifact};
 use crate::resource::{Arch, Artifact};
+use crate::services::common::owners;
 use crate::services::common::units;
 
 /// The system user.
@@ -14,9 +15,9 @@ pub const UNIT: &str = units::QUESTDB.name;
 /// The unit's file.
 pub const UNIT_FILE: &str = units::QUESTDB.file;
 /// QuestDB's settings, with the password.
-pub const ENV_FILE: &str = "/etc/questdb.env";
+pub const ENV_FILE: &str = owners::QUESTDB_ENV;
 /// QuestDB's kernel settings.
-pub const SYSCTL_FILE: &str = "/etc/sysctl.d/60-kuboard-ha-questdb.conf";
+pub const SYSCTL_FILE: &str = owners::QUESTDB_SYSCTL;
 /// The files that QuestDB reads at its start, in the order of the stamp.
 pub const STAMP: [&str; 2] = [UNIT_FILE, ENV_FILE];
 /// The pgwire user, QuestDB's default.
@@ -28,7 +29,7 @@ pub(crate) const TABLE: &str = "audit_events";
 /// Manifest entry: the data directory, recorded before the first start.
 pub const CLAIMED: &str = "questdb claimed";
 /// Manifest entry: the data directory, recorded after the first login.
-pub const SERVED: &str = "questdb served";
+pub const SERVED: &str = owners::QUESTDB_SERVED;
 /// Manifest entry: the names of the kernel settings that an earlier installation has raised.
 pub const RAISED_LIMITS: &str = "questdb limits";
 /// Releases and their database format (`ColumnType.VERSION` in the source). QuestDB converts older formats and cannot read newer ones.

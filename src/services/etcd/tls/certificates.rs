@@ -19,7 +19,7 @@ use crate::plan::diff::FileWanted;
 use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Severity, Step};
-use crate::plan::retire::Role;
+use crate::plan::retire::removal;
 use crate::resource::{Content, HostName, Part, ResourceId, SecretForm};
 use crate::secret::SecretId;
 use crate::services::common::jobs::{AUTHORITY_JOB, FILES_JOB};
@@ -313,9 +313,10 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
         if files.is_empty() && secrets.is_empty() {
             continue;
         }
-        let role = Role { name: "", stage: "etcd", units: &[], container: None, files: &files, entry: None };
-        let procedure = role.procedure(
+        let procedure = removal(
             tr!("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书"),
+            &[],
+            &files,
             &secrets,
         );
         builder.stage("etcd", "etcd");

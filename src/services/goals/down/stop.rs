@@ -12,7 +12,7 @@ use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::goal::DownExtent;
 use crate::plan::model::{Reason, Risk, UnitChange};
-use crate::plan::retire::Role;
+use crate::plan::retire;
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::units::{self, Down, Unit};
 use crate::services::{Service, backup, etcd, kuboard, load_balancer};
@@ -139,9 +139,8 @@ pub(super) fn stop_unit(job: &mut JobBuilder<'_, '_>, unit: &str, was_stopped: b
             job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Replace, limits::READY);
         }
         None if !was_stopped => {
-            let role =
-                Role { name: "", stage: STAGE, units: &[unit], container: None, files: &[], entry: None };
-            let procedure = role.procedure(tr!("stop and disable {unit}", "停止并禁用 {unit}"), &[]);
+            let procedure =
+                retire::removal(tr!("stop and disable {unit}", "停止并禁用 {unit}"), &[unit], &[], &[]);
             job.call(ResourceId::new("unit", unit), procedure, reason, Risk::Replace, limits::READY);
         }
         Some(_) | None => {}
