@@ -21,6 +21,11 @@ pub(super) fn peer_address(url: &str) -> Option<SocketAddr> {
     url.split_once("://")?.1.parse().ok()
 }
 
+/// The socket that identifies a member. It may listen on others, such as `0.0.0.0`.
+pub(super) fn advertised(environment: &BTreeMap<String, String>) -> Option<SocketAddr> {
+    peer_address(environment.get("ETCD_INITIAL_ADVERTISE_PEER_URLS")?)
+}
+
 pub(super) fn address(member: &Member) -> Option<IpAddr> {
     Some(peer_address(member.peer_urls.first()?)?.ip())
 }

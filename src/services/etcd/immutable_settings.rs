@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::former_members::{peer_address, peers};
+use super::former_members::{advertised, peers};
 use super::member_view::MemberView;
 use super::upgrade::UNINSTALLED;
 use super::{config, member_to_save, recovery_commands};
@@ -51,7 +51,7 @@ impl MemberSettings {
     fn of_environment(environment: &BTreeMap<String, String>) -> Option<Self> {
         Some(Self {
             name: environment.get("ETCD_NAME")?.clone(),
-            peer: peer_address(environment.get("ETCD_LISTEN_PEER_URLS")?)?,
+            peer: advertised(environment)?,
             client_port: environment.get("ETCD_LISTEN_CLIENT_URLS")?.rsplit(':').next()?.parse().ok()?,
             data_dir: environment.get("ETCD_DATA_DIR")?.clone(),
         })

@@ -1,6 +1,6 @@
 //! The members that run, with the settings that they have.
 
-use super::former_members::peer_address;
+use super::former_members::advertised;
 use super::member_view::{MemberView, listing};
 use super::{ENV_FILE, peer_url, read};
 use crate::facts::late::NO_ANSWER;
@@ -85,7 +85,7 @@ fn answering_cluster(observed: &HostFacts) -> Option<&str> {
 /// Takes the places of a running member. Its data is there, whatever the directory of the inventory contains.
 fn take_settings(installed: &mut Installed<'_>, host: &HostName, process: &RunningEtcd) {
     let (environment, inventory) = (&process.environment, &mut installed.inventory);
-    if let Some(peer) = environment.get("ETCD_LISTEN_PEER_URLS").and_then(|url| peer_address(url)) {
+    if let Some(peer) = advertised(environment) {
         inventory.etcd.peer_port = peer.port();
         inventory.hosts.entry(host.clone()).and_modify(|own| own.address = peer.ip());
     }
