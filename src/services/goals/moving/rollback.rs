@@ -6,6 +6,7 @@ use crate::codes::MOVING_UNFINISHED;
 use crate::facts::manifest::{MIGRATED_CONTAINER, MIGRATION_ORIGIN};
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::Goal;
@@ -49,8 +50,15 @@ impl Origin {
         Self { host: host.clone(), form }
     }
 
-    /// The origin of a migration that no successful run has followed.
+    /// The origin of a migration that no successful run has followed. A member may have missed that run, so one record of it is enough.
     fn recorded(facts: &Facts) -> Option<Self> {
+        let mut members = facts.reached().filter(|observed| Service::Etcd.is_installed(observed));
+        if members
+            .any(|observed| observed.manifest.get(MIGRATION_ORIGIN).is_some_and(|record| record == FINISHED))
+        {
+            return None;
+        }
+
         let record = facts.reached().find_map(open_record)?;
         let words: Vec<&str> = record.split(' ').take_while(|word| is_plain(word)).collect();
         let (host, rest) = words.split_first()?;
