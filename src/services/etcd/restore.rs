@@ -9,11 +9,13 @@ use super::membership::HEALTHY;
 use super::rolling_update::record_cluster;
 use super::tls::{Listeners, certificates};
 use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT};
+use crate::inventory::Service;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::model::{Action, JobId, Reason, Risk, UnitChange};
 use crate::resource::{Artifact, HostName, ResourceId};
+use crate::services::common::owners::Belongings;
 use crate::shell::{Procedure, TITLE};
 
 /// The name of the procedure, which `effects` uses.
@@ -116,7 +118,7 @@ pub fn restore(
 /// Adds the jobs that set the data of the members aside, except that of `source`.
 fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId]) -> Vec<JobId> {
     // Members that leave with this run would keep serving the replaced data.
-    super::retire(builder);
+    Belongings::of(Service::Etcd, builder.inventory).retire(builder);
     let mut stopped = after.to_vec();
     stopped.extend(builder.milestone(Milestone::Retired));
 
