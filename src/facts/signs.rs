@@ -7,6 +7,8 @@ use super::{Facts, HostFacts};
 
 /// The recorded answer of a sign that was there.
 pub(crate) const SHOWN: &str = "yes";
+/// Ends the record of a container whose signs were checked again.
+pub(crate) const SECOND_CHECK: &str = "check=second";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sign {

@@ -5,6 +5,7 @@
 use super::units;
 use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
+use crate::facts::signs::SECOND_CHECK;
 use crate::inventory::Inventory;
 use crate::language::{Text, choose};
 use crate::plan::hand_edits;
@@ -65,7 +66,7 @@ const REVISIONS: [&[&str]; 5] = [
     // 1.3
     &[RELEASE_1_3, HAPROXY, units::OUTGOING.file],
     // 1.4
-    &[hand_edits::RELOADS],
+    &[hand_edits::RELOADS, SECOND_CHECK],
 ];
 
 /// The revision of the plans that this version saves.

@@ -5,6 +5,7 @@ use crate::facts::health::TableFault;
 use crate::facts::manifest::SIGNS;
 use crate::facts::model::{Docker, Facts, Observed};
 use crate::facts::probe::docker::ReplicaSetup;
+use crate::facts::signs::SECOND_CHECK;
 use crate::inventory::Inventory;
 use crate::plan::model::{Action, Step, UnitChange};
 use crate::resource::HostName;
@@ -78,6 +79,11 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
         Action::Await(probe) if probe.name == READY => {
+            if probe.args.get("is_second").is_some_and(|value| value == "true") {
+                observed
+                    .manifest
+                    .insert(SIGNS.to_owned(), format!("{} {SECOND_CHECK}", signs::expected(inventory)));
+            }
             observed.manifest.entry(SIGNS.to_owned()).or_insert_with(|| signs::expected(inventory));
             let kuboard = observed.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(true), Observed::Known(true));

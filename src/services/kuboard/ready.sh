@@ -1,5 +1,6 @@
 # Exits 0 if a replica works, and records its signs (facts/signs.rs). Otherwise it prints what is missing on the last line. Arguments: as in
-# probe.sh; steady (how many seconds the pages must have answered); shown and lacking (the signs of the cluster); may_lose (true or false).
+# probe.sh; steady (how many seconds the pages must have answered); shown and lacking (the signs of the cluster); may_lose and is_second
+# (true or false).
 
 # What Kuboard's manual promises. The last line names the problem, even if the connection to another host hangs.
 # shellcheck disable=SC2016,SC2086  # the inner bash expands its own variables; $etcd is a list
@@ -85,5 +86,6 @@ elif [ -n "$etcd" ]; then
 	judge key "$key" 'its first key in etcd'
 fi
 
+! $is_second || signs="$signs check=second"
 [ "${signs# }" = "$earlier" ] || record 'kuboard signs' "${signs# }"
 : >"$mark"

@@ -178,9 +178,16 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
     let has_signs = job.host().is_some_and(|observed| {
         observed.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(observed)
     });
-    if !working || !has_signs {
+    let is_second =
+        working && job.host().is_some_and(|observed| signs::deserves_second_check(observed, job.observed()));
+    if !working || !has_signs || is_second {
         let mut probe = ready(job.inventory(), job.host_name(), &shared.members, serving && !working);
-        signs::inform(&mut probe, job.observed());
+        // A replica that works must not fail the run because it still lacks a sign.
+        if is_second {
+            probe.args.insert("is_second", true.to_string());
+        } else {
+            signs::inform(&mut probe, job.observed());
+        }
         if job.inventory().audit_log().is_some_and(|questdb| job.facts().host(&questdb.host).is_none()) {
             probe.args.insert("questdb", String::new());
         }

@@ -84,7 +84,7 @@ pub fn ready(inventory: &Inventory, host: &HostName, members: &[HostName], servi
     let mut args = arguments(inventory, host, members);
     let several = inventory.kuboard.hosts.len() > 1;
     args.insert("steady", if serving && several { BALANCER_DELAY } else { 0 }.to_string());
-    args.extend([("shown", String::new()), ("lacking", String::new())]);
+    args.extend([("shown", String::new()), ("lacking", String::new()), ("is_second", false.to_string())]);
     args.insert("may_lose", inventory.accept.contains(KUBOARD_LOST_SIGN).to_string());
     args.insert(TITLE, tr!("this replica works", "这个副本可用"));
     let text = concat!(include_str!("waiting.sh"), include_str!("login.sh"), include_str!("ready.sh"));

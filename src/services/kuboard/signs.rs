@@ -4,8 +4,9 @@ use super::audit_log::lacks_table;
 use crate::codes::{KUBOARD_LOST_SIGN, KUBOARD_MISSING_SIGN};
 use crate::diagnosis::Evidence;
 use crate::event::Cause;
-use crate::facts::Facts;
-use crate::facts::signs::{SHOWN, Sign};
+use crate::facts::manifest::SIGNS;
+use crate::facts::signs::{SECOND_CHECK, SHOWN, Sign};
+use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
@@ -21,6 +22,14 @@ const LOST: &str = " has worked in this cluster, but ";
 pub(super) fn inform(wait: &mut Procedure, facts: &Facts) {
     wait.args.insert("shown", words(|sign| sign.is_shown(facts)));
     wait.args.insert("lacking", words(|sign| sign.is_lacking(facts)));
+}
+
+/// Whether a replica lacks a sign that another one shows, as after a slow start. Each container gets one more check for that.
+pub(super) fn deserves_second_check(observed: &HostFacts, facts: &Facts) -> bool {
+    let had_it = observed.manifest.get(SIGNS).is_some_and(|signs| signs.contains(SECOND_CHECK));
+    let disagrees = |sign: Sign| sign.other_answer(observed).is_some() && sign.is_shown(facts);
+
+    !had_it && Sign::ALL.into_iter().any(disagrees) && !observed.keeps(SECOND_CHECK)
 }
 
 fn words(is_meant: impl Fn(&Sign) -> bool) -> String {
@@ -142,7 +151,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::manifest::{SERVED, SIGNS};
+    use crate::facts::manifest::SERVED;
     use crate::inventory::sample::manual;
     use crate::status::sample::well;
 
@@ -190,6 +199,7 @@ mod tests {
 
     #[test]
     fn script_has_the_words_of_the_cause() {
+        assert!(include_str!("ready.sh").contains(SECOND_CHECK));
         assert!(include_str!("ready.sh").contains(LOST));
     }
 }
