@@ -52,4 +52,7 @@ pub(crate) struct Resolution {
     pub in_file: Option<IpAddr>,
     /// From the name servers of the container.
     pub in_dns: Observed<Option<IpAddr>>,
+    /// From the name servers that the host has got since the container started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_next_start: Option<IpAddr>,
 }

@@ -1,6 +1,6 @@
 //! The effects of steps on Kuboard's facts.
 
-use super::{audit_log, signs};
+use super::{audit_log, resolver, signs};
 use crate::facts::health::TableFault;
 use crate::facts::manifest::SIGNS;
 use crate::facts::model::{Docker, Facts, Observed};
@@ -72,6 +72,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
                     .published
                     .retain(|published| published.container != CONTAINER || wanted.contains(&published.port));
             }
+            resolver::take_servers(observed);
             observed.health.unreachable.clear();
             observed.health.has_hidden_data = false;
             // Until the wait for it succeeds.

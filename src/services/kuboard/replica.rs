@@ -349,6 +349,9 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
     if let Some(path) = wanted.files().into_iter().find(|path| observed.may_use_edit(path)) {
         return Some(Reason::Differs(edit_in_use(&path)));
     }
+    if resolver::has_old_servers(observed) {
+        return Some(Reason::Differs(tr!("its host has other name servers now", "主机的 DNS 服务器已变化")));
+    }
     if observed.health.has_hidden_data {
         return Some(Reason::Differs(tr!(
             "it started before its data directory was mounted",

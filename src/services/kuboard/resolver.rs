@@ -19,6 +19,7 @@ use crate::inventory::model::EnvValue;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::hand_edits::RELOADS;
 use crate::plan::model::{Finding, Reason, Severity};
 use crate::resource::HostName;
 use crate::services::common::earlier_plans;
@@ -53,6 +54,8 @@ pub(crate) enum Unusable {
     Unknown,
     /// Only `/etc/hosts` has it, and the present container has not got it.
     NotPassed,
+    /// Only the name servers that the host has got since the start of the container have it.
+    OldServers,
 }
 
 impl Server {
@@ -78,6 +81,8 @@ impl Server {
         } else if found.in_file.is_some_and(|address| !is_local(address)) {
             (runs(observed) && !passed(observed).contains_key(self.host.as_str()))
                 .then_some(Unusable::NotPassed)
+        } else if found.at_next_start.is_some() {
+            Some(Unusable::OldServers)
         } else if found.in_file.or(in_dns).is_some() {
             Some(Unusable::Loopback)
         } else {
@@ -131,6 +136,10 @@ impl Unusable {
             Self::NotPassed => tr!(
                 "the replica cannot resolve {name} until `kuboard-ha up` passes it on from /etc/hosts",
                 "副本无法解析 {name}，`kuboard-ha up` 会从 /etc/hosts 传入该名称"
+            ),
+            Self::OldServers => tr!(
+                "the replica cannot resolve {name} until `kuboard-ha up` starts it with the present name servers",
+                "副本无法解析 {name}，`kuboard-ha up` 会用当前的 DNS 服务器重新启动它"
             ),
         }
     }
@@ -237,6 +246,7 @@ fn read(output: &str, facts: &mut HostFacts) {
                 names.insert((*name).to_owned(), Resolution { in_file: best, ..Resolution::default() });
             }
             ("dns", Some(found)) => found.in_dns = Observed::Known(best),
+            ("next", Some(found)) => found.at_next_start = best.filter(|address| !is_local(*address)),
             _ => {}
         }
     }
@@ -265,6 +275,23 @@ pub(super) fn entries(observed: &HostFacts) -> Vec<String> {
 /// Whether the present container has other entries.
 pub(super) fn differs(observed: &HostFacts) -> bool {
     observed.manifest.get(PASSED).map_or("", String::as_str) != entries(observed).join(" ")
+}
+
+/// Whether only a new container would resolve a name: Docker gives a container the name servers of its start.
+pub(super) fn has_old_servers(observed: &HostFacts) -> bool {
+    let is_missed = |found: &Resolution| {
+        found.at_next_start.is_some() && found.in_dns.known().is_none_or(Option::is_none)
+    };
+    observed.capabilities.kuboard.names.values().any(is_missed) && !observed.keeps(RELOADS)
+}
+
+/// Applies the effects of the start of a container.
+pub(super) fn take_servers(observed: &mut HostFacts) {
+    for found in
+        observed.capabilities.kuboard.names.values_mut().filter(|found| found.at_next_start.is_some())
+    {
+        found.in_dns = Observed::Known(found.at_next_start.take());
+    }
 }
 
 /// Records the entries, after the container has got them.

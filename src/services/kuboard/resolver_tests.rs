@@ -42,10 +42,28 @@ fn replica_resolves_from_dns_and_from_the_entries_that_it_got() {
         ("file lb", None, None),
         ("file lb 10.0.0.9\ndns lb ", None, Some(Unusable::NotPassed)),
         ("file lb\ndns lb ", None, Some(Unusable::Unknown)),
+        ("file lb\ndns lb \nnext lb 10.0.0.9", None, Some(Unusable::OldServers)),
         ("file lb 127.0.0.1 ::1", None, Some(Unusable::Loopback)),
         ("file lb\ndns lb 127.0.0.1", None, Some(Unusable::Loopback)),
     ] {
         assert_eq!(server.unusable(&observed(output, passed)), expected, "{output}");
+    }
+}
+
+#[test]
+fn container_is_replaced_only_if_new_name_servers_would_help() {
+    for (output, is_replaced) in [
+        ("file lb\ndns lb \nnext lb 10.0.0.9", true),
+        ("file lb\nsilent\nnext lb 10.0.0.9", true),
+        ("file lb\ndns lb 10.0.0.8\nnext lb 10.0.0.9", false),
+        ("file lb\ndns lb \nnext lb ", false),
+        ("file lb\ndns lb ", false),
+    ] {
+        let mut observed = observed(output, None);
+        assert_eq!(has_old_servers(&observed), is_replaced, "{output}");
+
+        take_servers(&mut observed);
+        assert!(!has_old_servers(&observed), "{output}");
     }
 }
 
