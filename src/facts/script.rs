@@ -13,7 +13,7 @@ const FUNCTIONS: &str = concat!(include_str!("observe.sh"), include_str!("limits
 pub(crate) const FILES: &str = "files";
 /// The part with all HTTP requests.
 const REQUESTS: &str = "requests";
-const DOCKER: &str = "docker";
+pub(crate) const DOCKER: &str = "docker";
 
 /// The script. It needs the functions of `shell/steps.sh` before it. Its parts run in parallel.
 pub fn script(requests: &FactRequests) -> String {

@@ -11,14 +11,16 @@ use crate::facts::model::{HostFacts, Observed};
 use crate::facts::probe::{self, Section, printable, sections};
 use crate::facts::read::{is_complete, parts, read_sections};
 use crate::facts::requests::FactRequests;
-use crate::facts::script::{FILES, script_of};
+use crate::facts::script::{DOCKER, FILES, script_of};
 use crate::facts::signs::Sign;
 use crate::facts::traffic::Answer;
 use crate::host::session::{ClockSample, Session};
 use crate::host::{HostError, HostErrorKind};
+use crate::inventory::Inventory;
 use crate::language::tr;
 use crate::limits::{self, Pace};
 use crate::plan::goal::Goal;
+use crate::resource::HostName;
 use crate::services;
 use crate::services::etcd::FsyncSource;
 use crate::shell::quote;
@@ -71,6 +73,8 @@ pub(super) struct Observation {
     pub(super) needed: Option<Pace>,
     /// Whether an attempt has had the pace of the one before it.
     has_repeated: bool,
+    /// Whether the requests have grown since the last attempt.
+    has_grown: bool,
     /// The output of the attempts that reached their end, the newest first.
     outputs: Vec<String>,
     /// The pace of the last attempt, or for the first.
@@ -111,6 +115,7 @@ impl Observation {
             may_be_slow: !was_quick,
             needed: None,
             has_repeated: false,
+            has_grown: false,
             outputs: Vec::new(),
             pace: if was_quick { Pace::NORMAL } else { session.pace() },
             delays: Err(Failure::Late),
@@ -127,7 +132,11 @@ impl Observation {
         target: &Target<'_>,
         pace: Pace,
     ) -> Result<(), HostError> {
-        let is_wanted = |part: &str| self.delays.as_ref().map_or(true, |delays| delays.concern(part));
+        let has_grown = std::mem::take(&mut self.has_grown);
+        let is_wanted = |part: &str| {
+            let is_late = self.delays.as_ref().map_or(true, |delays| delays.concern(part));
+            is_late || has_grown && [FILES, DOCKER].contains(&part)
+        };
         let stall = self.limit.as_secs() / 2;
         let script = script_of(&self.requests, is_wanted);
         let test = if std::mem::take(&mut self.may_be_slow) { start_test() } else { String::new() };
@@ -155,6 +164,17 @@ impl Observation {
             self.delays = Err(ended_early(output.rc, &all, &text));
         }
         Ok(())
+    }
+
+    /// Adds the requests about services that the host has lost; returns whether they need another attempt.
+    pub(super) fn add_former_services(&mut self, inventory: &Inventory, host: &HostName) -> bool {
+        let Some(output) = self.outputs.first().filter(|_| self.has_ended()) else { return false };
+        let section = sections(output).into_iter().find(|section| section.name == "manifest");
+        let manifest = probe::files::manifest(&section.map(|section| section.lines).unwrap_or_default());
+
+        let observed = HostFacts { manifest, ..HostFacts::default() };
+        self.has_grown = services::add_former_services(inventory, host, &observed, &mut self.requests);
+        self.has_grown
     }
 
     /// Whether a limit ran out in the last attempt.

@@ -5,16 +5,18 @@ use std::collections::BTreeSet;
 
 use crate::diagnosis::{self, Evidence, Reach};
 use crate::event::Cause;
-use crate::facts::model::Facts;
+use crate::facts::model::{Facts, HostFacts};
 use crate::facts::probe::docker_settings::DEFAULT_ROOT;
 use crate::facts::probe::sizes;
-use crate::facts::requests::FactRequests;
+use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 pub use crate::inventory::Service;
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::Step;
 use crate::profile::Profile;
 use crate::resource::HostName;
+use common::owners::{self, Belongings};
+use common::units;
 
 pub mod access;
 pub mod backup;
@@ -37,7 +39,7 @@ pub use common::usage::{hosts_that_served, stores_users, users_are_expected, use
 pub use goals::{adoption, moving};
 pub(crate) use goals::{down, exec, sweep, tls_change};
 
-/// Everything that the services observe on a host.
+/// What the services observe on a host for its roles.
 pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     let services = Service::on(inventory, host).into_iter();
     let profiles: Vec<_> = services.map(|service| (service, service.profile(inventory, host))).collect();
@@ -62,6 +64,37 @@ pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     let data = profiles.iter().flat_map(|(_, profile)| profile.data()).map(String::as_str);
     requests.probes.push(sizes::probe(&data.filter(|path| *path != DEFAULT_ROOT).collect::<Vec<_>>()));
     requests
+}
+
+/// Adds what the manifest of a host names beyond these requests, if the host has lost a service; returns whether it has. That takes a
+/// second observation, so the usual one stays small.
+pub fn add_former_services(
+    inventory: &Inventory,
+    host: &HostName,
+    observed: &HostFacts,
+    requests: &mut FactRequests,
+) -> bool {
+    let unwanted = Service::ALL.into_iter().filter(|service| !service.hosts(inventory).contains(host));
+    let rows = unwanted.map(|service| Belongings::of(service, inventory));
+    if !rows.flat_map(Belongings::all_files).any(|path| observed.has_written(&path)) {
+        return false;
+    }
+
+    for path in observed.written_files() {
+        requests.files.entry(path.to_owned()).or_insert_with(|| match path {
+            owners::HAPROXY_CFG | owners::KEEPALIVED_CONF => FileRequest::WithoutPasswords,
+            owners::QUESTDB_SYSCTL => FileRequest::Shown,
+            kuboard::ENV_FILE => kuboard::env_request(inventory),
+            _ => FileRequest::Hidden,
+        });
+    }
+    for unit in units::ALL.iter().filter(|unit| unit.is_used(observed) || observed.has_written(unit.file)) {
+        requests.units.entry(unit.name.to_owned()).or_default();
+    }
+    if Service::Kuboard.is_installed(observed) {
+        requests.docker.get_or_insert_default().containers.insert(kuboard::CONTAINER.to_owned());
+    }
+    true
 }
 
 /// Applies the effects of `step` to the facts. An unreachable host stays unknown.

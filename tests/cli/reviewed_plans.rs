@@ -159,6 +159,24 @@ fn plan_that_was_saved_in_one_language_applies_in_the_other() {
 }
 
 #[test]
+fn plan_of_1_3_removes_a_file_that_it_has_not_observed() {
+    const DROP_IN: &str = "/etc/systemd/system/haproxy.service.d/kuboard-ha-recovery.conf";
+    let mut pipeline = Pipeline::new();
+    let edit = json!({ "load_balancer": { "hosts": ["node-2", "node-3"] } });
+    fs::write(pipeline.path("inventory.yaml"), world::changed_tree(Path::new(SAMPLE), &edit).to_string())
+        .unwrap();
+    pipeline.world.set_inventory(&world::inventory(&pipeline.path("inventory.yaml")));
+    let whole = pipeline.world.clone();
+
+    pipeline.world.host_mut(&HostName::new("node-1")).files.remove(DROP_IN).unwrap();
+    pipeline.run(&SAVE, 0);
+    assert!(fs::read_to_string(pipeline.path("plan.json")).unwrap().contains(&format!("\"{DROP_IN}\": []")));
+
+    pipeline.world = whole;
+    pipeline.run(&APPLY, 0);
+}
+
+#[test]
 fn new_change_is_refused_and_named() {
     let mut pipeline = Pipeline::new();
     pipeline.run(&SAVE, 0);

@@ -52,13 +52,14 @@ impl World {
         facts
     }
 
-    /// Observes as `up` does: it reads only the files and units that the roles of a host ask for, and tests the connections of new services.
+    /// Observes as `up` does: it reads only the files and units of the present and former roles of a host, and tests the connections of new services.
     pub fn observe_and_test(&self) -> Facts {
         let mut facts = self.observe();
         for host in self.inventory.hosts.keys() {
             let Some(observed) = facts.host_mut(host) else { continue };
             self.add_replica(host, observed);
-            let requests = services::requests(&self.inventory, host);
+            let mut requests = services::requests(&self.inventory, host);
+            services::add_former_services(&self.inventory, host, observed, &mut requests);
             if requests.docker.is_none() {
                 observed.docker = Observed::default();
             }

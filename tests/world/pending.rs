@@ -9,7 +9,7 @@ use kuboard_ha::facts::model::{Facts, HostFacts, Observed, PublishedPort};
 use kuboard_ha::facts::requests::{FactRequests, Probe};
 use kuboard_ha::inventory::{Inventory, Service};
 use kuboard_ha::resource::HostName;
-use kuboard_ha::services::requests;
+use kuboard_ha::services::{add_former_services, requests};
 use serde_json::json;
 
 use super::hosts::World;
@@ -26,9 +26,10 @@ pub fn observe(applied: &Inventory, wanted: &Inventory) -> Facts {
     let mut facts = world.observe();
     for name in wanted.hosts.keys() {
         let own_name = applied_name(applied, wanted, name);
-        let host =
-            Host { applied, before: before.host(&own_name), name: own_name, asked: requests(wanted, name) };
-        host.answer(facts.host_mut(name).expect("all hosts answer"));
+        let observed = facts.host_mut(name).expect("all hosts answer");
+        let mut asked = requests(wanted, name);
+        add_former_services(wanted, name, observed, &mut asked);
+        Host { applied, before: before.host(&own_name), name: own_name, asked }.answer(observed);
     }
     facts
 }

@@ -186,6 +186,10 @@ impl Hosts<'_> {
             self.attempt(&mut session, &mut observation, pace).await?;
             next = observation.needed;
         }
+        if observation.add_former_services(self.target.inventory, session.host()) {
+            let pace = observation.pace;
+            self.attempt(&mut session, &mut observation, pace).await?;
+        }
 
         Ok(if observation.is_late() {
             Attempted::Late(session, Box::new(observation))

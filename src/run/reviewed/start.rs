@@ -18,7 +18,8 @@ use crate::run::Target;
 pub(super) struct Start {
     /// The name of the newest run in the history.
     run: Option<String>,
-    /// By host and path: the states in which the plan may replace a file. The plan itself can leave it in several.
+    /// By host and path: the states in which the plan may replace a file. The plan itself can leave it in several. There is none if the plan
+    /// removes a file that it has not seen, as 1.3 did on a host that loses a role.
     files: BTreeMap<HostName, BTreeMap<String, BTreeSet<String>>>,
     /// By host: the id of the image for its new container; `None` if the plan fetches it.
     images: BTreeMap<HostName, Option<String>>,
@@ -65,6 +66,7 @@ impl Start {
             let (host, Some(observed)) = (&job.host, facts.host(&job.host)) else { continue };
             if let Some(path) = replaced_file(&step.action)
                 && let Some(allowed) = self.files.get(host).and_then(|files| files.get(path))
+                && !allowed.is_empty()
                 && file_state(observed, path)
                     .is_some_and(|state| state != PACKAGE_DEFAULT && !allowed.contains(&state))
             {

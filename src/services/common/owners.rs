@@ -38,9 +38,9 @@ pub(crate) struct Belongings {
     service: Service,
     units: &'static [&'static str],
     /// These go when the service stops. The file that makes it count as installed is the last one, so an interrupted step is repeated.
-    pub files: Vec<String>,
+    files: Vec<String>,
     /// These go with the sweep that follows.
-    pub further_files: Vec<String>,
+    further_files: Vec<String>,
     /// The manifest entry which says that the service has worked.
     entry: Option<&'static str>,
 }
@@ -84,6 +84,10 @@ impl Belongings {
                 )
             }
         }
+    }
+
+    pub fn all_files(self) -> Vec<String> {
+        [self.files, self.further_files].concat()
     }
 
     /// Its secrets on a host, except those that another role of that host needs.

@@ -58,7 +58,7 @@ fn former_roles(job: &mut JobBuilder<'_, '_>) {
         if *service == Service::Questdb {
             questdb::remember_limits(job);
         }
-        has_deleted |= delete(job, service.title(), &[], [row.files, row.further_files].concat(), &secrets);
+        has_deleted |= delete(job, service.title(), &[], row.all_files(), &secrets);
     }
     if absent == Service::ALL {
         let files = recovery::SHARED_FILES.map(str::to_owned).into();

@@ -52,7 +52,7 @@ pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER, port_in_image};
 pub use plan::plan;
 pub use profile::profile;
 pub use replica::{renew, stop};
-pub(crate) use requests::{PROBE, PROCESSES, reconnected};
+pub(crate) use requests::{PROBE, PROCESSES, env_request, reconnected};
 pub use requests::{ready, requests};
 pub(crate) use rollback::Rollback;
 pub(crate) use shutdown::{

@@ -41,8 +41,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 
     requests.paths.insert(kuboard.data_dir.clone());
     requests.directories.insert(kuboard.data_dir.clone());
-    let env = content::env(inventory).map_or(FileRequest::Hidden, |env| FileRequest::clear(&env));
-    requests.files.insert(ENV_FILE.to_owned(), env);
+    requests.files.insert(ENV_FILE.to_owned(), env_request(inventory));
     requests.files.insert(BOOT_FILE.to_owned(), FileRequest::default());
     requests.files.insert(ADMIN_FILE.to_owned(), FileRequest::default());
     etcd_watch::requests(requests);
@@ -64,6 +63,11 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     ];
     let procedure = Procedure::new("kuboard.manual", manual, args);
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read_manual });
+}
+
+/// The values of the environment that are no secrets.
+pub(crate) fn env_request(inventory: &Inventory) -> FileRequest {
+    content::env(inventory).map_or(FileRequest::Hidden, |env| FileRequest::clear(&env))
 }
 
 fn probe(inventory: &Inventory, host: &HostName) -> Probe {

@@ -281,10 +281,8 @@ fn is_ours(host: &HostFacts, name: &str) -> bool {
 /// would take them for those of the system.
 pub(crate) fn remember_limits(job: &mut JobBuilder<'_, '_>) {
     let Some(host) = job.host().filter(|host| host.has_written(SYSCTL_FILE)) else { return };
-    // A host that has lost the role is not asked for the text of the file.
-    let is_unread = host.own_text(SYSCTL_FILE).is_none();
     let raised: Vec<&str> =
-        SYSCTLS.iter().map(|(name, _)| *name).filter(|name| is_unread || is_ours(host, name)).collect();
+        SYSCTLS.iter().map(|(name, _)| *name).filter(|name| is_ours(host, name)).collect();
     if !raised.is_empty() {
         job.record(RAISED_LIMITS, &raised.join(" "));
     }
