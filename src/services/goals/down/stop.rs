@@ -121,9 +121,17 @@ fn has_stopped(job: &JobBuilder<'_, '_>, shutdown: &Shutdown) -> bool {
     is_done(job, shutdown, OperationKind::Stop)
 }
 
-/// The units that kuboard-ha wrote or configured on a host. Timers and sockets come before the services that they start.
+/// The units that kuboard-ha wrote or configured on a host, unless another installer has taken one since its service left. Timers
+/// and sockets come before the services that they start.
 pub(super) fn own_units(observed: &HostFacts) -> Vec<String> {
-    let files = observed.written_files().filter_map(|path| path.strip_prefix(UNIT_FOLDER));
+    let is_taken = |path: &str| {
+        observed.may_be_taken(path)
+            && units::ALL.iter().any(|unit| unit.file == path && !unit.is_used(observed))
+    };
+    let files = observed
+        .written_files()
+        .filter(|path| !is_taken(path))
+        .filter_map(|path| path.strip_prefix(UNIT_FOLDER));
     let mut units: Vec<String> = files.filter(|name| !name.contains('/')).map(str::to_owned).collect();
     units.extend(load_balancer::configured_units(observed).map(str::to_owned));
     units.sort_by_key(|unit| unit.ends_with(".service"));
