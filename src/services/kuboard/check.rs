@@ -6,7 +6,8 @@ use crate::codes::{
     KUBOARD_FOREIGN_AGENT_KEY, KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR,
     SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
 };
-use crate::facts::model::HostFacts;
+use crate::facts::late::Late;
+use crate::facts::model::{Docker, HostFacts, Observed};
 use crate::inventory::model::Kuboard;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
@@ -259,6 +260,30 @@ pub fn ignored_admin_password(
 pub fn retire(builder: &mut PlanBuilder<'_>) {
     Belongings::of(Service::Kuboard, builder.inventory).retire(builder);
     keep_last_replica(builder);
+
+    for host in Placement::of(builder.inventory, builder.observed).leaving(Service::Kuboard) {
+        if builder.observed.host(host).is_some_and(lacks_docker) {
+            builder.find(leaves_without_docker(host));
+        }
+    }
+}
+
+fn lacks_docker(observed: &HostFacts) -> bool {
+    matches!(observed.docker, Observed::Known(Some(Docker { version: None, .. })))
+        || observed.capabilities.host.late.contains(&Late::Docker)
+}
+
+fn leaves_without_docker(host: &HostName) -> Finding {
+    let message = tr!(
+        "Docker does not answer on this host, whose replica leaves. `up` starts Docker to remove the container. If Docker cannot start, \
+         the container stays with its secrets, but never starts again.",
+        "这台主机的副本将被移除，但它的 Docker 没有响应。`up` 会启动 Docker 来删除容器。如果 Docker 无法启动，容器及其中的密钥会保留，但不会再启动。"
+    );
+    let hint = tr!(
+        "if Docker works only later, run this on the host then:\n  # this deletes the old container, and keeps its data directory\n  docker rm {CONTAINER}",
+        "如果 Docker 之后才恢复，请届时在主机上执行：\n  # 这会删除旧容器，数据目录保留\n  docker rm {CONTAINER}"
+    );
+    Finding::on(host, Severity::Warning, "docker.stopped", message).hint(hint)
 }
 
 /// HAProxy drops a leaving replica even if it keeps running. So the run must reach a replica that stays.

@@ -385,6 +385,40 @@ fn retired_host_keeps_data_and_loses_secrets() {
 }
 
 #[test]
+fn replica_leaves_a_docker_that_cannot_start() {
+    let stubs = r#"mkdir -p bin
+printf '%s\n' '#!/bin/sh' 'case $1 in cat) echo "ExecStart=dockerd --data-root=$PWD/docker" ;; *) exit 1 ;; esac' >bin/systemctl
+printf '%s\n' '#!/bin/sh' 'exit 1' >bin/docker
+chmod +x bin/*; PATH=$PWD/bin:$PATH
+record 'kuboard served' yes
+units= container=kuboard files= secrets= entry='kuboard served'
+"#;
+    let containers = [
+        (r#"{"Labels":{"kuboard-ha.config":"1"},"Name":"/kuboard"}"#, "no"),
+        (r#"{"Labels":{},"Name":"/kuboard"}"#, "always"),
+        (r#"{"Labels":{"kuboard-ha.config":"1"},"Name":"/kuboard-old"}"#, "always"),
+    ];
+    let policy = |name: &str| format!(r#"{{"RestartPolicy":{{"Name":"{name}","MaximumRetryCount":0}}}}"#);
+
+    for (configuration, expected) in containers {
+        in_every_shell(|scratch| {
+            let folder = scratch.path("docker/containers").join("8c5e2f01".repeat(8));
+            fs::create_dir_all(&folder).unwrap();
+            fs::write(folder.join("config.v2.json"), configuration).unwrap();
+            fs::write(folder.join("hostconfig.json"), policy("always")).unwrap();
+
+            scratch.run(&format!("{stubs}{}", include_str!("../../../src/plan/retire.sh"))).unwrap();
+
+            assert_eq!(
+                fs::read_to_string(folder.join("hostconfig.json")).unwrap().trim_end(),
+                policy(expected)
+            );
+            assert!(scratch.manifest().is_empty());
+        });
+    }
+}
+
+#[test]
 fn record_and_forget_change_one_entry() {
     in_every_shell(|scratch| {
         scratch.run("record 'a b' 'one two'; record 'a bc' three; record 'a b' four").unwrap();
