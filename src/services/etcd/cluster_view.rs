@@ -10,6 +10,7 @@ use super::assessment::{Assessment, ClusterState, MemberState};
 use super::former_members::{self, Peers};
 use super::member_view::{Disk, MemberView, listing};
 use super::peer_url;
+use super::upgrade::UNINSTALLED;
 use crate::facts::model::{Facts, HostState, Observed};
 use crate::facts::service::Member;
 use crate::inventory::Inventory;
@@ -271,7 +272,12 @@ impl<'a> ClusterView<'a> {
 
     /// Whether a host was no longer a member when the cluster stopped.
     fn has_left(&self, view: &MemberView<'_>) -> bool {
-        let Some(members) = &self.stopped_with else { return false };
+        let Some(members) = &self.stopped_with else {
+            let has_lost_role = view.is_ours() && !view.is_configured() && view.entry(UNINSTALLED).is_none();
+            return has_lost_role
+                && self.listed.is_none()
+                && self.views.iter().any(MemberView::is_configured);
+        };
         let address = self.inventory.address(view.host);
         let is_named = members.iter().any(|(name, peer)| name == view.host.as_str() || peer.ip() == address);
 

@@ -42,9 +42,12 @@ fn former_members_return_to_a_restored_or_stopped_cluster() {
             .play(&mut restored)
     );
 
-    for (earlier, start) in
-        [(&restored, Start::Down), (&restored, Start::Running), (&shrunk, Start::Uninstalled)]
-    {
+    for (earlier, start) in [
+        (&restored, Start::Down),
+        (&restored, Start::Running),
+        (&shrunk, Start::Uninstalled),
+        (&shrunk, Start::Broken(Fault::LostQuorum)),
+    ] {
         let round = Round::without_accident(one.clone(), three.clone(), start, Operation::Up);
         assert!(round.play(&mut History::of(earlier.site.clone())), "{round}");
     }
