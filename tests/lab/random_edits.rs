@@ -11,10 +11,10 @@ use world::edits::walk::{Accident, Operation, Round, Start, Walk, pick};
 use world::sampling;
 
 use crate::edits::faults::Breakage;
-use crate::edits::hosts;
 use crate::edits::outcomes::{assert_succeeded, listed_refusal};
 use crate::edits::site::Site;
 use crate::edits::traces::Traces;
+use crate::edits::{hosts, outages};
 use crate::sequences::back_up;
 use crate::tool::Outcome;
 
@@ -49,6 +49,9 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
         assert_eq!(problems(&site, &patched(&site.first, &edit.patch)), None, "{}", edit.name);
     }
     site.build();
+    if name.ends_with("/a") {
+        outages::replica_is_replaced(&site);
+    }
 
     let mut counts = BTreeMap::new();
     let mut failed = Vec::new();

@@ -25,10 +25,7 @@ impl<'l> Breakage<'l> {
         breakage.part = breakage.run(&format!("{fault:?} {} '{HAND_EDIT}'", round.part));
         eprintln!("  {fault:?} on {:?} {}", breakage.hosts, breakage.part);
         if fault == Fault::FailingLogins {
-            for host in &breakage.hosts {
-                let asks = "curl -s \"$(docker port kuboard 80)/sso/healthz\" | grep 'Health check failed'";
-                until("the replica reports that logins fail", || lab.try_exec(host, asks));
-            }
+            await_failing_logins(lab, &breakage.hosts);
         }
         breakage
     }
@@ -49,5 +46,12 @@ impl<'l> Breakage<'l> {
     fn run(&self, arguments: &str) -> String {
         let script = format!("set -- {arguments}\n{}", include_str!("faults.sh"));
         self.lab.exec_all(&self.hosts, &script).into_values().next().unwrap_or_default().trim().to_owned()
+    }
+}
+
+pub fn await_failing_logins(lab: &Lab, replicas: &[impl AsRef<str>]) {
+    let asks = "curl -s \"$(docker port kuboard 80)/sso/healthz\" | grep 'Health check failed'";
+    for host in replicas {
+        until("the replica reports that logins fail", || lab.try_exec(host.as_ref(), asks));
     }
 }

@@ -4,6 +4,7 @@ pub mod catalogue;
 pub mod faults;
 pub mod hosts;
 pub mod keys;
+pub mod outages;
 pub mod outcomes;
 pub mod site;
 pub mod traces;
