@@ -7,10 +7,12 @@ use super::assessment::{Assessment, ClusterState, MemberState};
 use super::member_view::MemberView;
 use super::{config, member_to_save};
 use crate::facts::service::Member;
+use crate::inventory::Service;
 use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
+use crate::services::common::placement::Placement;
 
 /// Manifest entry: the members at the last stop, in the form of `ETCD_INITIAL_CLUSTER`.
 pub(super) const MEMBERS: &str = "etcd members";
@@ -77,7 +79,12 @@ pub(super) fn differing(builder: &PlanBuilder<'_>, assessment: &Assessment) -> O
 /// Adds a finding if the members of the inventory cannot start the cluster; returns whether it did.
 pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> bool {
     let inventory = builder.inventory;
-    let Some(former) = differing(builder, assessment) else { return false };
+    let has_leaving = !Placement::of(inventory, builder.observed).leaving(Service::Etcd).is_empty();
+    let listed = assessment.listed.iter().filter(|member| !member.learner);
+    let listed =
+        listed.filter_map(|member| Some((member.name.clone(), peer_address(member.peer_urls.first()?)?)));
+    let listed = Some(listed.collect::<Peers>()).filter(|listed| has_leaving && !listed.is_empty());
+    let Some(former) = differing(builder, assessment).or(listed) else { return false };
     let Some((source, _)) = member_to_save(builder) else { return false };
     let views = MemberView::all(inventory, builder.observed);
     let removed = assessment.hosts(|state| *state == MemberState::Removed);
@@ -85,6 +92,8 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let keeps_quorum = staying.count() > former.len() / 2;
     let is_refused = match assessment.verdict {
         ClusterState::Stopped => !keeps_quorum,
+        // The leaving members may complete a quorum.
+        ClusterState::LostQuorum if has_leaving => true,
         // Otherwise, new hosts stand for lost ones.
         ClusterState::LostQuorum => keeps_quorum || views.iter().any(|view| view.entry(MEMBERS).is_some()),
         _ => false,

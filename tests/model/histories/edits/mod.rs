@@ -155,6 +155,19 @@ fn replica_is_replaced_during_each_outage() {
     }
 }
 
+#[test]
+fn members_leave_a_cluster_without_quorum_in_two_runs() {
+    let (three, one) = (first(Layout::Together), with_one_member());
+    let running = built(&three);
+
+    for victim in 0..3 {
+        let start = Start::Broken(Fault::LostQuorum);
+        let mut round = Round::without_accident(three.clone(), one.clone(), start, Operation::Up);
+        round.drawn.victim = victim;
+        assert!(round.play(&mut History::of(running.site.clone())), "{victim}");
+    }
+}
+
 fn with_one_member() -> Value {
     let mut tree = first(Layout::Together);
     tree["etcd"]["hosts"] = json!(["node-2"]);
