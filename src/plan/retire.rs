@@ -134,7 +134,10 @@ pub fn effects(call: &Procedure, observed: &mut HostFacts) {
             hand_edits::remove(file, observed);
         }
     }
-    words("secrets").for_each(|id| drop(observed.secrets.remove(&SecretId::new(id))));
+    for id in words("secrets") {
+        observed.secrets.remove(&SecretId::new(id));
+        observed.manifest.remove(&format!("operation rotation:{id}"));
+    }
     if let Some(entry) = call.args.get("entry") {
         observed.manifest.remove(entry);
     }

@@ -57,6 +57,9 @@ for file in $files; do
 	if command -v restorecon >/dev/null 2>&1; then restorecon "$file"; fi
 done
 case $files in */etc/systemd/system/*) systemctl daemon-reload ;; esac
-for secret in $secrets; do rm -f "$STATE/secrets/$secret"; done
+for secret in $secrets; do
+	rm -f "$STATE/secrets/$secret"
+	forget "operation rotation:$secret"
+done
 # Last, so that the next run repeats this step if it is interrupted.
 if [ -n "$entry" ]; then forget "$entry"; fi
