@@ -1,8 +1,13 @@
 # Stops a service on a host that lost this role, then removes its secrets. Data is kept. Arguments: units,
 # container, files, secrets, entry.
 for unit in $units; do
-	systemctl cat "$unit" >/dev/null 2>&1 || continue
-	systemctl disable --quiet --now "$unit"
+	if systemctl cat "$unit" >/dev/null 2>&1; then
+		systemctl disable --quiet --now "$unit"
+	else
+		# A unit keeps running if somebody deletes its file.
+		systemctl stop "$unit" 2>/dev/null || true
+		systemctl disable --quiet "$unit" 2>/dev/null || true
+	fi
 	# The service of a timer may be running, or waiting for its next attempt.
 	case $unit in *.timer)
 		unit=${unit%.timer}.service

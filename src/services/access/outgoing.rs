@@ -340,15 +340,10 @@ fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool
 
 fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     let why = choose("neither etcd nor QuestDB admits this host", "etcd 和 QuestDB 都不接受这台主机");
-    if observed.own_text(OUTGOING.file).is_some() {
-        job.unit(
-            OUTGOING.name,
-            UnitChange::DisableNow,
-            &[],
-            Reason::Needed(why.to_owned()),
-            Risk::None,
-            limits::QUICK,
-        );
+    let has_file = observed.own_text(OUTGOING.file).is_some();
+    if has_file || observed.has_written(OUTGOING.file) && observed.runs(OUTGOING.name) {
+        let change = if has_file { UnitChange::DisableNow } else { UnitChange::Stop };
+        job.unit(OUTGOING.name, change, &[], Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
     }
     for path in FILES {
         job.no_file(path, why);

@@ -385,6 +385,20 @@ fn retired_host_keeps_data_and_loses_secrets() {
 }
 
 #[test]
+fn leaving_service_stops_also_without_its_unit_file() {
+    let stubs = r#"mkdir -p bin
+printf '%s\n' '#!/bin/sh' 'echo "$*" >>calls; [ "$1" = stop ]' >bin/systemctl
+chmod +x bin/*; PATH=$PWD/bin:$PATH
+units=questdb.service container= files= secrets= entry=
+"#;
+    in_every_shell(|scratch| {
+        scratch.run(&format!("{stubs}{}", include_str!("../../../src/plan/retire.sh"))).unwrap();
+
+        assert!(fs::read_to_string(scratch.path("calls")).unwrap().contains("\nstop questdb.service\n"));
+    });
+}
+
+#[test]
 fn replica_leaves_a_docker_that_cannot_start() {
     let stubs = r#"mkdir -p bin
 printf '%s\n' '#!/bin/sh' 'case $1 in cat) echo "ExecStart=dockerd --data-root=$PWD/docker" ;; *) exit 1 ;; esac' >bin/systemctl
