@@ -9,7 +9,7 @@
 //! | `data baseline` | a [`Baseline`] |
 //! | `etcd bootstrap`, `etcd cluster-id`, `etcd disk` | the cluster of the member, and its disk |
 //! | `kuboard served`, `questdb …`, `adopted SERVICE` | that a service has worked, or was adopted |
-//! | `kuboard signs` | `SIGN=ANSWER` for each [`Sign`](super::signs::Sign), from the last check that the replica passed |
+//! | `kuboard signs` | `SIGN=ANSWER` for each [`Sign`](super::signs::Sign), from the last check that the replica passed; then `check=second` if that was a repeated one |
 //! | `kuboard audit-table` | on QuestDB's host: that Kuboard has created the expected table |
 //! | `questdb retention` | the confirmed days of `questdb.retention`, which its timer reads |
 //! | `imported CLUSTER` | the import of a Kubernetes cluster |
