@@ -39,7 +39,8 @@ pub(crate) fn admit_job(service: Service) -> String {
 }
 
 /// Others wait for these, although they are planned later or not at all.
-const OPTIONAL: [&str; 12] = [
+const OPTIONAL: [&str; 13] = [
+    "questdb.admit",
     ETCD_INSTALL_JOB,
     AUTHORITY_JOB,
     FILES_JOB,

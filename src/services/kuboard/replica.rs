@@ -14,7 +14,7 @@ use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::access::outgoing;
-use crate::services::common::jobs::{KUBOARD_KEYS_JOB, PREPARE_JOB, READY_JOB, RUN_JOB};
+use crate::services::common::jobs::{KUBOARD_KEYS_JOB, PREPARE_JOB, READY_JOB, RUN_JOB, admit_job};
 use crate::services::common::names::is_importing;
 use crate::services::common::{earlier_plans, units};
 use crate::services::kuboard::names::{
@@ -100,7 +100,13 @@ pub fn deploy(
         Some(serving) => drop(job.after(serving)),
         None => drop(job.after_milestone(Milestone::StoreReady)),
     };
-    let admitted = outgoing::before_replica(builder, host);
+    let mut admitted = Vec::from_iter(outgoing::before_replica(builder, host));
+    // Balancers use a replica as soon as it answers, so a QuestDB that runs must admit it by then.
+    let log = inventory.audit_log().map(|log| &log.host);
+    let log = log.filter(|log| {
+        builder.observed.host(log).is_some_and(|observed| Service::Questdb.is_running(observed))
+    });
+    admitted.extend(log.map(|log| JobId::new(&admit_job(Service::Questdb), log)));
     let mut job = builder.job(RUN_JOB, STAGE, host);
     job.after(std::iter::once(&prepared).chain(started)).after(&admitted);
     if etcd_is_starting {
