@@ -1,6 +1,6 @@
 //! Copies of secrets on etcd hosts. They are part of each backup, and are used only if no other host has the secret any more.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::language::tr;
 use crate::limits;
@@ -22,10 +22,11 @@ impl PlanBuilder<'_> {
 impl JobBuilder<'_, '_> {
     /// Copies of all secrets of these hosts. If their values differ, the first host counts.
     pub fn secret_copies<'h>(&mut self, hosts: impl Iterator<Item = &'h HostName>) {
+        let is_kept = self.belongs_in_backup();
         let mut wanted: BTreeMap<SecretId, (Fingerprint, HostName)> = BTreeMap::new();
         for host in hosts {
             let secrets = self.builder.facts.host(host).into_iter().flat_map(|observed| &observed.secrets);
-            for (id, print) in secrets.filter(|(id, _)| id.belongs_to_services()) {
+            for (id, print) in secrets.filter(|(id, _)| is_kept(id)) {
                 wanted.entry(id.clone()).or_insert_with(|| (print.clone(), host.clone()));
             }
         }
@@ -44,7 +45,8 @@ impl JobBuilder<'_, '_> {
 
     /// Replaces the secrets of the host that differ from the backup on `from`. Those that the user supplies stay.
     pub fn restored_secrets(&mut self, from: &HostName, backup: &BTreeMap<SecretId, Fingerprint>) {
-        for (original, print) in backup.iter().filter(|(id, _)| id.belongs_to_services()) {
+        let is_kept = self.belongs_in_backup();
+        for (original, print) in backup.iter().filter(|(id, _)| is_kept(id)) {
             if self.builder.facts.supplied.contains_key(original) {
                 continue;
             }
@@ -58,6 +60,12 @@ impl JobBuilder<'_, '_> {
                 }
             }
         }
+    }
+
+    /// The secrets of the services, except those from the user's machine that the inventory no longer names. The sweep deletes these.
+    fn belongs_in_backup(&self) -> impl Fn(&SecretId) -> bool + use<> {
+        let named: BTreeSet<SecretId> = self.inventory().supplied_secrets().into_keys().collect();
+        move |id| id.belongs_to_services() && (!id.is_never_generated() || named.contains(id))
     }
 
     fn secret(&mut self, id: SecretId, change: SecretChange, reason: Reason, risk: Risk) {

@@ -206,6 +206,9 @@ impl World {
         }
         match &step.action {
             Action::Call(call) if call.name == "etcd.remove-member" => return self.remove_member(call),
+            Action::Secret { id, change } if id.original().is_file() && change.source(id).is_some() => {
+                return Err(format!("{id} has several lines, so no host may hand it on"));
+            }
             Action::Call(call) if call.name == "balancer.drain" => self.drain(host, call)?,
             Action::Call(call) if call.name == "etcd.place-snapshot" => self.place_snapshot(host),
             Action::Call(call) if call.name == "etcd.move-leader" => self.move_leader(&call.args["member"]),

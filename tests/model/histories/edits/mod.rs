@@ -11,6 +11,7 @@ use kuboard_ha::run::RunResult;
 use serde_json::{Value, json};
 use world::edits::catalogue::{self, Values};
 use world::edits::layout::Layout;
+use world::edits::tree;
 use world::edits::walk::{Fault, Operation, Start, Walk};
 use world::sampling;
 
@@ -166,6 +167,21 @@ fn members_leave_a_cluster_without_quorum_in_two_runs() {
         round.drawn.victim = victim;
         assert!(round.play(&mut History::of(running.site.clone())), "{victim}");
     }
+}
+
+#[test]
+fn key_of_an_undone_edit_is_not_copied_for_the_backups() {
+    let (plain, edits) =
+        (first(Layout::Together), catalogue::everyday(Layout::Together, &Values::simulated()));
+    let https = tree::patched(&plain, &edits.iter().find(|edit| edit.name == "HTTPS").unwrap().patch);
+    let mut history = built(&plain);
+
+    write_inventory(&mut history, &https, &plain);
+    history.kill_at("backup.install", &Command::Up);
+    write_inventory(&mut history, &plain, &https);
+
+    succeeds(&mut history, &Command::Up);
+    assert_settled(&mut history);
 }
 
 fn with_one_member() -> Value {
