@@ -26,6 +26,7 @@ mod read;
 mod replica;
 mod requests;
 pub(crate) mod resolver;
+mod retire;
 mod rollback;
 mod shutdown;
 mod signs;
@@ -41,7 +42,6 @@ pub(crate) use audit_log::lacks_table;
 pub use causes::cause;
 pub(crate) use causes::{NO_ETCD, missing_rules, suspect_hardening};
 pub(crate) use causes_pull::{pull_cause, registry_unreachable};
-pub use check::retire;
 pub(crate) use docker_archive::folders as docker_folders;
 pub use effects::effects;
 pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};
@@ -54,6 +54,7 @@ pub use profile::profile;
 pub use replica::{renew, stop};
 pub(crate) use requests::{PROBE, PROCESSES, env_request, reconnected};
 pub use requests::{ready, requests};
+pub use retire::retire;
 pub(crate) use rollback::Rollback;
 pub(crate) use shutdown::{
     docker_requests, is_part_of_docker, keeps_docker, shut_down, uninstall, uninstall_docker,

@@ -1,0 +1,67 @@
+//! Replicas that leave their hosts.
+
+use super::names::CONTAINER;
+use crate::facts::late::Late;
+use crate::facts::model::{Docker, HostFacts, Observed};
+use crate::inventory::Service;
+use crate::language::tr;
+use crate::plan::builder::PlanBuilder;
+use crate::plan::model::{Finding, Severity};
+use crate::resource::HostName;
+use crate::services::common::owners::Belongings;
+use crate::services::common::placement::Placement;
+
+/// Adds the jobs that stop replicas on hosts that lost the role, and remove their files and secrets.
+pub fn retire(builder: &mut PlanBuilder<'_>) {
+    Belongings::of(Service::Kuboard, builder.inventory).retire(builder);
+    keep_last_replica(builder);
+
+    for host in Placement::of(builder.inventory, builder.observed).leaving(Service::Kuboard) {
+        if builder.observed.host(host).is_some_and(lacks_docker) {
+            builder.find(leaves_without_docker(host));
+        }
+    }
+}
+
+fn lacks_docker(observed: &HostFacts) -> bool {
+    matches!(observed.docker, Observed::Known(Some(Docker { version: None, .. })))
+        || observed.capabilities.host.late.contains(&Late::Docker)
+}
+
+fn leaves_without_docker(host: &HostName) -> Finding {
+    let message = tr!(
+        "Docker does not answer on this host, whose replica leaves. `up` starts Docker to remove the container. If Docker cannot start, \
+         the container stays with its secrets, but never starts again.",
+        "这台主机的副本将被移除，但它的 Docker 没有响应。`up` 会启动 Docker 来删除容器。如果 Docker 无法启动，容器及其中的密钥会保留，但不会再启动。"
+    );
+    let hint = tr!(
+        "if Docker works only later, run this on the host then:\n  # this deletes the old container, and keeps its data directory\n  docker rm {CONTAINER}",
+        "如果 Docker 之后才恢复，请届时在主机上执行：\n  # 这会删除旧容器，数据目录保留\n  docker rm {CONTAINER}"
+    );
+    Finding::on(host, Severity::Warning, "docker.stopped", message).hint(hint)
+}
+
+/// HAProxy drops a leaving replica even if it keeps running. So the run must reach a replica that stays.
+fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let staying = &inventory.kuboard.hosts;
+    let Some(missing) = staying.first() else { return };
+    if staying.iter().any(|host| facts.host(host).is_some()) {
+        return;
+    }
+
+    let serves = |host: &&HostName| builder.availability.serves(Service::Kuboard, host).takes_users();
+    let Some(host) = Placement::of(inventory, facts).leaving(Service::Kuboard).into_iter().find(serves)
+    else {
+        return;
+    };
+    let message = tr!(
+        "The replica on {host} cannot leave, because no host in kuboard.hosts is reachable. Users might lose Kuboard.",
+        "kuboard.hosts 中的主机都无法连接，所以不能移除 {host} 上的副本，否则用户可能无法使用 Kuboard。"
+    );
+    let hint = tr!(
+        "put {host} back into kuboard.hosts, or make {missing} reachable. Then run `kuboard-ha up`",
+        "把 {host} 加回 kuboard.hosts，或者恢复 {missing} 的连接，再执行 `kuboard-ha up`"
+    );
+    builder.find(Finding::on(host, Severity::Blocked, "service.left-over", message).hint(hint));
+}
