@@ -4,8 +4,7 @@ use std::borrow::Cow;
 
 use super::placement::{Placement, Presence};
 use crate::facts::{Facts, HostFacts};
-use crate::inventory::Inventory;
-use crate::inventory::Service;
+use crate::inventory::{Inventory, Service};
 use crate::resource::HostName;
 
 /// An inventory with the installed hosts and settings, and the facts that belong to it. Each service corrects its own part.

@@ -4,8 +4,7 @@ use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
 use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
-use crate::inventory::Inventory;
-use crate::inventory::Service;
+use crate::inventory::{Inventory, Service};
 use crate::language::choose;
 use crate::resource::HostName;
 

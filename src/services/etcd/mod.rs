@@ -60,12 +60,10 @@ use std::net::IpAddr;
 
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
-use crate::inventory::Inventory;
-use crate::inventory::Service;
+use crate::inventory::{Inventory, Service};
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::resource::HostName;
-use crate::services::common::owners;
-use crate::services::common::units;
+use crate::services::common::{owners, units};
 
 use member_view::MemberView;
 

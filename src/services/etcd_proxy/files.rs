@@ -15,8 +15,7 @@ use crate::plan::model::Check;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, Part, SecretForm};
 use crate::secret::SecretId;
-use crate::services::common::owners;
-use crate::services::common::units;
+use crate::services::common::{owners, units};
 use crate::services::etcd::tls::certificates;
 use crate::template;
 

@@ -2,10 +2,9 @@
 
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};
-use crate::inventory::Inventory;
-use crate::inventory::Service;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
+use crate::inventory::{Inventory, Service};
 use crate::limits;
 use crate::resource::HostName;
 use crate::services::common::installed::Installed;

@@ -5,10 +5,9 @@ use super::names::{CONTAINER, ENV_FILE};
 use super::state::state;
 use super::store::{used_endpoints, used_members, uses_external};
 use crate::facts::HostFacts;
-use crate::inventory::Service;
 use crate::inventory::model::{Audit, ExternalEtcd};
 use crate::inventory::ports::ETCD_PROXY_ADDRESS;
-use crate::inventory::{EtcdTls, Inventory};
+use crate::inventory::{EtcdTls, Inventory, Service};
 use crate::resource::HostName;
 use crate::services::common::installed::{Installed, setting};
 

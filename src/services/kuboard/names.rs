@@ -9,8 +9,7 @@ use crate::plan::model::ContainerSpec;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 pub use crate::services::common::names::{BOOT_UNIT, CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
-use crate::services::common::owners;
-use crate::services::common::units;
+use crate::services::common::{owners, units};
 use crate::services::etcd_proxy;
 
 /// Tells `kuboard-admin` in the container where etcd is.

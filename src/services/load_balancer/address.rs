@@ -4,9 +4,8 @@ use std::net::IpAddr;
 
 use crate::codes::{VIP_BY_HAND, VIP_TWO_HOLDERS};
 use crate::facts::model::{Active, Facts, HostFacts, Observed};
-use crate::inventory::Inventory;
-use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
+use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};

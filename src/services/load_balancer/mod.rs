@@ -22,9 +22,8 @@ mod switch;
 
 use crate::facts::model::{Facts, HostFacts, Observed};
 use crate::facts::service::BalancerFacts;
-use crate::inventory::Inventory;
-use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
+use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Action, Finding, Severity, Step, UnitChange};

@@ -3,8 +3,7 @@
 use crate::inventory::model::{Questdb, QuestdbFlavour};
 use crate::inventory::release::{NoDigest, questdb_artifact};
 use crate::resource::{Arch, Artifact};
-use crate::services::common::owners;
-use crate::services::common::units;
+use crate::services::common::{owners, units};
 
 /// The system user.
 pub const USER: &str = "questdb";
