@@ -12,7 +12,7 @@ use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::quota;
 use super::upgrade::linked_directory;
-use super::{CLUSTER_ID, DISK, UNIT, UNIT_FILE, USER};
+use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::codes::ETCD_NO_MARGIN;
 use crate::facts::service::RunningEtcd;
 use crate::inventory::Inventory;
@@ -125,9 +125,10 @@ impl EtcdPlanner<'_, '_> {
         let wanted = config::environment(self.builder.inventory, host, listeners);
 
         let mut changes = changes(view.process()?, &format!("{programs}/etcd"), &wanted);
-        // The process shows its environment, but not what its unit has given it.
-        if !self.builder.only_repairs && view.reached?.may_use_edit(UNIT_FILE) {
-            changes.push(edit_in_use(UNIT_FILE));
+        // The process shows only its own settings, and not all that its files may have given it.
+        if changes.is_empty() && !self.builder.only_repairs {
+            let observed = view.reached?;
+            changes.extend(STAMP.into_iter().filter(|path| observed.may_use_edit(path)).map(edit_in_use));
         }
         (!changes.is_empty()).then(|| changes.join(", "))
     }
