@@ -332,11 +332,13 @@ fn time(inventory: &Inventory, host: &HostName) -> String {
 
 /// Adds the jobs that end the backups on hosts that lost the role. Call it after etcd has retired its members.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    let (timer, files) = leftovers(builder.inventory);
+    // The backups of the audit log may still need the off-site copies, which have their own job.
+    let (timer, mut files) = leftovers(builder.inventory);
+    files.retain(|path| path != off_site::SCRIPT);
     let (name, units) = (choose("the backups", "备份"), &[timer][..]);
     let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
     builder.retire(&role, members(builder.inventory), |_, observed| {
-        let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts();
+        let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts() && id.as_str() != SecretId::RCLONE_CONFIG;
         let secrets = || observed.secrets.keys().filter(is_left).cloned().collect();
         (observed.has_written(SCRIPT) && !Service::Etcd.is_installed(observed)).then(secrets)
     });

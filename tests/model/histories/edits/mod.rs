@@ -184,6 +184,21 @@ fn key_of_an_undone_edit_is_not_copied_for_the_backups() {
     assert_settled(&mut history);
 }
 
+#[test]
+fn former_member_keeps_copying_its_audit_log() {
+    let mut edits = catalogue::everyday(Layout::Together, &Values::simulated());
+    edits.retain(|edit| ["off-site copies", "another schedule of backups"].contains(&edit.name));
+    let [three, one] = [first(Layout::Together), with_one_member()]
+        .map(|start| edits.iter().fold(start, |inventory, edit| tree::patched(&inventory, &edit.patch)));
+    let mut history = built(&three);
+
+    write_inventory(&mut history, &one, &three);
+    succeeds(&mut history, &Command::Up);
+
+    assert!(!history.site.jobs.iter().any(|job| job == "secret.rclone-config@node-1"), "{}", history.log);
+    assert_settled(&mut history);
+}
+
 fn with_one_member() -> Value {
     let mut tree = first(Layout::Together);
     tree["etcd"]["hosts"] = json!(["node-2"]);
