@@ -15,7 +15,7 @@ use crate::resource::{Content, HostName, Network};
 use crate::services::Service;
 use crate::services::common::earlier_plans;
 use crate::services::common::names::PROXY_BRIDGE;
-use crate::services::common::placement::{Placement, Presence};
+use crate::services::common::placement::Placement;
 use crate::template;
 
 /// Names of entries that are not hosts. Host names contain no spaces.
@@ -41,13 +41,23 @@ impl AccessList {
     /// The list that the service on `host` needs: it admits the joining, the staying and the leaving clients. A leaving or unreachable
     /// client keeps its addresses from the current list.
     pub fn wanted(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> Self {
-        let placement = Placement::of(inventory, facts);
+        let admits_leaving = !facts.host(host).is_some_and(earlier_plans::is_before_1_3);
+        Self::of(service, inventory, facts, host, admits_leaving)
+    }
+
+    pub(super) fn of(
+        service: Service,
+        inventory: &Inventory,
+        facts: &Facts,
+        host: &HostName,
+        admits_leaving: bool,
+    ) -> Self {
+        let leaving =
+            |service| Placement::of(inventory, facts).leaving(service).into_iter().filter(|_| admits_leaving);
         let staying = service.client_hosts(inventory);
         let mut clients = staying.clone();
-        if facts.host(host).is_none_or(|observed| !earlier_plans::is_before_1_3(observed)) {
-            clients.extend(placement.leaving(Service::Kuboard));
-            clients.extend(placement.leaving(Service::Etcd).into_iter().filter(|_| service == Service::Etcd));
-        }
+        clients.extend(leaving(Service::Kuboard));
+        clients.extend(leaving(Service::Etcd).filter(|_| service == Service::Etcd));
 
         let listens_on = inventory.address(host);
         let observed = facts.host(host);
@@ -70,7 +80,7 @@ impl AccessList {
             list.add(FLOATING, [balancer.address.into()]);
         }
         let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
-        if placement.presence(Service::Kuboard, host) == Presence::Leaving {
+        if leaving(Service::Kuboard).any(|replica| replica == host) {
             list.add(CONTAINERS, before());
         } else if inventory.kuboard.hosts.contains(host) {
             let known = observed

@@ -137,7 +137,9 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     observed.own_text(&unit_file)?;
     let wanted = AccessList::wanted(service, builder.inventory, &builder.facts, host);
     let undo = undo(service, observed);
-    let is_in_use = !cut_off_by(&wanted, service, builder.inventory, builder.observed.host(host)?).is_empty()
+    let without_leaving = AccessList::of(service, builder.inventory, builder.observed, host, false);
+    let is_in_use = !cut_off_by(&without_leaving, service, builder.inventory, builder.observed.host(host)?)
+        .is_empty()
         || outgoing::strangers(builder.inventory, builder.observed, host)
             .iter()
             .any(|(other, _)| *other == service);
