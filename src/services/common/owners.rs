@@ -110,7 +110,7 @@ impl Belongings {
     }
 
     /// Adds the jobs that stop the service on all hosts that have lost this role, after all jobs so far.
-    pub fn retire(&self, builder: &mut PlanBuilder<'_>) {
+    pub fn retire_leaving(&self, builder: &mut PlanBuilder<'_>) {
         let inventory = builder.inventory;
         builder.retire(&self.role(), self.service.hosts(inventory), |host, observed| {
             let secrets = self.secrets(inventory, host, observed);

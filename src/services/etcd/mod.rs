@@ -161,7 +161,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
             .is_some_and(|observed: &HostFacts| observed.manifest.contains_key(CLUSTER_ID))
     };
     if hosts.iter().any(is_member) {
-        owners::Belongings::of(Service::Etcd, builder.inventory).retire(builder);
+        owners::Belongings::of(Service::Etcd, builder.inventory).retire_leaving(builder);
     }
 }
 

@@ -118,7 +118,7 @@ pub fn restore(
 /// Adds the jobs that set the data of the members aside, except that of `source`.
 fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId]) -> Vec<JobId> {
     // Members that leave with this run would keep serving the replaced data.
-    Belongings::of(Service::Etcd, builder.inventory).retire(builder);
+    Belongings::of(Service::Etcd, builder.inventory).retire_leaving(builder);
     let mut stopped = after.to_vec();
     stopped.extend(builder.milestone(Milestone::Retired));
 

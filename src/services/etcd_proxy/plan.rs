@@ -205,5 +205,5 @@ fn sharing(etcd: &ExternalEtcd) -> Finding {
 
 /// Adds the jobs that stop the proxy on hosts that no longer need it, and remove its files and its key.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    Belongings::of(Service::EtcdProxy, builder.inventory).retire(builder);
+    Belongings::of(Service::EtcdProxy, builder.inventory).retire_leaving(builder);
 }

@@ -13,7 +13,7 @@ use crate::services::common::placement::Placement;
 
 /// Adds the jobs that stop replicas on hosts that lost the role, and remove their files and secrets.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    Belongings::of(Service::Kuboard, builder.inventory).retire(builder);
+    Belongings::of(Service::Kuboard, builder.inventory).retire_leaving(builder);
     keep_last_replica(builder);
 
     for host in Placement::of(builder.inventory, builder.observed).leaving(Service::Kuboard) {

@@ -7,6 +7,7 @@ use crate::facts::traffic::Answer;
 use crate::inventory::sample::{manual, single};
 use crate::plan::goal::Goal;
 use crate::planner::lint::wrappable;
+use crate::services::common::owners::QUESTDB_ENV;
 use crate::status::sample::{host, well};
 use crate::status::{Verdict, status};
 
@@ -24,6 +25,9 @@ fn with_rules(inventory: &Inventory, name: &str, output: &str) -> Facts {
             observed
                 .manifest
                 .insert(format!("file {}", service.profile(inventory, name).configuration), String::new());
+            if service == crate::inventory::Service::Questdb {
+                observed.manifest.insert(format!("file {QUESTDB_ENV}"), String::new());
+            }
         }
     }
     rules::read(&format!("{output}\nend"), facts.host_mut(&host(name)).unwrap());
