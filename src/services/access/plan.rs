@@ -144,11 +144,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
             .iter()
             .any(|(other, _)| *other == service);
     let mut job = builder.job(&format!("{}.restrict", service.section()), service.section(), host);
-    for milestone in
-        [Milestone::StoreReady, Milestone::AuditReady, Milestone::ReplicaReady, Milestone::Retired]
-    {
-        job.after_milestone(milestone);
-    }
+    after_services(&mut job);
     let path = service.access_file();
     let is_new = |text: &str| wanted.content(service).is_ok_and(|content| content.masked() != text);
     if job.host().and_then(|observed| observed.own_text(&path)).is_none_or(is_new) {
@@ -164,6 +160,15 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     job.reloaded_units(&service.unit());
     job.undo(undo);
     Some(job.done())
+}
+
+/// Lets a job wait until all services work, and the leaving ones have stopped.
+fn after_services(job: &mut JobBuilder<'_, '_>) {
+    for milestone in
+        [Milestone::StoreReady, Milestone::AuditReady, Milestone::ReplicaReady, Milestone::Retired]
+    {
+        job.after_milestone(milestone);
+    }
 }
 
 fn write(job: &mut JobBuilder<'_, '_>, service: Service, list: &AccessList) -> bool {
@@ -226,6 +231,9 @@ fn check(builder: &mut PlanBuilder<'_>, service: Service, client: &HostName, res
     let probe = Procedure::new("access.accepted", include_str!("accepted.sh"), args);
     let mut job = builder.job(&format!("{}.accepts", service.section()), service.section(), client);
     job.after(restricted);
+    if restricted.is_empty() {
+        after_services(&mut job);
+    }
     let reason = Reason::Needed(tr!(
         "if a client is rejected, the previous list is restored",
         "如果有客户端被拒绝，就恢复原来的列表"
