@@ -49,7 +49,7 @@ pub struct Processes {
     pub(super) fails_logins: bool,
     /// Whether the replica has started, and nobody has waited for it yet.
     pub(super) is_starting: bool,
-    /// Whether the container has lost etcd while it was leaving.
+    /// Whether the container has lost etcd while it was leaving or had no Docker.
     pub(super) was_cut_off: bool,
 }
 

@@ -81,15 +81,15 @@ impl World {
             }
         }
 
-        // A leaving replica may be cut off. If an edit keeps it after all, the next run is not to blame for that.
+        // A replica may be cut off while it leaves or has no Docker. If it runs on after all, the run is not to blame for that.
         let mut cut = Vec::new();
         for (replica, member) in
             self.facts.hosts.keys().flat_map(|host| members.iter().map(move |member| (host, *member)))
         {
             let has_docker =
                 self.facts.host(replica).is_some_and(|observed| active(observed, "docker.service"));
-            if has_docker && self.has_quorum(member) && !self.reaches(replica, member) {
-                if !self.inventory.kuboard.hosts.contains(replica) {
+            if self.has_quorum(member) && !self.reaches(replica, member) {
+                if !has_docker || !self.inventory.kuboard.hosts.contains(replica) {
                     cut.push(replica.clone());
                 } else if !self.processes.get(replica).is_some_and(|own| own.was_cut_off) {
                     found.push(format!("the replica on {replica} cannot use the member on {member}"));

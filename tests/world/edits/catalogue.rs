@@ -35,6 +35,7 @@ pub struct Values {
     pub network: String,
     pub etcd_3_5_6_digest: String,
     pub etcd_3_5_digest: String,
+    /// The version and its digest, which is empty for an official release.
     pub etcd_3_6: (String, String),
     pub questdb_without_java_digest: String,
     pub next_image_digest: String,
@@ -52,7 +53,7 @@ impl Values {
             network: "10.99.16".to_owned(),
             etcd_3_5_6_digest: digest("56"),
             etcd_3_5_digest: digest("35"),
-            etcd_3_6: ("3.6.14".to_owned(), digest("36")),
+            etcd_3_6: ("3.6.14".to_owned(), String::new()),
             questdb_without_java_digest: digest("db"),
             next_image_digest: digest("10"),
             recipient: "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p".to_owned(),
@@ -101,14 +102,12 @@ pub fn connections(values: &Values) -> Vec<Edit> {
 
 fn settings(layout: Layout, values: &Values) -> Vec<Edit> {
     let (version, digest) = &values.etcd_3_6;
+    let download = (!digest.is_empty()).then(|| json!({ "sha256": { values.arch: digest } }));
     let archive = json!({ "url": "next-image.tar.gz", "sha256": { values.arch: values.next_image_digest } });
     let copy_to = json!({ "rclone": "disk:/srv/copies", "config": { "file": "rclone.conf" } });
     let patches = vec![
         ("TLS between the members", json!({ "etcd": { "tls": "peers" } })),
-        (
-            "etcd 3.6",
-            json!({ "etcd": { "version": version, "download": { "sha256": { values.arch: digest } } } }),
-        ),
+        ("etcd 3.6", json!({ "etcd": { "version": version, "download": download } })),
         (
             "settings of etcd",
             json!({ "etcd": {

@@ -170,7 +170,6 @@ impl Round {
             "backup.not-found" => changes_members && self.drawn.operation == Operation::Restore,
             // A rollback needs the programs of 3.6.
             "etcd.version-jump" => start == Start::Uninstalled,
-            "etcd.repair-first" => self.before["etcd"]["version"] != self.after["etcd"]["version"],
             _ => false,
         }
     }
