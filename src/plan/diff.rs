@@ -196,10 +196,25 @@ impl JobBuilder<'_, '_> {
         true
     }
 
+    /// Stops a unit of ours that is no longer wanted. It keeps running if somebody deletes its file.
+    pub(crate) fn no_unit(&mut self, unit: &str, file: &str, why: &str) {
+        let change = match self.host() {
+            Some(host) if host.own_text(file).is_some() => UnitChange::DisableNow,
+            Some(host) if host.has_written(file) && host.runs(unit) => UnitChange::Stop,
+            _ => return,
+        };
+        self.unit(unit, change, &[], Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
+    }
+
     /// Deletes a file that is no longer wanted, if kuboard-ha wrote it.
     pub fn no_file(&mut self, path: &str, why: &str) -> bool {
-        let ours = self.host().and_then(|host| host.files.get(path)).and_then(Observed::known);
-        if !matches!(ours, Some(Some(FileFact { state: FileState::Ours { .. }, .. }))) {
+        let is_ours = self.host().is_some_and(|host| match host.files.get(path).and_then(Observed::known) {
+            Some(Some(file)) => matches!(file.state, FileState::Ours { .. }),
+            // Somebody has deleted it, but its record is left.
+            Some(None) => host.has_written(path),
+            None => false,
+        });
+        if !is_ours {
             return false;
         }
         let action = Action::Remove { path: path.to_owned() };

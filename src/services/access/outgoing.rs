@@ -235,7 +235,7 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
         rules(inventory, job.host_name(), &networks::admitted(inventory, job.host().unwrap_or(observed)));
     let loopback_port = loopback_port(inventory, job.host_name());
     if rules.is_empty() {
-        remove(job, observed);
+        remove(job);
         return Ok(());
     }
     if belongs_to_other_cluster(inventory, observed) {
@@ -338,13 +338,9 @@ fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool
     !is_free && observed.clusters.iter().any(|cluster| *cluster != inventory.cluster)
 }
 
-fn remove(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
+fn remove(job: &mut JobBuilder<'_, '_>) {
     let why = choose("neither etcd nor QuestDB admits this host", "etcd 和 QuestDB 都不接受这台主机");
-    let has_file = observed.own_text(OUTGOING.file).is_some();
-    if has_file || observed.has_written(OUTGOING.file) && observed.runs(OUTGOING.name) {
-        let change = if has_file { UnitChange::DisableNow } else { UnitChange::Stop };
-        job.unit(OUTGOING.name, change, &[], Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
-    }
+    job.no_unit(OUTGOING.name, OUTGOING.file, why);
     for path in FILES {
         job.no_file(path, why);
     }

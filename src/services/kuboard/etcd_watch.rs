@@ -107,16 +107,7 @@ fn start(job: &mut JobBuilder<'_, '_>) {
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
     let why = choose("the replica has only one address of etcd", "副本只有一个 etcd 地址");
-    if job.host().is_some_and(|observed| observed.own_text(UNIT_FILE).is_some()) {
-        job.unit(
-            UNIT,
-            UnitChange::DisableNow,
-            &[],
-            Reason::Needed(why.to_owned()),
-            Risk::None,
-            limits::QUICK,
-        );
-    }
+    job.no_unit(UNIT, UNIT_FILE, why);
     for path in STAMP {
         job.no_file(path, why);
     }
