@@ -134,7 +134,11 @@ impl Drain<'_> {
 /// Whether HAProxy could use each of the other replicas without a new configuration.
 fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
     let inventory = job.inventory();
-    let servers = job.host().map(super::departed::servers).unwrap_or_default();
+    let stamps: [&[&str]; 2] = [&[files::HAPROXY_CFG], &[files::HAPROXY_CFG, files::CERTIFICATE]];
+    // An earlier run may have ended between writing the file and the reload.
+    let observed =
+        job.host().filter(|observed| stamps.iter().any(|files| observed.runs_with(HAPROXY, files)));
+    let servers = observed.map(super::departed::servers).unwrap_or_default();
 
     inventory.kuboard.hosts.iter().all(|host| {
         let wanted = (inventory.address(host), inventory.kuboard.http_port).into();
