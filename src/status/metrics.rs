@@ -92,7 +92,7 @@ fn disks(page: &mut MetricsPage<'_>, facts: &Facts) {
     let mut samples = BTreeMap::new();
     for host in facts.hosts.keys() {
         let mounts = facts.host(host).into_iter().flat_map(|observed| observed.mounts.values());
-        for mount in mounts.filter(|mount| !mount.point.is_empty()) {
+        for mount in mounts.filter(|mount| is_disk(&mount.point)) {
             samples.insert(format!(",host=\"{host}\",mountpoint=\"{}\"", escaped(&mount.point)), mount.free);
         }
     }
@@ -101,6 +101,11 @@ fn disks(page: &mut MetricsPage<'_>, facts: &Facts) {
         "The free space of a file system that the services use.",
         &Vec::from_iter(samples),
     );
+}
+
+/// `/run` is a part of the memory, and has less than 1 GiB on most hosts.
+fn is_disk(mount_point: &str) -> bool {
+    !mount_point.is_empty() && mount_point != "/run"
 }
 
 /// One kind of backup.

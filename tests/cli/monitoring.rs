@@ -208,3 +208,34 @@ fn each_alert_fires_for_its_fault() {
     fs::copy("tests/cli/alerts.yml", watched.path("alerts.yml")).unwrap();
     watched.promtool(&["test", "rules", "alerts.yml"], Stdio::null());
 }
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn no_alert_fires_on_healthy_hosts_of_the_recommended_size() {
+    let mut watched = Watched::with_everything();
+    let mounts = &mut watched.facts["hosts"]["node-1"]["reached"]["mounts"];
+    let mut memory = mounts.as_object().unwrap().values().next().unwrap().clone();
+    world::merge(&mut memory, &json!({ "point": "/run", "free": 388 << 20 }));
+    mounts["/run"] = memory;
+    watched.run(&WRITE, 0);
+
+    // The clock of the test starts at 0, like the observation in these metrics.
+    let metrics = watched.metrics();
+    let samples = metrics.lines().filter(|line| !line.starts_with('#'));
+    let series = samples.map(|line| {
+        let (name, value) = line.rsplit_once(' ').unwrap();
+        let step = if name.contains("observation_timestamp") { 60 } else { 0 };
+        json!({ "series": name, "values": format!("{value}+{step}x120") })
+    });
+    let expectation = json!({ "expr": "ALERTS", "eval_time": "2h", "exp_samples": [] });
+    let test = json!({ "interval": "1m", "input_series": Vec::from_iter(series), "promql_expr_test": [expectation] });
+
+    let rules = watched.read(RULES);
+    let mut rules: Value = serde_saphyr::from_str(&rules).unwrap();
+    rules["groups"].as_array_mut().unwrap().retain(|group| !group.to_string().contains("job="));
+    assert!(rules.to_string().contains("KuboardDiskLow"));
+    fs::write(watched.path("status-rules.yml"), rules.to_string()).unwrap();
+    let file = json!({ "rule_files": ["status-rules.yml"], "tests": [test] });
+    fs::write(watched.path("healthy.yml"), file.to_string()).unwrap();
+    watched.promtool(&["test", "rules", "healthy.yml"], Stdio::null());
+}
