@@ -16,9 +16,10 @@ use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{JobScript, Procedure, StepScript};
 
-/// Prints the name of the last record, and the inventory that was applied with it.
+/// Prints the name of the last record, and the inventory that was applied with it. A new host has neither.
 const LAST_INVENTORY: &str = r#"set -- "$STATE"/history/[0-9]*.json
 while [ "$#" -gt 1 ]; do shift; done
+[ -e "$1" ] || set -- ''
 printf '%s\n' "${1##*/}"
 cat "$STATE/inventory.yaml""#;
 
