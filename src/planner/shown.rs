@@ -71,26 +71,33 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
     planning.plan.jobs.push(job);
 }
 
-/// Whether every run shows this warning completely, because strangers can use the key, it decides about data, it is a
-/// measurement, or it would block without `accept`.
+/// Whether a warning has a deadline, or leaves the site open. No screen says beside it that there is nothing to do.
+pub(crate) fn is_pressing(finding: &Finding) -> bool {
+    let is_open = [KUBOARD_PUBLIC_PASSWORD, KUBOARD_PUBLIC_AGENT_KEY, EXAMPLE_RECIPIENT, EXPOSED];
+    let has_deadline = [ETCD_CERTIFICATE_EXPIRES, KUBERNETES_CLIENT_CERTIFICATE];
+    let code = finding.code.as_str();
+
+    finding.severity == Severity::Warning
+        && (is_open.contains(&code) || has_deadline.contains(&code) || is_about_certificate(finding))
+}
+
+/// Whether every run shows this warning completely, because it is pressing, it decides about data, it is a measurement, or it
+/// would block without `accept`.
 pub fn is_always_shown(finding: &Finding) -> bool {
-    [
-        KUBOARD_PUBLIC_AGENT_KEY,
+    let codes = [
         BACKUP_RESTORE,
         QUESTDB_DELETES,
-        EXAMPLE_RECIPIENT,
         LIFTED_BLOCK,
         BACKUP_RESTORED_BEFORE,
         ETCD_DATA_LOST,
-        ETCD_CERTIFICATE_EXPIRES,
         ETCD_SLOW_DISK,
         MOVING_DONE,
         MOVING_UNFINISHED,
         UNIT_FROZEN,
         HOST_LATE,
         super::late::SLOW,
-    ]
-    .contains(&finding.code.as_str())
+    ];
+    is_pressing(finding) || codes.contains(&finding.code.as_str())
 }
 
 /// Whether a step changes a service. Unused archives do no harm, so they are no reason to record anything.

@@ -72,7 +72,15 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
         console.document_with_findings(&document, inventory)?;
         return Ok(base_exit(&planned));
     }
+    let notices = console.notices(inventory, &planned.facts, planning);
     let (tone, verdict) = match document.verdict {
+        CheckVerdict::Ready if let Some(warning) = notices.pressing() => {
+            let code = &warning.code;
+            (
+                Tone::Warn,
+                tr!("ready, but a warning needs attention: {code}", "就绪，但有警告需要处理：{code}"),
+            )
+        }
         CheckVerdict::Ready if planning.plan.is_empty() => {
             (Tone::Good, tr!("ready, {}", "就绪，{}", hosts_match(inventory.hosts.len())))
         }
@@ -88,7 +96,6 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
             (Tone::Warn, tr!("unknown, because a value could not be observed", "未知，因为有的值无法读取"))
         }
     };
-    let notices = console.notices(inventory, &planned.facts, planning);
     print(console, &notices, &inventory.cluster, tone, &verdict)?;
     Ok(base_exit(&planned))
 }

@@ -12,7 +12,7 @@ use crate::cli::output::text::{Canvas, Tone, clean, columns, names, wrap};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::plan::model::{Finding, Planning, Risk, Severity};
-use crate::planner::shown::{is_always_shown, known_codes};
+use crate::planner::shown::{is_always_shown, is_pressing, known_codes};
 use crate::resource::HostName;
 
 const INDENT: usize = 9;
@@ -28,7 +28,7 @@ const NO_BREAK: &str = "\u{a0}";
 /// Which findings a command prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// Only those that block.
+    /// Only those that block, have a deadline or leave the site open.
     Quiet,
     /// Findings that an earlier `up` has shown take one line.
     Normal,
@@ -56,9 +56,9 @@ impl Notices {
 
         let mut notices = Self::default();
         for finding in &observed_only(&planning.findings, facts) {
-            let is_hidden =
-                detail == Detail::Quiet || hides_accepted && inventory.accept.contains(&finding.code);
-            if !finding.blocks() && is_hidden {
+            let is_accepted = hides_accepted && inventory.accept.contains(&finding.code);
+            let is_silenced = detail == Detail::Quiet && !is_pressing(finding);
+            if !finding.blocks() && (is_accepted || is_silenced) {
                 continue;
             }
             if !finding.blocks() && known.contains(&finding.code) && document(finding).is_none() {
@@ -68,6 +68,11 @@ impl Notices {
             }
         }
         notices
+    }
+
+    /// The first warning that has a deadline, or leaves the site open.
+    pub(crate) fn pressing(&self) -> Option<&Finding> {
+        self.findings.iter().find(|finding| is_pressing(finding))
     }
 
     /// The text, ending with a line end; empty without findings.
@@ -227,7 +232,7 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
             shared.finding = general;
         }
     }
-    all.sort_by_key(|shared| (is_login(shared.first), shared.finding.severity));
+    all.sort_by_key(|shared| (is_login(shared.first), shared.finding.severity, !is_pressing(shared.first)));
     all
 }
 

@@ -123,7 +123,14 @@ impl PlanView<'_> {
         }
         let hosts = self.facts.hosts.len();
         if plan.is_empty() {
-            return tr!("{cluster}: nothing to do, {}", "{cluster}：无需变更，{}", hosts_match(hosts));
+            let matching = hosts_match(hosts - self.facts.without.len());
+            return match self.notices.pressing() {
+                Some(_) => tr!(
+                    "{cluster}: {matching}, but a warning needs attention",
+                    "{cluster}：{matching}，但有警告需要处理"
+                ),
+                None => tr!("{cluster}: nothing to do, {matching}", "{cluster}：无需变更，{matching}"),
+            };
         }
         let busy = busy_hosts(plan);
         let steps = counted(plan.step_count(), "step", "个步骤");

@@ -10,7 +10,7 @@ use x509_cert::der::Decode as _;
 
 use super::import::fingerprint;
 use super::{PENDING, apiservers_entry, entry};
-use crate::codes::IMPORT_WAITS;
+use crate::codes::{IMPORT_WAITS, KUBERNETES_CLIENT_CERTIFICATE};
 use crate::event::{Cause, day};
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
@@ -294,7 +294,7 @@ pub fn expired_certificates(inventory: &Inventory, now: Duration) -> Vec<Finding
             "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials",
             "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain kubernetes.credentials"
         );
-        Some(Finding::cluster(Severity::Warning, "kubernetes.client-certificate", message).hint(hint))
+        Some(Finding::cluster(Severity::Warning, KUBERNETES_CLIENT_CERTIFICATE, message).hint(hint))
     };
     let certificates =
         inventory.clusters.iter().filter_map(|(name, cluster)| Some((name, cluster.certificate.as_ref()?)));

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::codes::KUBOARD_PUBLIC_PASSWORD;
 use crate::facts::requests::{FactRequests, Parser, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::choose;
@@ -58,7 +59,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
             "用户 admin 使用的是 Kuboard 手册中的密码。能访问 Kuboard 的人都能控制所有已导入的集群。",
         );
         builder.find(
-            Finding::cluster(Severity::Warning, "kuboard.public-password", message)
+            Finding::cluster(Severity::Warning, KUBOARD_PUBLIC_PASSWORD, message)
                 .hint(choose("log in as admin, and change the password", "以 admin 登录并修改密码")),
         );
     }

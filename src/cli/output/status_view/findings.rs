@@ -10,8 +10,7 @@ use crate::cli::output::text::Canvas;
 use crate::codes::MOVING_UNFINISHED;
 use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
-use crate::planner::shown::is_always_shown;
-use crate::services::load_balancer::is_about_certificate;
+use crate::planner::shown::{is_always_shown, is_pressing};
 
 impl View<'_> {
     /// Prints findings that block, and urgent warnings. Other warnings are only counted.
@@ -20,7 +19,8 @@ impl View<'_> {
             _ if finding.code == MOVING_UNFINISHED => true,
             _ if is_login(finding) => self.needs_login(),
             _ if self.status.is_separate_blocker(finding) => self.omit < Omit::Blockers,
-            _ => is_urgent(finding) && self.omit < Omit::Warnings,
+            _ if is_pressing(finding) => self.omit < Omit::Blockers,
+            _ => is_always_shown(finding) && self.omit < Omit::Warnings,
         };
         let (shown, others): (Vec<&Finding>, Vec<&Finding>) =
             self.notices.findings.iter().partition(is_shown);
@@ -30,10 +30,10 @@ impl View<'_> {
         if !blockers.is_empty() {
             self.line(text, &tr!("blocked", "阻止"), &blockers.join(", "));
         }
-        let mut warnings = codes(&others, |finding| !finding.blocks() && is_urgent(finding));
+        let mut warnings = codes(&others, |finding| !finding.blocks() && is_always_shown(finding));
         let new = others
             .iter()
-            .filter(|finding| finding.severity == Severity::Warning && !is_urgent(finding))
+            .filter(|finding| finding.severity == Severity::Warning && !is_always_shown(finding))
             .count();
         warnings.extend((new > 0).then(|| tr!("{new} new", "{new} 条新警告")));
         if !warnings.is_empty() {
@@ -61,8 +61,4 @@ impl View<'_> {
 fn codes(findings: &[&Finding], is_meant: impl Fn(&Finding) -> bool) -> Vec<String> {
     let codes = findings.iter().filter(|finding| is_meant(finding)).map(|finding| finding.code.clone());
     Vec::from_iter(codes.collect::<BTreeSet<_>>())
-}
-
-fn is_urgent(finding: &Finding) -> bool {
-    is_about_certificate(finding) || is_always_shown(finding)
 }

@@ -6,6 +6,7 @@ use super::{Omit, View};
 use crate::cli::invocation::with_options;
 use crate::cli::output::text::{Canvas, Tone, columns, names};
 use crate::language::{choose, tr};
+use crate::plan::model::Severity;
 use crate::resource::HostName;
 use crate::status::Verdict;
 
@@ -50,12 +51,23 @@ impl View<'_> {
             }
             Some((tr!("Start {}, or run", "启动 {}，或者执行", names(missing)), command))
         } else if status.verdict == Verdict::Healthy {
-            None
+            self.about_warnings()
         } else if status.drift.is_empty() && !status.is_stopped_on_purpose() {
             next("check")
         } else {
             next("up")
         }
+    }
+
+    /// What to do about the warnings of a healthy cluster.
+    fn about_warnings(&self) -> Option<(String, String)> {
+        if let Some(warning) = self.notices.pressing() {
+            let advice = tr!("A warning needs attention", "有警告需要处理");
+            return Some((advice, format!("explain {}", warning.code)));
+        }
+
+        let has_warning = self.notices.findings.iter().any(|finding| finding.severity == Severity::Warning);
+        has_warning.then(|| (tr!("For the warnings", "查看警告"), "check".to_owned()))
     }
 }
 
