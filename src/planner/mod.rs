@@ -10,6 +10,7 @@ pub mod network;
 pub mod preflight;
 mod prepare;
 pub mod shown;
+mod turned_off;
 pub mod undone;
 pub(crate) mod urgent;
 
@@ -193,6 +194,12 @@ fn converge(builder: &mut PlanBuilder<'_>) {
         if builder.rest().is_none() {
             part(builder);
         }
+    }
+
+    if builder.has_steps()
+        && let Some(finding) = turned_off::finding(builder.inventory, builder.observed)
+    {
+        builder.find(finding);
     }
     down::report_start(builder);
     moving::report_unfinished(builder);

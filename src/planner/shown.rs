@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codes::{
     BACKUP_RESTORE, BACKUP_RESTORED_BEFORE, ETCD_CERTIFICATE_EXPIRES, ETCD_DATA_LOST, ETCD_SLOW_DISK,
-    EXAMPLE_RECIPIENT, HOST_LATE, KUBOARD_PUBLIC_AGENT_KEY, LIFTED_BLOCK, MOVING_DONE, MOVING_UNFINISHED,
-    QUESTDB_DELETES, UNIT_FROZEN,
+    EXAMPLE_RECIPIENT, HOST_LATE, KUBERNETES_CLIENT_CERTIFICATE, KUBOARD_PUBLIC_AGENT_KEY,
+    KUBOARD_PUBLIC_PASSWORD, LIFTED_BLOCK, MOVING_DONE, MOVING_UNFINISHED, QUESTDB_DELETES, TURNS_OFF,
+    UNDOES_CHANGES, UNIT_FROZEN,
 };
 use crate::facts::Facts;
 use crate::language::{choose, tr};
@@ -13,7 +14,9 @@ use crate::limits;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
 };
+use crate::planner::preflight::EXPOSED;
 use crate::resource::{HostName, ResourceId, Sha256Digest};
+use crate::services::load_balancer::is_about_certificate;
 
 /// The stage of the job that records the findings.
 const STAGE: &str = "findings";
@@ -81,10 +84,12 @@ pub(crate) fn is_pressing(finding: &Finding) -> bool {
         && (is_open.contains(&code) || has_deadline.contains(&code) || is_about_certificate(finding))
 }
 
-/// Whether every run shows this warning completely, because it is pressing, it decides about data, it is a measurement, or it
+/// Whether every run shows this warning completely, because it is pressing, it is about a loss, it is a measurement, or it
 /// would block without `accept`.
 pub fn is_always_shown(finding: &Finding) -> bool {
     let codes = [
+        TURNS_OFF,
+        UNDOES_CHANGES,
         BACKUP_RESTORE,
         QUESTDB_DELETES,
         LIFTED_BLOCK,
@@ -98,6 +103,11 @@ pub fn is_always_shown(finding: &Finding) -> bool {
         super::late::SLOW,
     ];
     is_pressing(finding) || codes.contains(&finding.code.as_str())
+}
+
+/// The warnings that the inventory may be an old copy. On a terminal, `up` asks because of them, also if it restarts nothing.
+pub(crate) fn doubts(planning: &Planning) -> impl Iterator<Item = &Finding> {
+    planning.findings.iter().filter(|finding| [TURNS_OFF, UNDOES_CHANGES].contains(&finding.code.as_str()))
 }
 
 /// Whether a step changes a service. Unused archives do no harm, so they are no reason to record anything.

@@ -1,7 +1,8 @@
-//! Warns if an old inventory undoes the changes of another person.
+//! Warns if an old inventory undoes the changes of earlier runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::codes::UNDOES_CHANGES;
 use crate::facts::Facts;
 use crate::facts::history::{RunRecord, is_current, runs};
 use crate::inventory::{Inventory, InventoryChange, values};
@@ -12,8 +13,8 @@ use crate::plan::model::{Finding, Severity};
 /// The most changes that one warning lists.
 const LISTED: usize = 5;
 
-/// One warning for each run of another person whose changes this inventory undoes. `text` is the inventory as written, and
-/// `started_by` the present user and machine.
+/// One warning for each run whose changes this inventory undoes. `text` is the inventory as written, and `started_by` the present
+/// user and machine. Their own runs count too, because a team may share one login.
 ///
 /// An inventory undoes a change if it has the value from before. A new value is the user's decision.
 pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts: &Facts) -> Vec<Finding> {
@@ -30,19 +31,11 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
         .collect();
     let mut undone: BTreeMap<&str, (&RunRecord, Vec<&InventoryChange>)> = BTreeMap::new();
     for key in keys {
-        let changes = runs.iter().flat_map(|run| run.changes.iter().map(move |change| (*run, change)));
-        let changes: Vec<_> = changes.filter(|(_, change)| change.key == *key).collect();
-        if changes[0].1.after.as_ref() == wanted.get(key) {
-            continue;
-        }
-        let Some(first) = changes.iter().position(|(_, change)| change.before.as_ref() == wanted.get(key))
-        else {
-            continue;
-        };
-        if let Some((run, change)) = changes[..=first].iter().find(|(run, _)| run.started_by != started_by) {
+        if let Some((run, change)) = undone_change(&runs, key, wanted.get(key), started_by) {
             undone.entry(&run.started).or_insert((run, Vec::new())).1.push(change);
         }
     }
+
     let has_newest =
         |name: &&_| facts.host(name).is_some_and(|host| host.history.runs.last() == runs.first().copied());
     let host =
@@ -53,6 +46,24 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
         manual::state(inventory)
     );
     undone.into_values().rev().map(|(run, changes)| finding(run, &changes).hint(&hint)).collect()
+}
+
+/// The change of a key that the value `wanted` undoes. Of several, it is the newest one of another person.
+fn undone_change<'r>(
+    runs: &[&'r RunRecord],
+    key: &str,
+    wanted: Option<&String>,
+    started_by: &str,
+) -> Option<(&'r RunRecord, &'r InventoryChange)> {
+    let all = runs.iter().flat_map(|run| run.changes.iter().map(move |change| (*run, change)));
+    let of_key: Vec<_> = all.filter(|(_, change)| change.key == key).collect();
+    let (_, newest) = of_key.first()?;
+    if newest.after.as_ref() == wanted {
+        return None;
+    }
+
+    let oldest = of_key.iter().position(|(_, change)| change.before.as_ref() == wanted)?;
+    of_key[..=oldest].iter().copied().min_by_key(|(run, _)| run.started_by == started_by)
 }
 
 fn finding(run: &RunRecord, changes: &[&InventoryChange]) -> Finding {
@@ -67,7 +78,7 @@ fn finding(run: &RunRecord, changes: &[&InventoryChange]) -> Finding {
     if changes.len() > LISTED {
         message.push_str(&tr!("; and {} more", "；另有 {} 处", changes.len() - LISTED));
     }
-    Finding::cluster(Severity::Warning, "inventory.undoes-changes", message + ".")
+    Finding::cluster(Severity::Warning, UNDOES_CHANGES, message + ".")
 }
 
 #[cfg(test)]
@@ -96,7 +107,7 @@ mod tests {
                 "This inventory undoes changes of ana on laptop (2026-12-17 14:02 UTC): etcd.version: 3.5.6 -> 3.5.33."
             ]
         );
-        assert!(warnings("3.5.6", ANA, &[&change]).is_empty(), "users may undo their own changes");
+        assert_eq!(warnings("3.5.6", ANA, &[&change]).len(), 1, "a team may share one login");
         assert!(warnings("3.5.33", BEN, &[&change]).is_empty());
         assert!(warnings("3.5.34", BEN, &[&change]).is_empty(), "a new value is a decision");
     }
@@ -107,7 +118,7 @@ mod tests {
         let second = record(2, BEN, "etcd.version", "3.5.21", "3.5.33");
         assert!(warnings("3.5.6", BEN, &[&first, &second])[0].contains(ANA));
         assert!(warnings("3.5.6", "eve on laptop", &[&first, &second])[0].contains(BEN));
-        assert!(warnings("3.5.21", BEN, &[&first, &second]).is_empty());
+        assert!(warnings("3.5.21", BEN, &[&first, &second])[0].contains(BEN));
         let back = record(3, BEN, "etcd.version", "3.5.33", "3.5.6");
         assert!(warnings("3.5.6", "eve on laptop", &[&first, &second, &back]).is_empty());
     }

@@ -7,6 +7,7 @@ use super::outcome::{Outcome, RunError, RunResult, losses};
 use crate::facts::Facts;
 use crate::host::cancel::Cancel;
 use crate::plan::model::{Plan, Planning, Risk};
+use crate::planner::shown::doubts;
 use crate::planner::urgent;
 
 /// How many plans a run applies before it gives up.
@@ -75,7 +76,8 @@ pub async fn converge(
         if let Some(result) = end {
             return Ok(Outcome { result, ..outcome });
         }
-        let losses: BTreeSet<String> = losses(plan).into_iter().collect();
+        let mut losses: BTreeSet<String> = losses(plan).into_iter().collect();
+        losses.extend(doubts(&outcome.planning).map(|finding| finding.code.clone()));
         let is_confirmed = plan.risk() <= confirmed && losses.is_subset(&confirmed_losses);
         if !is_confirmed && !operator.confirm(&outcome.planning, &outcome.facts).await {
             let result = if cancel.is_cancelled() { RunResult::Interrupted } else { RunResult::Declined };

@@ -156,7 +156,7 @@ impl Target<'_> {
         if self.goal.applies_inventory() { continue_frozen(self.inventory, facts, self.goal) } else { None }
     }
 
-    /// Warnings about changes of other people that this inventory undoes.
+    /// Warnings about earlier changes that this inventory undoes.
     fn undone_changes(&self, facts: &Facts) -> Vec<Finding> {
         undone_changes(self.inventory, self.text, self.started_by, facts)
     }

@@ -14,6 +14,7 @@ use crate::codes::{ETCD_TLS_WAITS, IMPORT_WAITS};
 use crate::event::{Event, EventSink as _};
 use crate::facts::Facts;
 use crate::plan::model::{Finding, Planning, Risk};
+use crate::planner::shown::doubts;
 use crate::run::Operator;
 
 /// Where findings and questions are shown.
@@ -83,12 +84,12 @@ impl Operator for Terminal<'_> {
     async fn confirm(&mut self, planning: &Planning, facts: &Facts) -> bool {
         match planning.plan.risk() {
             _ if self.screen.yes => true,
-            Risk::None => true,
+            Risk::None if doubts(planning).next().is_none() => true,
             _ if self.screen.console.is_interactive() => {
                 self.screen.feed.clear();
                 self.ask(planning, facts).await
             }
-            Risk::Restart => true,
+            Risk::None | Risk::Restart => true,
             Risk::Replace => false,
         }
     }

@@ -23,13 +23,15 @@ use crate::services::health::{Logins, logins};
 const ROWS: usize = 24;
 
 /// The findings that say what a run replaces or loses, the most important first.
-const DECISIVE: [&str; 18] = [
+const DECISIVE: [&str; 20] = [
     BACKUP_RESTORE,
     MOVING_PLAN,
     DOWN_DELETES_DATA,
     ETCD_DATA_LOST,
     ETCD_EXCHANGED,
     ETCD_ADOPTION,
+    TURNS_OFF,
+    UNDOES_CHANGES,
     QUESTDB_DELETES,
     QUESTDB_BEGINS_EMPTY,
     BACKUP_SECRETS,

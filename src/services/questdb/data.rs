@@ -290,7 +290,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
 }
 
 /// Whether a replica has worked with an audit log. A first run writes its settings before QuestDB has started.
-fn has_audit_log(observed: &HostFacts) -> bool {
+pub(crate) fn has_audit_log(observed: &HostFacts) -> bool {
     observed.manifest.contains_key(REPLICA_SERVED) && AUDIT.of(observed).is_some_and(|has| has == "true")
 }
 
