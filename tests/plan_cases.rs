@@ -23,9 +23,10 @@ use std::process::Command;
 use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
-use kuboard_ha::cli::output::findings_view::Notices;
+use kuboard_ha::cli::output::findings_view::{Detail, Notices};
 use kuboard_ha::cli::output::plan_view::PlanView;
 use kuboard_ha::cli::output::question::question;
+use kuboard_ha::cli::output::status_view::status_view;
 use kuboard_ha::cli::output::text::{Canvas, columns};
 use kuboard_ha::facts::Facts;
 use kuboard_ha::in_chinese;
@@ -35,6 +36,7 @@ use kuboard_ha::plan::model::{Action, Finding, Planning, Reason, Risk, Severity,
 use kuboard_ha::plan::title::step_title;
 use kuboard_ha::planner::{lint::lint, plan};
 use kuboard_ha::shell::{SUPPLIED, TITLE, UNLESS};
+use kuboard_ha::status::Verdict;
 use regex::Regex;
 use world::cache::Cache;
 use world::sampling;
@@ -70,6 +72,7 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     breaches.extend(wide_rows(planning, facts));
     breaches.extend(in_chinese(|| wide_rows(&chinese, facts)));
     breaches.extend(incomplete_question(goal, inventory, facts, planning, &chinese));
+    breaches.extend(false_reassurances(goal, inventory, facts, planning));
     breaches.extend(
         planning
             .findings
@@ -196,7 +199,54 @@ fn unused_arguments(inventory: &Inventory) -> Vec<String> {
 const SCREEN: Canvas = Canvas { width: 80, colour: false, terminal: true };
 
 fn asks(planning: &Planning) -> bool {
-    !planning.is_blocked() && planning.plan.risk() > Risk::None
+    !planning.is_blocked()
+        && (planning.plan.risk() > Risk::None || has_code(planning, &["inventory.turns-off"]))
+}
+
+fn has_code(planning: &Planning, parts: &[&str]) -> bool {
+    let serious = planning.findings.iter().filter(|finding| finding.severity != Severity::Note);
+    serious.into_iter().any(|finding| parts.iter().any(|part| finding.code.contains(part)))
+}
+
+/// Each sentence that says that all is well, if a screen has it beside a contrary fact.
+fn false_reassurances(goal: &Goal, inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<String> {
+    let notices = &Notices::new(inventory, facts, planning, Detail::Normal);
+    let verdict = kuboard_ha::status::status(inventory, facts, planning);
+    let mut screens = PlanView { cluster: "kuboard", planning, notices, facts, diff: false }.render(&SCREEN);
+    if asks(planning) {
+        screens += &question(inventory, goal, facts, planning, &SCREEN);
+    }
+    if *goal == Goal::Converge {
+        screens += &status_view(&verdict, notices, &SCREEN);
+    }
+    let screens = screens.split_whitespace().collect::<Vec<_>>().join(" ");
+
+    let (plan, is_partial) = (&planning.plan, planning.is_first_part);
+    let is_pressing = has_code(planning, &["public-", "certificate-expires", "exposed", "example-key"]);
+    let has_work = !plan.is_empty() || planning.is_blocked() || is_pressing;
+    let has_warning = notices.findings.iter().any(|finding| finding.severity == Severity::Warning);
+    let has_drift = !verdict.drift.is_empty() || planning.is_blocked();
+    let ends_feature = plan.steps().any(|(job, step)| {
+        let removes = ["backup.off-site", "backup.no-audit-log", "monitoring.remove"];
+        let is_unwanted = inventory.backup.copy_to.is_none() && inventory.monitoring.is_none();
+        is_unwanted && !step.is_minor() && removes.iter().any(|name| job.id.as_str().starts_with(name))
+    });
+    let loses =
+        plan.risk() == Risk::Replace || ends_feature || has_code(planning, &["deletes", "begins-empty"]);
+
+    let claims = [
+        ("nothing to do".to_owned(), has_work),
+        ("Nothing to do".to_owned(), has_drift || has_warning || verdict.verdict != Verdict::Healthy),
+        ("is healthy.".to_owned(), has_drift || facts.has_unreachable_host()),
+        (format!("all {} hosts match", facts.hosts.len()), !plan.is_empty() || !facts.without.is_empty()),
+        ("No changes on".to_owned(), is_partial),
+        ("Nothing that runs is restarted".to_owned(), is_partial || plan.risk() > Risk::None),
+        ("Nothing is replaced or lost".to_owned(), is_partial || loses),
+        ("Users can log in meanwhile".to_owned(), is_partial),
+        ("Users can log in".to_owned(), verdict.verdict == Verdict::Down),
+    ];
+    let wrong = claims.into_iter().filter(|(claim, is_contrary)| *is_contrary && screens.contains(claim));
+    wrong.map(|(claim, _)| format!("the screens say `{claim}` beside a contrary fact")).collect()
 }
 
 /// What the last screen before a confirmation lacks, in both languages.

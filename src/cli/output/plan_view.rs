@@ -15,6 +15,7 @@ use crate::cli::output::login_view::has_login;
 use crate::cli::output::text::{
     Canvas, Tone, clean_line, columns, hosts_match, listed, names, service_name, wrap,
 };
+use crate::codes::BACKUP_RESTORE;
 use crate::facts::Facts;
 use crate::language::spaced;
 use crate::plan::model::{Action, Plan, Planning, Reason, Risk, Severity, Step};
@@ -92,17 +93,28 @@ impl PlanView<'_> {
                     "\n计划中另有 {folded}，可用 `-v` 查看。\n"
                 ));
             }
-            let busy = busy_hosts(plan);
-            let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
-            if !plan.is_empty() && !idle.is_empty() {
-                text += &canvas.wrapped(&tr!("\nNo changes on {}.", "\n{} 没有变更。", names(idle)));
-            }
+            text.extend(self.rest().map(|sentence| format!("\n{}", canvas.wrapped(&sentence))));
         }
         let notices = self.notices.render(canvas);
         if !notices.is_empty() {
             let _ = write!(text, "\n{notices}");
         }
         text + &long_hints(&self.notices.findings, canvas)
+    }
+
+    /// What follows this plan, or else the hosts that it leaves alone.
+    fn rest(&self) -> Option<String> {
+        let plan = &self.planning.plan;
+        if plan.is_empty() {
+            return None;
+        }
+        if self.planning.is_first_part {
+            return Some(next_part(self.planning));
+        }
+
+        let busy = busy_hosts(plan);
+        let idle: Vec<_> = self.facts.hosts.keys().filter(|host| !busy.contains(host)).collect();
+        (!idle.is_empty()).then(|| tr!("No changes on {}.", "{} 没有变更。", names(idle)))
     }
 
     fn headline(&self, canvas: &Canvas) -> String {
@@ -144,10 +156,12 @@ impl PlanView<'_> {
         } else {
             tr!(" for {}", "，涉及 {}", listed(&services))
         };
-        let disruption = disruption(plan);
         let disruption = match plan.risk() {
-            Risk::None => disruption,
-            _ => canvas.paint(Tone::Warn, disruption),
+            Risk::None if self.planning.is_first_part => {
+                tr!("This first part restarts nothing.", "第一部分不会重启任何服务。")
+            }
+            Risk::None => disruption(plan),
+            _ => canvas.paint(Tone::Warn, disruption(plan)),
         };
         let (busy, hosts) = (busy.len(), counted(hosts, "host", "台主机"));
         tr!(
@@ -173,6 +187,21 @@ impl PlanView<'_> {
                 text.push_str(&diff_view(self.facts, plan, &group.jobs, canvas));
             }
         }
+    }
+}
+
+/// What follows the first part of a run.
+fn next_part(planning: &Planning) -> String {
+    if planning.findings.iter().any(|finding| finding.code == BACKUP_RESTORE) {
+        tr!(
+            "This is the first part. Then the other members join, and the other services are installed and started.",
+            "这只是第一部分。之后其他成员会加入，其他服务会安装并启动。"
+        )
+    } else {
+        tr!(
+            "This is the first part. Then the rest is planned, which may change all hosts.",
+            "这只是第一部分。之后会为其余部分制定计划，可能涉及所有主机。"
+        )
     }
 }
 

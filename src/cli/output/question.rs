@@ -8,7 +8,7 @@ use crate::codes::{
     BACKUP_RESTORE, BACKUP_SECRETS, DOWN_DELETES_DATA, DOWN_FORWARDED_PORTS, DOWN_NO_BACKUP, ETCD_ADOPTION,
     ETCD_DATA_LOST, ETCD_EXCHANGED, ETCD_NO_MARGIN, HOST_UNKNOWN_CALLER, KUBERNETES_AGENTS,
     KUBOARD_URL_CHANGED, MOVING_PLAN, QUESTDB_BEGINS_EMPTY, QUESTDB_DELETES, QUESTDB_UPGRADE,
-    SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
+    SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION, TURNS_OFF, UNDOES_CHANGES,
 };
 use crate::facts::Facts;
 use crate::inventory::Inventory;
@@ -63,7 +63,7 @@ pub fn question(
     };
     if let Some(logins) = logins(inventory, goal, facts, planning) {
         let tone = if logins == Logins::Work { Tone::Good } else { Tone::Bad };
-        ending += &canvas.wrapped(&canvas.paint(tone, sentence(logins)));
+        ending += &canvas.wrapped(&canvas.paint(tone, sentence(logins, planning)));
     }
     ending += &tr!("Continue? [y/N] ", "是否继续？[y/N] ");
 
@@ -74,13 +74,27 @@ pub fn question(
     let warnings = fitted(&warnings, room.saturating_sub(steps.concat().lines().count().min(room / 3)));
     let mut text = fitted(&steps, room - warnings.lines().count()) + &warnings;
     if text.is_empty() && goal.down().is_none() {
-        text = tr!("Nothing is replaced or lost.\n", "不会替换或丢失任何内容。\n");
+        text = canvas.wrapped(&no_losses(planning));
     }
     format!("\n{text}{ending}")
 }
 
-fn sentence(logins: Logins) -> String {
+fn no_losses(planning: &Planning) -> String {
+    if planning.is_first_part {
+        tr!(
+            "This first part replaces nothing. If a later part does, it asks again.",
+            "第一部分不会替换任何内容。如果后面的部分需要替换，会再次询问。"
+        )
+    } else {
+        tr!("Nothing is replaced or lost.", "不会替换或丢失任何内容。")
+    }
+}
+
+fn sentence(logins: Logins, planning: &Planning) -> String {
     match logins {
+        Logins::Work if planning.is_first_part => {
+            tr!("Users can log in during this first part.", "执行第一部分期间用户可以登录。")
+        }
         Logins::Work => tr!("Users can log in meanwhile.", "执行期间用户可以登录。"),
         Logins::Pause(service) => tr!(
             "Users cannot log in while {} restarts.",
