@@ -3,6 +3,7 @@
 pub mod backup;
 pub mod capabilities;
 pub mod certificate;
+pub(crate) mod chain;
 pub mod connections;
 pub(crate) mod databases;
 pub mod existing;

@@ -10,8 +10,8 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
 use crate::facts::Facts;
+use crate::facts::chain::chain_expiry;
 use crate::inventory::Inventory;
-use crate::services::load_balancer::chain_expiry;
 use crate::status::{ClusterState, Status, Verdict};
 
 const VERDICTS: [(Verdict, &str); 4] = [

@@ -15,6 +15,7 @@ use x509_cert::ext::pkix::{AuthorityInfoAccessSyntax, SubjectAltName};
 
 use crate::event::day;
 use crate::facts::Facts;
+use crate::facts::chain::{expiry, first_to_expire, is_self_signed, read_chain};
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::inventory::{Inventory, WebUrl};
 use crate::language::{Text, choose, tr};
@@ -59,7 +60,7 @@ pub fn check_certificate(
     let Some(balancer) = &inventory.load_balancer else { return Vec::new() };
     let Some(tls) = &balancer.tls else { return Vec::new() };
     let file = tls.certificate.as_path();
-    let chain = match read(&tls.certificate_pem) {
+    let chain = match read_chain(&tls.certificate_pem) {
         Ok(chain) => chain,
         Err(why) => {
             let message = tr!(
@@ -86,15 +87,6 @@ pub fn check_certificate(
     .into_iter()
     .flatten()
     .collect()
-}
-
-fn read(pem: &str) -> Result<Vec<Certificate>, String> {
-    CertificateDer::pem_slice_iter(pem.as_bytes())
-        .map(|der| {
-            let der = der.map_err(|error| error.to_string())?;
-            Certificate::from_der(&der).map_err(|error| error.to_string())
-        })
-        .collect()
 }
 
 /// The command that lists the certificates of a file in their order.
@@ -140,22 +132,6 @@ fn public_key(key: &Secret<String>) -> Option<Vec<u8>> {
     key.public_key().map(|public| public.to_vec())
 }
 
-/// When a chain in PEM expires, as the time since 1970; `None` if it is unreadable.
-pub(crate) fn chain_expiry(pem: &str) -> Option<Duration> {
-    first_to_expire(&read(pem).ok()?).map(end)
-}
-
-fn first_to_expire(chain: &[Certificate]) -> Option<&Certificate> {
-    let (server, issuers) = chain.split_first()?;
-    // Clients ignore a root in the file and use their own copy.
-    let issuers = issuers.iter().filter(|issuer| !is_self_signed(issuer));
-    std::iter::once(server).chain(issuers).min_by_key(|one| end(one))
-}
-
-fn end(certificate: &Certificate) -> Duration {
-    certificate.tbs_certificate().validity().not_after.to_unix_duration()
-}
-
 fn wrong_date(chain: &[Certificate], now: Duration, deployed: bool, file: &Path) -> Option<Finding> {
     let server = chain.first()?;
     let first = first_to_expire(chain)?;
@@ -189,16 +165,16 @@ fn wrong_date(chain: &[Certificate], now: Duration, deployed: bool, file: &Path)
         );
         return Some(Finding::cluster(severity, DATE, message).hint(hint));
     }
-    let Some(left) = end(first).checked_sub(now) else {
+    let Some(left) = expiry(first).checked_sub(now) else {
         let message =
-            tr!("{what} expired on {}. {REFUSED}", "{what}已于 {} 过期。{REFUSED}", day(end(first)));
+            tr!("{what} expired on {}. {REFUSED}", "{what}已于 {} 过期。{REFUSED}", day(expiry(first)));
         return Some(Finding::cluster(severity, DATE, message).hint(renew));
     };
     (left < NOTICE).then(|| {
         let message = tr!(
             "{what} expires on {}; days left: {}. After that, browsers warn about it.",
             "{what}将于 {} 过期，还剩 {} 天。之后浏览器会发出警告。",
-            day(end(first)),
+            day(expiry(first)),
             left.as_secs() / DAY
         );
         Finding::cluster(Severity::Warning, ENDS, message).hint(renew)
@@ -277,10 +253,6 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
         list(file)
     );
     Some(Finding::cluster(Severity::Warning, CHAIN, message).hint(hint))
-}
-
-fn is_self_signed(certificate: &Certificate) -> bool {
-    certificate.tbs_certificate().subject() == certificate.tbs_certificate().issuer()
 }
 
 /// Whether the certificate contains the download address of its issuer. Public authorities add it, private ones rarely do.

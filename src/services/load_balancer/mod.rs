@@ -36,7 +36,6 @@ pub use address::has_unapplied_address;
 pub(crate) use address::stranger;
 pub use causes::cause;
 pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
-pub(crate) use certificate::chain_expiry;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub(crate) use drain::{
     Drain, begins_drain, can_take_address, drained, end_drains, ends_drain, hand_over_address, holds_address,
