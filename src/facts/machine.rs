@@ -33,6 +33,9 @@ pub(crate) struct Files {
     pub unit_additions: BTreeMap<String, Vec<String>>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub immutable: BTreeSet<String>,
+    /// By path: the certificates in a file whose text is not read, because it also has a private key.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub certificates: BTreeMap<String, String>,
     /// By path: when a user has changed a file of kuboard-ha, in seconds since 1970.
     pub edited: BTreeMap<String, String>,
     /// The files that `up` has written back after a hand edit, and that their service has not read since.

@@ -123,9 +123,7 @@ impl Target<'_> {
         bundle::report_missing(self.inventory, facts, self.goal, &mut planning);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         planning.findings.extend(expired_certificates(self.inventory, now));
-        if let Some(key) = self.secrets.supplied.get(&SecretId::new(SecretId::TLS_KEY)) {
-            planning.findings.extend(check_certificate(self.inventory, facts, key, now));
-        }
+        planning.findings.extend(self.check_https(facts, now));
         if let Some(password) = self.secrets.supplied.get(&SecretId::new(SecretId::ADMIN_PASSWORD)) {
             planning.findings.extend(check_admin_password(self.inventory, facts, self.goal, password));
         }
@@ -145,6 +143,20 @@ impl Target<'_> {
             record_findings(&mut planning, facts, &self.inventory.accept);
         }
         planning
+    }
+
+    /// The findings about the certificate on this machine, and about the one on the balancers.
+    fn check_https(&self, facts: &Facts, now: Duration) -> Vec<Finding> {
+        let tls = self.inventory.load_balancer.as_ref().and_then(|balancer| balancer.tls.as_ref());
+        let has_chain = tls.is_some_and(|tls| !tls.certificate_pem.is_empty());
+        let key = self.secrets.supplied.get(&SecretId::new(SecretId::TLS_KEY));
+
+        let mut findings =
+            Vec::from_iter(check_served(self.inventory, facts, has_chain && key.is_some(), now));
+        if let Some(key) = key {
+            findings.extend(check_certificate(self.inventory, facts, key, now));
+        }
+        findings
     }
 
     /// The plan to apply next. Frozen processes continue first, because they hide the state of their service.

@@ -32,7 +32,12 @@ pub(crate) fn metrics(status: &Status, inventory: &Inventory, facts: &Facts, now
     backups(&mut page, status);
     disks(&mut page, facts);
     let help = "When a certificate that the inventory names expires.";
-    page.gauges("certificate_expiry_timestamp_seconds", help, "certificate", certificates(inventory, status));
+    page.gauges(
+        "certificate_expiry_timestamp_seconds",
+        help,
+        "certificate",
+        certificates(inventory, facts, status),
+    );
     page.text
 }
 
@@ -142,10 +147,11 @@ fn backups(page: &mut MetricsPage<'_>, status: &Status) {
 }
 
 /// The expiry of each certificate, by its key in the inventory.
-fn certificates(inventory: &Inventory, status: &Status) -> Vec<(String, Option<u64>)> {
+fn certificates(inventory: &Inventory, facts: &Facts, status: &Status) -> Vec<(String, Option<u64>)> {
     let mut all = Vec::new();
     if let Some(tls) = inventory.load_balancer.as_ref().and_then(|balancer| balancer.tls.as_ref()) {
-        all.push(("load_balancer.tls".to_owned(), chain_expiry(&tls.certificate_pem)));
+        let expiry = served_expiry(inventory, facts).or_else(|| chain_expiry(&tls.certificate_pem));
+        all.push(("load_balancer.tls".to_owned(), expiry));
     }
     if let Some(tls) = inventory.external_etcd.as_ref().and_then(|etcd| etcd.tls.as_ref()) {
         all.push(("etcd.external.tls".to_owned(), chain_expiry(&tls.own.certificate_pem)));

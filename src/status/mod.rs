@@ -2,6 +2,7 @@
 //! unknown values are null, never guessed. Services are judged by their installed settings, and the inventory only gives the drift.
 
 pub(crate) mod backup;
+mod certificate;
 mod clusters;
 mod etcd;
 mod external_etcd;
@@ -29,6 +30,7 @@ use crate::resource::{Arch, HostName, ResourceId};
 use crate::services::{health, tls_change};
 pub(crate) use crate::status::backup::NONE_REACHED;
 pub use crate::status::backup::{BackupStatus, FurtherBackups, backup_status};
+pub(crate) use crate::status::certificate::CertificateStatus;
 pub use crate::status::clusters::KubernetesStatus;
 pub use crate::status::etcd::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Quorum};
 pub use crate::status::external_etcd::{ExternalEtcdStatus, ExternalMemberStatus};

@@ -32,7 +32,7 @@ impl Watched {
         let mut inventory: Value = serde_saphyr::from_str(&text).unwrap();
         world::merge(&mut inventory, change);
         fs::write(folder.path().join("inventory.yaml"), inventory.to_string()).unwrap();
-        fs::copy("tests/certificates/chain.pem", folder.path().join("chain.pem")).unwrap();
+        fs::copy("tests/certificates/long-lived.pem", folder.path().join("chain.pem")).unwrap();
         let world = World::running(&world::inventory(&folder.path().join("inventory.yaml")));
         Self { folder, facts: serde_json::to_value(world.observe()).unwrap() }
     }

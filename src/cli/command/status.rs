@@ -13,7 +13,7 @@ use crate::cli::language::tr;
 use crate::cli::output::console::Console;
 use crate::cli::output::history_view::{HistoryDocument, history_view};
 use crate::cli::output::login_view::login_view;
-use crate::cli::output::status_view::{full_status_view, status_view, unbuilt_view};
+use crate::cli::output::status_view::{StatusDocument, fitted_status_view, full_status_view, unbuilt_view};
 use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
 use crate::codes::{ETCD_HARMFUL_SETTING, HOST_LATE, KUBOARD_NAME};
@@ -24,7 +24,7 @@ use crate::plan::model::{Finding, Planning};
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits};
 use crate::services::etcd::FsyncSource;
 use crate::services::network;
-use crate::status::{ClusterState, Contact, Status, Verdict, metrics, status_with};
+use crate::status::{CertificateStatus, ClusterState, Contact, Status, Verdict, metrics, status_with};
 
 /// Hosts that do not answer delay the status by 4 s. If other hosts are slow too, this machine may be the slow one, and they
 /// get 6 s more.
@@ -148,22 +148,25 @@ fn print(
     redraw: bool,
 ) -> Result<Verdict, CliError> {
     let status = status_with(&site.inventory, facts, planning, contact);
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let certificate = CertificateStatus::of(&site.inventory, facts, now);
+    let document = StatusDocument { status: &status, certificate };
+
     if console.is_json() {
-        console.document_with_findings(&status, &site.inventory)?;
+        console.document_with_findings(&document, &site.inventory)?;
         return Ok(status.verdict);
     }
     if console.is_prometheus() {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         console.result(&metrics(&status, &site.inventory, facts, now))?;
         return Ok(status.verdict);
     }
     let notices = console.notices(&site.inventory, facts, planning);
     let view = if console.is_verbose() {
-        full_status_view(&status, &notices, console.canvas())
+        full_status_view(&document, &notices, console.canvas())
     } else if is_unbuilt(&status, facts) {
         unbuilt_view(&status.cluster, console.canvas())
     } else {
-        status_view(&status, &notices, console.canvas())
+        fitted_status_view(&document, &notices, console.canvas())
     };
     console.result(&if redraw {
         // Overwriting each line does not flicker, unlike clearing the screen first.

@@ -12,12 +12,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 pub(crate) use self::next::unbuilt_view;
+use serde::Serialize;
+
 use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
 use crate::diagnosis::disk::size;
 use crate::inventory::EtcdTls;
-use crate::status::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict};
+use crate::status::{
+    CertificateStatus, ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict,
+};
 
 /// More differences are only counted, so that the status fits on one screen.
 const DRIFT_LINES: usize = 8;
@@ -41,19 +45,38 @@ enum Omit {
 
 /// The status as text, ending with a line end. On a terminal, details are left out until it fits on one screen.
 pub fn status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> String {
-    let mut text = full_status_view(status, notices, canvas);
+    fitted_status_view(&StatusDocument { status, certificate: None }, notices, canvas)
+}
+
+/// The status with the parts that its released type has no fields for.
+#[derive(Serialize)]
+pub(crate) struct StatusDocument<'a> {
+    #[serde(flatten)]
+    pub status: &'a Status,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<CertificateStatus>,
+}
+
+pub(crate) fn fitted_status_view(
+    document: &StatusDocument<'_>,
+    notices: &Notices,
+    canvas: &Canvas,
+) -> String {
+    let StatusDocument { status, certificate } = *document;
+
+    let mut text = full_status_view(document, notices, canvas);
     for omit in [Omit::Differences, Omit::Warnings, Omit::HealthyRows, Omit::AllRows, Omit::Blockers] {
-        if canvas.terminal
-            && text.lines().map(|line| columns(line).div_ceil(canvas.width).max(1)).sum::<usize>() > ROWS
-        {
-            text = render(&View { status, notices, canvas, omit });
+        let rows: usize = text.lines().map(|line| columns(line).div_ceil(canvas.width).max(1)).sum();
+        if canvas.terminal && rows > ROWS {
+            text = render(&View { status, certificate, notices, canvas, omit });
         }
     }
     text
 }
 
-pub(crate) fn full_status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> String {
-    render(&View { status, notices, canvas, omit: Omit::Nothing })
+pub(crate) fn full_status_view(document: &StatusDocument<'_>, notices: &Notices, canvas: &Canvas) -> String {
+    let StatusDocument { status, certificate } = *document;
+    render(&View { status, certificate, notices, canvas, omit: Omit::Nothing })
 }
 
 fn render(view: &View<'_>) -> String {
@@ -71,6 +94,7 @@ fn render(view: &View<'_>) -> String {
         view.clusters(&mut text);
         view.agents(&mut text);
         view.balancer(&mut text);
+        view.certificate(&mut text);
         view.backups(&mut text);
         view.hosts(&mut text);
         view.drift(&mut text);
@@ -81,6 +105,7 @@ fn render(view: &View<'_>) -> String {
 
 struct View<'a> {
     status: &'a Status,
+    certificate: Option<CertificateStatus>,
     notices: &'a Notices,
     canvas: &'a Canvas,
     omit: Omit,

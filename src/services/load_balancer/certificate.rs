@@ -6,16 +6,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustls::ServerConfig;
+use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_cert::Certificate;
-use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::der::Encode as _;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{AuthorityInfoAccessSyntax, SubjectAltName};
 
+use super::served::served_chain;
 use crate::event::day;
 use crate::facts::Facts;
-use crate::facts::chain::{expiry, first_to_expire, is_self_signed, read_chain};
+use crate::facts::chain::{expiry, first_to_expire, is_self_signed, only_certificates, read_chain};
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::inventory::{Inventory, WebUrl};
 use crate::language::{Text, choose, tr};
@@ -47,7 +48,8 @@ pub fn is_about_certificate(finding: &Finding) -> bool {
 
 /// Whether a finding says that browsers warn about the certificate now.
 pub fn is_refused_by_clients(finding: &Finding) -> bool {
-    [DATE, NAME].contains(&finding.code.as_str())
+    // A certificate that blocks has not reached the balancers.
+    [DATE, NAME].contains(&finding.code.as_str()) && !finding.blocks()
 }
 
 /// Checks key, dates, names and chain of the certificate in `load_balancer.tls`. `now` is the time since 1970.
@@ -78,15 +80,49 @@ pub fn check_certificate(
     };
     let Some(server) = chain.first() else { return Vec::new() };
     let deployed = is_deployed(Wanted { inventory, balancer, observed: None }, facts);
+    let incomplete = missing_issuer(&chain, file).map(|finding| refuse_if_worse(finding, inventory, facts));
+
     [
         wrong_key(server, key, file),
-        wrong_date(&chain, now, deployed, file),
+        wrong_date(&chain, now, deployed, file, file),
         wrong_name(server, &inventory.kuboard.url, file),
-        missing_issuer(&chain, file),
+        incomplete,
     ]
     .into_iter()
     .flatten()
     .collect()
+}
+
+/// Checks the dates of the certificate on the balancers, unless [`check_certificate`] has checked the same one.
+pub(crate) fn check_served(
+    inventory: &Inventory,
+    facts: &Facts,
+    is_checked: bool,
+    now: Duration,
+) -> Option<Finding> {
+    let tls = inventory.load_balancer.as_ref()?.tls.as_ref()?;
+    let served = served_chain(inventory, facts)?;
+    if is_checked && served == only_certificates(&tls.certificate_pem) {
+        return None;
+    }
+
+    wrong_date(&read_chain(served).ok()?, now, true, Path::new(CERTIFICATE), &tls.certificate)
+}
+
+/// Makes the warning about an incomplete chain block, if that would replace a complete one.
+fn refuse_if_worse(warning: Finding, inventory: &Inventory, facts: &Facts) -> Finding {
+    let served = served_chain(inventory, facts).and_then(|pem| read_chain(pem).ok());
+    if served.is_none_or(|chain| missing_issuer(&chain, Path::new(CERTIFICATE)).is_some()) {
+        return warning;
+    }
+
+    let message = tr!(
+        "{} The balancers have a complete chain now.",
+        "{}负载均衡上现在的证书链是完整的。",
+        warning.message
+    );
+    let refusal = Finding { severity: Severity::Blocked, message, ..warning };
+    if inventory.accept.contains(CHAIN) { refusal.lifted() } else { refusal }
 }
 
 /// The command that lists the certificates of a file in their order.
@@ -132,7 +168,14 @@ fn public_key(key: &Secret<String>) -> Option<Vec<u8>> {
     key.public_key().map(|public| public.to_vec())
 }
 
-fn wrong_date(chain: &[Certificate], now: Duration, deployed: bool, file: &Path) -> Option<Finding> {
+/// The chain is in `file`, and a renewed one belongs into `source`.
+fn wrong_date(
+    chain: &[Certificate],
+    now: Duration,
+    deployed: bool,
+    file: &Path,
+    source: &Path,
+) -> Option<Finding> {
     let server = chain.first()?;
     let first = first_to_expire(chain)?;
     let start = server.tbs_certificate().validity().not_before.to_unix_duration();
@@ -150,7 +193,7 @@ fn wrong_date(chain: &[Certificate], now: Duration, deployed: bool, file: &Path)
     let renew = tr!(
         "put a renewed certificate and its chain into {}, then run `kuboard-ha up`",
         "把续期后的证书及其证书链写入 {}，再执行 `kuboard-ha up`",
-        file.display()
+        source.display()
     );
     if now < start {
         let message = tr!(

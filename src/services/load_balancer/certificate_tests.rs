@@ -133,3 +133,44 @@ fn damaged_certificate_is_reported() {
     let damaged = chain(&[0]).replacen("MII", "MIA", 1);
     assert_eq!(codes(&checked(&damaged, SERVER_KEY, URL)), [(Severity::Warning, CHAIN)]);
 }
+
+/// Balancers that serve this chain.
+fn serving(pem: &str) -> Facts {
+    let mut observed = crate::facts::HostFacts::default();
+    observed.capabilities.files.certificates.insert(CERTIFICATE.to_owned(), only_certificates(pem));
+    let host = manual().load_balancer.unwrap().hosts[0].clone();
+    Facts { hosts: [(host, crate::facts::HostState::Reached(Box::new(observed)))].into(), ..Facts::default() }
+}
+
+#[test]
+fn certificate_on_the_balancers_warns_until_up_has_replaced_it() {
+    let soon = Duration::from_secs(END - 19 * DAY);
+    let facts = serving(CHAIN_PEM);
+
+    for (file, is_checked) in [(SELF_SIGNED, true), ("", false)] {
+        let warning = check_served(&inventory(file, URL), &facts, is_checked, soon).unwrap();
+        assert!(warning.message.contains("kuboard-ha.pem expires on 2027-01-01; days left: 19"));
+        assert!(warning.hint.unwrap().contains("into chain.pem"));
+    }
+    assert_eq!(
+        check_served(&inventory(CHAIN_PEM, URL), &facts, true, soon),
+        None,
+        "the file has the warning"
+    );
+    assert_eq!(check_served(&inventory("", URL), &facts, false, Duration::from_secs(END - 31 * DAY)), None);
+}
+
+#[test]
+fn incomplete_chain_does_not_replace_a_complete_one() {
+    let (key, now) = (Secret::new(SERVER_KEY.to_owned()), Duration::from_secs(END - 100 * DAY));
+    let mut wanted = inventory(&chain(&[0, 2]), URL);
+
+    let findings = check_certificate(&wanted, &serving(CHAIN_PEM), &key, now);
+    assert_eq!(codes(&findings), [(Severity::Blocked, CHAIN)]);
+    let findings = check_certificate(&wanted, &serving(&chain(&[0, 2])), &key, now);
+    assert_eq!(codes(&findings), [(Severity::Warning, CHAIN)]);
+
+    wanted.accept.insert(CHAIN.to_owned());
+    let findings = check_certificate(&wanted, &serving(CHAIN_PEM), &key, now);
+    assert_eq!(codes(&findings), [(Severity::Warning, "inventory.lifted-block")]);
+}

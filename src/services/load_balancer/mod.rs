@@ -17,6 +17,7 @@ mod place;
 mod profile;
 mod requests;
 mod rollout;
+mod served;
 mod strict_audit;
 mod switch;
 
@@ -36,6 +37,7 @@ pub use address::has_unapplied_address;
 pub(crate) use address::stranger;
 pub use causes::cause;
 pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
+pub(crate) use certificate::check_served;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
 pub(crate) use drain::{
     Drain, begins_drain, can_take_address, drained, end_drains, ends_drain, hand_over_address, holds_address,
@@ -48,6 +50,7 @@ pub(crate) use installed::find_installed;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
+pub(crate) use served::{renewal, served_expiry};
 pub(crate) use strict_audit::ends as ends_strict_audit;
 pub use strict_audit::users_of_health_page;
 pub(crate) use switch::changes_port;
@@ -104,6 +107,9 @@ fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding 
 /// Applies the effects of a step. Any balancer may take a free floating address, and this predicts the first one.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     drain::effects(step, host, facts);
+    if let Some(observed) = facts.host_mut(host) {
+        served::effects(step, observed);
+    }
     let Some(balancer) = &inventory.load_balancer else { return };
     match &step.action {
         Action::Await(probe) if probe.name == LIVE => {

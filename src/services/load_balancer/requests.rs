@@ -64,6 +64,9 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     }
     // This file contains the private key, so its text never leaves the host.
     requests.files.insert(CERTIFICATE.to_owned(), FileRequest::Hidden);
+    if balancer.tls.is_some() {
+        requests.probes.push(super::served::probe());
+    }
     requests.directories.insert(SCRIPT_DIRECTORY.to_owned());
     requests.sysctls.insert(files::nonlocal_bind(balancer.address).to_owned());
     let wanted = Wanted { inventory, balancer, observed: None };

@@ -1,11 +1,13 @@
 //! The load balancer, and the machines behind its forwarded ports.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use crate::cli::language::{counted, tr};
 use crate::cli::output::status_view::View;
 use crate::cli::output::text::clean_line;
 use crate::cli::output::text::{Tone, names};
+use crate::event::day;
 use crate::language::choose;
 use crate::status::PortStatus;
 
@@ -61,6 +63,23 @@ impl View<'_> {
             );
         }
         self.forwarded_ports(text, &balancer.forward);
+    }
+
+    pub(super) fn certificate(&self, text: &mut String) {
+        let Some(certificate) = self.certificate else { return };
+        let date = day(Duration::from_secs(certificate.expires));
+
+        let line = match certificate.days_left {
+            Some(days) => tr!(
+                "the certificate expires on {date}, in {}",
+                "证书于 {date} 到期，还剩 {}",
+                counted(days, "day", "天")
+            ),
+            None => {
+                self.canvas.paint(Tone::Bad, tr!("the certificate expired on {date}", "证书已于 {date} 过期"))
+            }
+        };
+        self.line(text, "HTTPS", &line);
     }
 
     fn forwarded_ports(&self, text: &mut String, ports: &[PortStatus]) {
