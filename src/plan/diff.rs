@@ -4,6 +4,9 @@
 use std::collections::BTreeMap;
 
 use crate::codes::FILE_FOREIGN;
+use crate::event::day;
+use crate::facts::HostFacts;
+use crate::facts::chain::{chain_expiry, only_certificates};
 use crate::facts::manifest::UNKNOWN;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
@@ -175,7 +178,7 @@ impl JobBuilder<'_, '_> {
                     Reason::Differs(tr!("its record was lost", "它的记录已丢失"))
                 }
                 FileState::Ours { recorded, intact } => {
-                    match difference(observed, recorded == &key, *intact, &wanted) {
+                    match difference(host, observed, recorded == &key, *intact, &wanted) {
                         Some(reason) => reason,
                         None => return false,
                     }
@@ -337,19 +340,28 @@ impl JobBuilder<'_, '_> {
 }
 
 /// The reason to write our file again, if there is one.
-fn difference(observed: &FileFact, same: bool, intact: bool, wanted: &FileWanted) -> Option<Reason> {
-    if !same {
-        let old = observed.text.as_deref().unwrap_or_default();
-        return Some(Reason::Differs(changed_lines(old, &wanted.content.masked())));
+fn difference(
+    host: &HostFacts,
+    observed: &FileFact,
+    same: bool,
+    intact: bool,
+    wanted: &FileWanted,
+) -> Option<Reason> {
+    if !same || !intact {
+        let old = observed.text.as_ref().or(host.capabilities.files.certificates.get(&wanted.path));
+        let (old, new) = (old.map_or("", String::as_str), wanted.content.masked());
+        let changes = changed_certificate(old, &new).unwrap_or_else(|| changed_lines(old, &new));
+
+        return Some(Reason::Differs(if same {
+            tr!(
+                "changed by hand since kuboard-ha wrote it: {changes}",
+                "kuboard-ha 写入后被手工修改过：{changes}"
+            )
+        } else {
+            changes
+        }));
     }
-    if !intact {
-        let old = observed.text.as_deref().unwrap_or_default();
-        return Some(Reason::Differs(tr!(
-            "changed by hand since kuboard-ha wrote it: {}",
-            "kuboard-ha 写入后被手工修改过：{}",
-            changed_lines(old, &wanted.content.masked())
-        )));
-    }
+
     if observed.mode != wanted.mode {
         return Some(Reason::Differs(tr!(
             "mode {:04o} -> {:04o}",
@@ -360,6 +372,20 @@ fn difference(observed: &FileFact, same: bool, intact: bool, wanted: &FileWanted
     }
     (observed.owner != wanted.owner)
         .then(|| Reason::Differs(tr!("owner {} -> {}", "属主 {} -> {}", observed.owner, wanted.owner)))
+}
+
+/// The difference in a few words, if the new text has certificates.
+fn changed_certificate(old: &str, new: &str) -> Option<String> {
+    let after = day(chain_expiry(&only_certificates(new))?);
+    Some(match chain_expiry(old).map(day) {
+        Some(before) if before != after => {
+            tr!("the certificate expires {before} -> {after}", "证书到期日 {before} -> {after}")
+        }
+        _ => tr!(
+            "another chain or key; the certificate expires on {after}",
+            "证书链或私钥有变化；证书于 {after} 到期"
+        ),
+    })
 }
 
 /// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
@@ -434,5 +460,18 @@ mod tests {
         assert_eq!(changed_lines("A=1\nA=2\nB=1", "A=1\nA=3\nB=1"), "A=3 added, A=2 removed");
         assert_eq!(changed_lines("", "return <p id=a>"), "its text changed");
         assert_eq!(changed_lines("", "A=1\nB=2\nC=3\nD=4\n"), "A added, B added, C added, and 1 more");
+    }
+
+    #[test]
+    fn renewed_certificate_is_described_by_its_dates() {
+        let old = include_str!("../../tests/certificates/expired-issuer.pem");
+        let new = format!("***\n{}", include_str!("../../tests/certificates/chain.pem"));
+
+        assert_eq!(
+            changed_certificate(old, &new).unwrap(),
+            "the certificate expires 2026-07-01 -> 2027-01-01"
+        );
+        assert!(changed_certificate("", &new).unwrap().ends_with("expires on 2027-01-01"));
+        assert_eq!(changed_certificate("A=1", "A=2"), None);
     }
 }

@@ -10,7 +10,7 @@ use crate::event::utc;
 use crate::facts::history::{RecordedResult, RunRecord, inventory_digest};
 use crate::host::cancel::Cancel;
 use crate::host::session::{JobEnd, Lease, Session};
-use crate::inventory::changes;
+use crate::inventory::{InventoryChange, changes};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::resource::HostName;
@@ -28,6 +28,8 @@ pub struct OpenRecord {
     record: RunRecord,
     /// The inventory of an earlier run, if this one applies none.
     earlier_inventory: Option<String>,
+    /// What applying the inventory changes besides its text.
+    renewal: Option<InventoryChange>,
     start: Instant,
 }
 
@@ -40,7 +42,7 @@ impl OpenRecord {
     ) -> Self {
         let before = last_inventory(sessions).await;
         let applies_inventory = target.goal.applies_inventory();
-        Self::start_after(sessions, target, command, before, applies_inventory).await
+        Self::start_after(sessions, target, command, before, None, applies_inventory).await
     }
 
     /// The same if the inventory of the last run is known. It stays the current one unless this run applies its own.
@@ -49,6 +51,7 @@ impl OpenRecord {
         target: &Target<'_>,
         command: String,
         before: String,
+        renewal: Option<InventoryChange>,
         applies_inventory: bool,
     ) -> Self {
         let (run, now) = sessions
@@ -57,7 +60,7 @@ impl OpenRecord {
             .map(|session| (session.run().to_owned(), session.time()))
             .unwrap_or_default();
         let applied = if applies_inventory { target.text } else { &before };
-        let record = RunRecord {
+        let mut record = RunRecord {
             run,
             started: format!("{}Z", utc(Duration::from_secs(now))),
             started_by: target.started_by.to_owned(),
@@ -66,16 +69,20 @@ impl OpenRecord {
             changes: changes(&before, applied),
             result: None,
         };
+        if applies_inventory {
+            record.changes.extend(renewal.clone());
+        }
         write_ahead(sessions, &record, applied).await;
 
         let earlier_inventory = (!applies_inventory).then_some(before);
-        Self { record, earlier_inventory, start: Instant::now() }
+        Self { record, earlier_inventory, renewal, start: Instant::now() }
     }
 
     /// Records that a run which began with a repair now applies its inventory.
     pub(super) async fn apply_inventory(&mut self, sessions: &mut BTreeMap<HostName, Session>, text: &str) {
         if let Some(before) = self.earlier_inventory.take() {
             self.record.changes = changes(&before, text);
+            self.record.changes.extend(self.renewal.take());
             write_ahead(sessions, &self.record, text).await;
         }
     }

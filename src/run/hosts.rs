@@ -38,12 +38,12 @@ use crate::host::ssh::askpass::Password;
 use crate::host::ssh::{SshClient, SshTransport};
 use crate::host::{HostError, Transport};
 use crate::inventory::model::{SecretSource, Ssh};
-use crate::inventory::{Inventory, Service};
+use crate::inventory::{Inventory, InventoryChange, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
 use crate::resource::HostName;
 use crate::services::exec::command_hosts;
-use crate::services::health;
+use crate::services::{health, load_balancer};
 use crate::shell::RUNTIME;
 
 /// The maximum number of parallel uploads. More would only share the same line.
@@ -70,6 +70,8 @@ pub struct Hosts<'a> {
     is_first_run: bool,
     /// Warnings about changes that this run has undone, which later observations no longer show.
     undone: Vec<Finding>,
+    /// The certificate that this run replaces, for its record.
+    renewal: Option<InventoryChange>,
     /// What `down --delete-data` leaves. The hosts cannot tell it after their records are deleted.
     kept: BTreeMap<HostName, Vec<String>>,
     /// Archives of the plans that have no path.
@@ -129,6 +131,7 @@ impl<'a> Hosts<'a> {
             is_new_inventory: false,
             is_first_run: false,
             undone: Vec::new(),
+            renewal: None,
             kept: BTreeMap::new(),
             files: OpenFiles::new(),
             reviewed: None,
@@ -173,8 +176,10 @@ impl<'a> Hosts<'a> {
         let Some(command) = target.goal.command() else { return };
         let command = self.reviewed.as_ref().map_or(command, SavedPlan::command);
         let before = if self.is_first_run { String::new() } else { last_inventory(sessions).await };
-        self.record =
-            Some(OpenRecord::start_after(sessions, target, command, before, applies_inventory).await);
+        let renewal = self.renewal.take();
+        self.record = Some(
+            OpenRecord::start_after(sessions, target, command, before, renewal, applies_inventory).await,
+        );
     }
 
     /// Writes a folder of a host to `into`, as a tar archive.
@@ -271,6 +276,7 @@ impl Cluster for Hosts<'_> {
         if self.record.is_none() && self.target.goal.applies_inventory() {
             self.undone = self.target.undone_changes(&facts);
             self.is_new_inventory = !is_current(&facts);
+            self.renewal = load_balancer::renewal(self.target.inventory, &facts);
         }
         facts
     }
