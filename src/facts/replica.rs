@@ -30,6 +30,21 @@ pub(crate) struct Kuboard {
     /// The names that the replica needs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub names: BTreeMap<String, Resolution>,
+    /// Kuboard's copies of the clusters of the inventory, as far as they can be read.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub stored_clusters: BTreeMap<String, StoredCluster>,
+    /// The clusters that are not imported, and whose user in the inventory may not prepare that.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub clusters_without_rights: BTreeSet<String>,
+}
+
+/// The credentials and apiservers that Kuboard has for a Kubernetes cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StoredCluster {
+    /// Whether the inventory has the same.
+    pub is_as_wanted: bool,
+    /// When the client certificate expires, in seconds since 1970.
+    pub expires: Option<u64>,
 }
 
 /// A `docker` command that no package of the distribution owns.

@@ -26,7 +26,7 @@ pub(crate) mod reviewed;
 pub(crate) mod sources;
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::facts::Facts;
 use crate::inventory::Inventory;
@@ -39,9 +39,9 @@ use crate::planner::undone::undone_changes;
 use crate::planner::urgent::{self, Decision};
 use crate::resource::HostName;
 use crate::secret::{Fingerprint, Secret, SecretId};
-use crate::services::clusters::expired_certificates;
+use crate::services::clusters::expiring_logins;
 use crate::services::kuboard::check_admin_password;
-use crate::services::load_balancer::check_certificate;
+use crate::services::load_balancer::{check_certificate, check_served};
 
 pub use archives::{Archives, BACKUP};
 pub use converge::{Cluster, Operator, converge};
@@ -122,7 +122,7 @@ impl Target<'_> {
         planning.findings.extend(self.advice.iter().cloned());
         bundle::report_missing(self.inventory, facts, self.goal, &mut planning);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        planning.findings.extend(expired_certificates(self.inventory, now));
+        planning.findings.extend(expiring_logins(self.inventory, facts, now));
         planning.findings.extend(self.check_https(facts, now));
         if let Some(password) = self.secrets.supplied.get(&SecretId::new(SecretId::ADMIN_PASSWORD)) {
             planning.findings.extend(check_admin_password(self.inventory, facts, self.goal, password));

@@ -12,6 +12,8 @@ use x509_cert::der::Decode as _;
 use crate::facts::Facts;
 use crate::facts::chain::chain_expiry;
 use crate::inventory::Inventory;
+use crate::services::clusters::login_expiry;
+use crate::services::load_balancer::served_expiry;
 use crate::status::{ClusterState, Status, Verdict};
 
 const VERDICTS: [(Verdict, &str); 4] = [
@@ -160,8 +162,8 @@ fn certificates(inventory: &Inventory, facts: &Facts, status: &Status) -> Vec<(S
     if let Some(tls) = status.etcd.as_ref().and_then(|etcd| etcd.tls.as_ref()) {
         all.push(("etcd.tls".to_owned(), tls.expires.map(Duration::from_secs)));
     }
-    for (name, cluster) in &inventory.clusters {
-        all.push((format!("clusters.{name}"), cluster.certificate.as_deref().and_then(chain_expiry)));
+    for name in inventory.clusters.keys() {
+        all.push((format!("clusters.{name}"), login_expiry(inventory, facts, name)));
     }
     all.into_iter().map(|(key, expiry)| (key, expiry.map(|time| time.as_secs()))).collect()
 }

@@ -14,6 +14,7 @@ pub(crate) use self::evidence::Contact;
 use self::evidence::{Evidence, Reasons};
 use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
 use crate::facts::Facts;
+use crate::facts::service::ApiserverAnswer;
 use crate::inventory::{Inventory, Service};
 use crate::language::{Text, choose, tr};
 use crate::plan::availability::{Availability, Breakage, State};
@@ -82,10 +83,14 @@ pub(super) fn unreachable_hosts(status: &Status) -> Vec<String> {
 
 fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
     for cluster in status.clusters.iter().filter(|cluster| cluster.is_down()) {
-        reasons.add(
-            Evidence::Defect,
-            tr!("no apiserver of {} answers the replicas", "副本连接不到 {} 的任何 apiserver", cluster.name),
-        );
+        let name = &cluster.name;
+        let mut answers = facts.reached().filter_map(|observed| observed.apiservers.get(name)).flatten();
+        let reason = if answers.any(|(_, answer)| *answer == ApiserverAnswer::Unauthorized) {
+            tr!("{name} does not accept the credentials that Kuboard has", "{name} 不接受 Kuboard 持有的凭据")
+        } else {
+            tr!("no apiserver of {name} answers the replicas", "副本连接不到 {name} 的任何 apiserver")
+        };
+        reasons.add(Evidence::Defect, reason);
     }
     // Only a user can see whether Kuboard opens such a cluster nevertheless.
     if !inventory.accept.contains(DECODED_TOKENS) {

@@ -1,8 +1,8 @@
-# access CLUSTER FOLDER : writes the credentials of a cluster into a new folder that only root can read, for curl. Sets $access.
+# access FOLDER KUBECONFIG : writes the credentials of a cluster into a new folder that only root can read, for curl. Sets $access.
 access() {
-	access=$2
+	access=$1
 	mkdir -p "$access"
-	supplied "kubeconfig.$1" >"$access/kubeconfig"
+	printf '%s\n' "$2" >"$access/kubeconfig"
 	for access_part in certificate-authority client-certificate client-key; do
 		access_value "$access_part-data" | base64 -d >"$access/$access_part"
 	done
@@ -17,5 +17,5 @@ access() {
 	access_token=
 }
 
-# access_value KEY : prints a value of the kubeconfig, in which kuboard-ha writes each value on a line of its own.
-access_value() { sed -n "s/^    $1: //p" "$access/kubeconfig"; }
+# access_value KEY : prints a value of the kubeconfig, which has each value on a line of its own.
+access_value() { sed -n "s/^ *$1: *//p" "$access/kubeconfig"; }

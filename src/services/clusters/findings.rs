@@ -3,15 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use x509_cert::Certificate;
-use x509_cert::der::Decode as _;
-
 use super::import::fingerprint;
+use super::probe::{login_expiry, stored};
 use super::{PENDING, apiservers_entry, entry};
 use crate::codes::{IMPORT_WAITS, KUBERNETES_CLIENT_CERTIFICATE};
 use crate::event::{Cause, day};
+use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -80,7 +77,9 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
         let problems: Vec<Finding> = answers
             .iter()
             .filter(|((url, _), _)| unusable.iter().all(|(other, _)| other != url))
-            .filter_map(|((url, answer), hosts)| problem(name, url, answer, &joined(hosts)))
+            .filter_map(|((url, answer), hosts)| {
+                problem(name, url, answer, &joined(hosts), imported.contains(name))
+            })
             .collect();
         for finding in problems {
             if works || imported.contains(name) {
@@ -96,6 +95,9 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
         if let Some(finding) = versions.max().and_then(|version| unsupported(name, version)) {
             builder.find(finding);
         }
+        if !imported.contains(name) && lacks_rights(builder, name) {
+            builder.find_obstacle(no_rights(name));
+        }
         if !imported.contains(name) && is_refused(builder, name) {
             let finding = refused(builder, name, &cluster.apiservers);
             builder.find(finding);
@@ -107,6 +109,23 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
         }
     }
     left_inventory(builder, imported);
+}
+
+/// Whether the user in the kubeconfig may not create what the import needs.
+pub(super) fn lacks_rights(builder: &PlanBuilder<'_>, name: &str) -> bool {
+    builder
+        .observed
+        .reached()
+        .any(|observed| observed.capabilities.kuboard.clusters_without_rights.contains(name))
+}
+
+fn no_rights(name: &str) -> Finding {
+    let message = tr!(
+        "The user in the kubeconfig of {name} may not create ClusterRoleBindings, so the cluster cannot be imported.",
+        "{name} 的 kubeconfig 中的用户无权创建 ClusterRoleBinding，所以无法导入该集群。"
+    );
+    let hint = new_credentials(name, false, "kubernetes.credentials");
+    Finding::cluster(Severity::Warning, "kubernetes.credentials", message).hint(hint)
 }
 
 /// Whether Kuboard would store an apiserver that a replica cannot use. A later change of the entry would have no effect.
@@ -142,6 +161,10 @@ fn unusable_names<'a>(builder: &PlanBuilder<'a>, name: &str) -> Vec<(&'a String,
 fn changed(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Option<Finding> {
     let (inventory, facts) = (builder.inventory, builder.observed);
     let print = facts.supplied.get(&SecretId::kubeconfig(name))?;
+    if stored(facts, name).is_some_and(|stored| stored.is_as_wanted) {
+        return None;
+    }
+
     let mut hosts = Vec::new();
     for (host, observed) in inventory.kuboard.hosts.iter().filter_map(|host| Some((host, facts.host(host)?)))
     {
@@ -176,7 +199,13 @@ fn joined(hosts: &[&HostName]) -> String {
     hosts.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(choose(" and ", "、"))
 }
 
-fn problem(name: &str, url: &str, answer: &ApiserverAnswer, hosts: &str) -> Option<Finding> {
+fn problem(
+    name: &str,
+    url: &str,
+    answer: &ApiserverAnswer,
+    hosts: &str,
+    is_imported: bool,
+) -> Option<Finding> {
     let (code, message, hint) = match answer {
         ApiserverAnswer::Version(_) => return None,
         ApiserverAnswer::Unauthorized => (
@@ -185,10 +214,7 @@ fn problem(name: &str, url: &str, answer: &ApiserverAnswer, hosts: &str) -> Opti
                 "The apiserver {url} of {name} does not accept the credentials in the kubeconfig.",
                 "{name} 的 apiserver {url} 不接受 kubeconfig 中的凭据。"
             ),
-            tr!(
-                "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials",
-                "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain kubernetes.credentials"
-            ),
+            new_credentials(name, is_imported, "kubernetes.credentials"),
         ),
         ApiserverAnswer::Certificate(why) => (
             "kubernetes.certificate",
@@ -275,30 +301,42 @@ fn left_inventory(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>) {
     builder.find(Finding::cluster(Severity::Note, "kubernetes.left-inventory", message).hint(hint));
 }
 
-/// Reports client certificates that have expired or expire soon. `now` is the time since 1970.
+/// Reports client certificates in the inventory's files that have expired or expire soon. `now` is the time since 1970.
 pub fn expired_certificates(inventory: &Inventory, now: Duration) -> Vec<Finding> {
-    let finding = |(name, pem): (&String, &String)| {
-        let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
-        let end = Certificate::from_der(&der).ok()?.tbs_certificate().validity().not_after.to_unix_duration();
-        let left = end.checked_sub(now);
-        if left.is_some_and(|left| left > NOTICE) {
-            return None;
-        }
-        let date = day(end);
-        let verb = if left.is_some() { "expires" } else { "expired" };
-        let message = tr!(
-            "The client certificate in the kubeconfig of {name} {verb} on {date}. Then Kuboard cannot use the cluster.",
-            "{name} 的 kubeconfig 中的客户端证书于 {date} 到期。到期后 Kuboard 无法使用该集群。"
-        );
-        let hint = tr!(
-            "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain kubernetes.credentials",
-            "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain kubernetes.credentials"
-        );
-        Some(Finding::cluster(Severity::Warning, KUBERNETES_CLIENT_CERTIFICATE, message).hint(hint))
-    };
-    let certificates =
-        inventory.clusters.iter().filter_map(|(name, cluster)| Some((name, cluster.certificate.as_ref()?)));
-    certificates.filter_map(finding).collect()
+    expiring_logins(inventory, &Facts::default(), now)
+}
+
+/// The same for the certificates that Kuboard has, where they are known.
+pub(crate) fn expiring_logins(inventory: &Inventory, facts: &Facts, now: Duration) -> Vec<Finding> {
+    inventory.clusters.keys().filter_map(|name| expiring_login(inventory, facts, name, now)).collect()
+}
+
+fn expiring_login(inventory: &Inventory, facts: &Facts, name: &str, now: Duration) -> Option<Finding> {
+    let end = login_expiry(inventory, facts, name).filter(|end| *end <= now + NOTICE)?;
+    let date = day(end);
+    let verb = if end >= now { "expires" } else { "expired" };
+
+    let message = tr!(
+        "The client certificate in the kubeconfig of {name} {verb} on {date}. Then Kuboard cannot use the cluster.",
+        "{name} 的 kubeconfig 中的客户端证书于 {date} 到期。到期后 Kuboard 无法使用该集群。"
+    );
+    let hint = new_credentials(name, stored(facts, name).is_some(), KUBERNETES_CLIENT_CERTIFICATE);
+    Some(Finding::cluster(Severity::Warning, KUBERNETES_CLIENT_CERTIFICATE, message).hint(hint))
+}
+
+/// How a cluster gets new credentials. Kuboard reads the file only for the import.
+fn new_credentials(name: &str, is_imported: bool, code: &str) -> String {
+    if is_imported {
+        tr!(
+            "paste a new kubeconfig on Kuboard's web page of {name}, and write it to the file of clusters.{name}. The file alone has no effect. How to get one:\n  kuboard-ha explain {code}",
+            "把新的 kubeconfig 粘贴到 Kuboard 中 {name} 的页面上，并写入 clusters.{name} 的文件。只改文件不会生效。获取方法见：\n  kuboard-ha explain {code}"
+        )
+    } else {
+        tr!(
+            "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain {code}",
+            "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain {code}"
+        )
+    }
 }
 
 #[cfg(test)]
@@ -312,9 +350,7 @@ mod tests {
     fn client_certificates_are_reported_before_they_expire() {
         let mut inventory = manual();
         let pem = include_str!("../../../tests/certificates/self-signed.pem");
-        let der = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-        let end =
-            Certificate::from_der(&der).unwrap().tbs_certificate().validity().not_after.to_unix_duration();
+        let end = crate::facts::chain::chain_expiry(&pem).unwrap();
         let cluster = KubernetesCluster {
             apiservers: vec!["https://10.99.15.11:6443".to_owned()],
             certificate: Some(pem.to_owned()),

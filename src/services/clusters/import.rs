@@ -47,7 +47,8 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     };
     let mut missing: BTreeMap<HostName, Vec<&String>> = BTreeMap::new();
     for name in inventory.clusters.keys().filter(|name| !imported.contains(*name)) {
-        if findings::is_refused(builder, name) || findings::has_unusable_name(builder, name) {
+        let obstacles = [findings::is_refused, findings::has_unusable_name, findings::lacks_rights];
+        if obstacles.iter().any(|has_obstacle| has_obstacle(builder, name)) {
             continue;
         }
         if let Some(host) = host_for(builder, name) {

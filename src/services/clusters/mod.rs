@@ -10,9 +10,10 @@ mod restart;
 
 pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
+pub(crate) use findings::expiring_logins;
 pub use import::{effects, plan};
-pub(crate) use probe::answers_to_replica;
 pub use probe::requests;
+pub(crate) use probe::{answers_to_replica, login_expiry};
 
 use crate::facts::manifest::IMPORTED;
 use crate::inventory::Inventory;
@@ -26,6 +27,11 @@ pub use crate::services::common::names::is_importing;
 /// The credentials of these clusters, as [`crate::shell::SUPPLIED`] lists them.
 fn credentials<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
     names.into_iter().map(|name| SecretId::kubeconfig(name).to_string()).collect::<Vec<_>>().join(" ")
+}
+
+/// The key of a cluster in etcd.
+pub(crate) fn object_key(name: &str) -> String {
+    format!("/kind/KubernetesCluster/cluster/{name}/{name}")
 }
 
 /// The manifest entry on the host of the replica that imported a cluster: [`PENDING`], or the fingerprint of its kubeconfig.

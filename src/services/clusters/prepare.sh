@@ -4,7 +4,7 @@
 export TMPDIR="$WORK"
 [ -d "$WORK/import" ] || mkdir "$WORK/import"
 document=$WORK/import/$name
-access "$name" "$WORK/access.$name"
+access "$WORK/access.$name" "$(supplied "kubeconfig.$name")"
 
 for server in $apiservers none; do
 	[ "$server" != none ] || fail "no apiserver of $name answers: $output"

@@ -2,17 +2,23 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::{credentials, has_clusters};
-use crate::facts::model::HostFacts;
+use super::{credentials, has_clusters, object_key};
+use crate::facts::chain::chain_expiry;
+use crate::facts::model::{Facts, HostFacts};
+use crate::facts::replica::StoredCluster;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::facts::service::ApiserverAnswer;
-use crate::inventory::Inventory;
+use crate::inventory::{EtcdTls, Inventory};
 use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
+use crate::services::common::owners::{PROXY_CA, PROXY_CLIENT};
 use crate::services::kuboard::resolver::{Server, has_proxy};
 use crate::shell::{Procedure, SUPPLIED};
 
@@ -24,10 +30,22 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.packages.insert("curl".to_owned());
     let mut clusters = String::new();
     for (name, cluster) in &inventory.clusters {
-        let _ = writeln!(clusters, "{name} {}", cluster.apiservers.join(" "));
+        let key = STANDARD.encode(object_key(name));
+        let _ = writeln!(clusters, "{name} {key} {}", cluster.apiservers.join(" "));
     }
-    let args =
-        [("clusters", clusters.trim_end().to_owned()), (SUPPLIED, credentials(inventory.clusters.keys()))];
+
+    let has_tls = inventory.etcd.tls == EtcdTls::All;
+    let scheme = if has_tls { "https" } else { "http" };
+    let mut endpoints = inventory.etcd_endpoints();
+    endpoints.sort_by_key(|endpoint| endpoint.ip() != inventory.address(host));
+    let members: Vec<String> = endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect();
+
+    let args = [
+        ("clusters", clusters.trim_end().to_owned()),
+        ("members", members.join(" ")),
+        ("tls", if has_tls { format!("--cacert {PROXY_CA} --cert {PROXY_CLIENT}") } else { String::new() }),
+        (SUPPLIED, credentials(inventory.clusters.keys())),
+    ];
     let procedure = Procedure::new("clusters.apiservers", TEXT, args);
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
 }
@@ -36,10 +54,34 @@ const TEXT: &str = concat!(include_str!("access.sh"), include_str!("probe.sh"));
 
 fn read(output: &str, facts: &mut HostFacts) {
     for line in output.lines() {
-        let words: Vec<&str> = line.splitn(5, ' ').collect();
-        let [cluster, url, exit, status, text] = words[..] else { continue };
-        let answers = facts.apiservers.entry(cluster.to_owned()).or_default();
-        answers.insert(url.to_owned(), answer(exit, status, text.trim()));
+        let kuboard = &mut facts.capabilities.kuboard;
+        match line.splitn(5, ' ').collect::<Vec<_>>()[..] {
+            [cluster, "no-rights"] => drop(kuboard.clusters_without_rights.insert(cluster.to_owned())),
+            [cluster, "stored", likeness, certificate] => {
+                let pem = STANDARD.decode(certificate).unwrap_or_default();
+                let expires = chain_expiry(&String::from_utf8_lossy(&pem)).map(|time| time.as_secs());
+                let stored = StoredCluster { is_as_wanted: likeness == "same", expires };
+                kuboard.stored_clusters.insert(cluster.to_owned(), stored);
+            }
+            [cluster, url, exit, status, text] => {
+                let answers = facts.apiservers.entry(cluster.to_owned()).or_default();
+                answers.insert(url.to_owned(), answer(exit, status, text.trim()));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Kuboard's copy of a cluster, if a host could read it.
+pub(super) fn stored<'f>(facts: &'f Facts, name: &str) -> Option<&'f StoredCluster> {
+    facts.reached().find_map(|observed| observed.capabilities.kuboard.stored_clusters.get(name))
+}
+
+/// When the client certificate of a cluster expires, as the time since 1970. Kuboard's copy decides, and before the import the file.
+pub(crate) fn login_expiry(inventory: &Inventory, facts: &Facts, name: &str) -> Option<Duration> {
+    match stored(facts, name) {
+        Some(stored) => stored.expires.map(Duration::from_secs),
+        None => chain_expiry(inventory.clusters.get(name)?.certificate.as_ref()?),
     }
 }
 
