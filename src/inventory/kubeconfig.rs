@@ -33,6 +33,8 @@ pub(super) struct Access {
     pub server_name: Option<String>,
     /// The client certificate as PEM.
     pub certificate: Option<String>,
+    /// The names of the contexts that are not the current one.
+    pub other_contexts: Vec<String>,
     /// The lines of the cluster, without its URL.
     cluster: Vec<(&'static str, String)>,
     /// The lines of the user.
@@ -113,7 +115,8 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
         lines.push(("insecure-skip-tls-verify", "true".to_owned()));
     }
     let (certificate, user) = credentials(path, user, &pem, context)?;
-    Ok(Access { server, server_name, certificate, cluster: lines, user })
+    let other_contexts = other_contexts(&tree);
+    Ok(Access { server, server_name, certificate, other_contexts, cluster: lines, user })
 }
 
 /// Why the text cannot be parsed. Only limits and refused features are named: other messages may quote a token.
@@ -222,6 +225,12 @@ fn current(tree: &Node) -> Option<(&Node, &Node)> {
     let context = context.get(&["context"])?;
     let part = |list, key| named(tree, list, value(context, key)?)?.get(&[key]);
     Some((part("clusters", "cluster")?, part("users", "user")?))
+}
+
+fn other_contexts(tree: &Node) -> Vec<String> {
+    let Some(current) = value(tree, "current-context") else { return Vec::new() };
+    let names = list(tree, "contexts").iter().filter_map(|context| value(context, "name"));
+    names.filter(|name| *name != current).map(str::to_owned).collect()
 }
 
 /// An empty value counts as absent, as for kubectl.

@@ -46,6 +46,9 @@ pub(super) fn clusters(
         cluster.report_unknown_keys();
         if let Some((access, first)) = access.zip(apiservers.first()) {
             let kubeconfig = access.kubeconfig(&entry.key, first);
+            if access.other_contexts.contains(&entry.key) {
+                advise_context(reading, &entry.key, &path);
+            }
             let certificate = access.certificate;
             if certificate.is_none() {
                 advise_certificate(reading, &entry.key, &path);
@@ -54,6 +57,21 @@ pub(super) fn clusters(
         }
     }
     clusters
+}
+
+fn advise_context(reading: Reading<'_>, name: &str, path: &str) {
+    reading.report.advise(
+        format!("{path}/kubeconfig"),
+        "kubernetes.other-context",
+        tr!(
+            "the kubeconfig has a context {name}, but clusters.{name} gets its current context, which is another one",
+            "kubeconfig 中有名为 {name} 的 context，但 clusters.{name} 使用的是它的当前 context，两者不同"
+        ),
+        tr!(
+            "write a file with only this context:\n  kubectl config view --raw --flatten --minify --context {name}",
+            "请生成只含这个 context 的文件：\n  kubectl config view --raw --flatten --minify --context {name}"
+        ),
+    );
 }
 
 /// Kuboard builds a key pair from a kubeconfig, and fails without one (eip-work/kuboard-press, issue 304).
