@@ -9,6 +9,9 @@ use super::service::EtcdFacts;
 pub(crate) struct Etcd {
     /// When the member last wrote to its write-ahead log, in seconds since 1970.
     pub etcd_written: u64,
+    /// Whether the member refuses requests without the name of a user.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub etcd_requires_user: bool,
     /// The answers of a member that the inventory does not have, or has with another client port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_member: Option<Box<EtcdFacts>>,

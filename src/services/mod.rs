@@ -124,7 +124,9 @@ pub fn explain(service: Option<Service>, inventory: &Inventory, evidence: &Evide
         Some(cause) if cause.permanent => (Some(cause), None),
         other => (None, other),
     };
-    permanent
+    // It also explains a replica that crashes, and a failed backup.
+    etcd::authentication::cause(evidence)
+        .or(permanent)
         .or_else(|| diagnosis::general(evidence))
         .or(temporary)
         .or_else(|| diagnosis::fallback_cause(evidence))

@@ -66,7 +66,7 @@ const REVISIONS: [&[&str]; 5] = [
     // 1.3
     &[RELEASE_1_3, HAPROXY, units::OUTGOING.file],
     // 1.4
-    &[hand_edits::RELOADS, SECOND_CHECK],
+    &[hand_edits::RELOADS, SECOND_CHECK, "/opt/kuboard-ha/etcd/backup"],
 ];
 
 /// The revision of the plans that this version saves.

@@ -16,6 +16,7 @@ macro_rules! with_wal {
 
 mod adoption;
 mod assessment;
+pub(crate) mod authentication;
 mod bounds;
 mod causes;
 mod cluster_agents;

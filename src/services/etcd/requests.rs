@@ -1,5 +1,6 @@
 //! What to observe on a member host.
 
+use super::authentication::NO_USER;
 use super::{CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};
 use super::{cluster_agents, read, wal};
 use crate::facts::model::HostFacts;
@@ -125,6 +126,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         },
         ask("etcd.stored", loopback, etcd.client_port, "/v3/kv/range", ANY_KEY, |output, facts| {
             etcd_facts(facts).stored = read::has_keys(&answer(output));
+            facts.capabilities.etcd.etcd_requires_user = output.contains(NO_USER);
         }),
         ask(USERS_REQUEST, loopback, etcd.client_port, "/v3/kv/range", users, |output, facts| {
             etcd_facts(facts).users = read::has_keys(&answer(output));

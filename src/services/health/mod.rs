@@ -130,6 +130,7 @@ fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     faults.extend(links::peers(inventory, facts));
     faults.extend(audit_table::fault(inventory, facts));
     faults.extend(guards::faults(inventory, facts));
+    faults.extend(authentication(inventory, facts));
     faults
 }
 
@@ -209,6 +210,24 @@ pub(crate) fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts
             observed.health = HealthFacts::default();
         }
     }
+}
+
+/// No restart ends this fault, so it blocks unless users can log in nevertheless.
+fn authentication(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
+    let mut members = inventory.etcd.hosts.iter();
+    let host = members
+        .find(|host| facts.host(host).is_some_and(|member| member.capabilities.etcd.etcd_requires_user))?;
+    let mut replicas = facts.reached().filter_map(|observed| observed.kuboard.as_ref());
+    let accepts_logins = replicas.any(|replica| replica.login == Some(true));
+
+    Some(Fault {
+        host: host.clone(),
+        breaks: None,
+        subject: Subject::Host,
+        reason: tr!("etcd's authentication is turned on", "etcd 启用了用户认证"),
+        cause: etcd::authentication::is_on(),
+        remedy: if accepts_logins || !inventory.kuboard.is_present() { Remedy::Warn } else { Remedy::Block },
+    })
 }
 
 fn frozen(facts: &Facts) -> Vec<Fault> {
