@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::causes;
 use crate::facts::Facts;
+use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
@@ -12,7 +14,7 @@ use crate::resource::HostName;
 use crate::services::backup::off_site::is_in_folder;
 use crate::shell::quote;
 
-/// Reports dates in the future, and off-site copies of another installation.
+/// Reports dates in the future, off-site copies of another installation, and a storage that fails.
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     for finding in findings(builder.inventory, builder.observed) {
         builder.find(finding);
@@ -22,7 +24,22 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
 fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
     let future = future(inventory, facts);
     let by_host = future.chunk_by(|a, b| a.0 == b.0);
-    by_host.filter_map(|names| future_date(inventory, names)).chain(foreign_copy(inventory, facts)).collect()
+
+    let mut findings: Vec<Finding> = by_host.filter_map(|names| future_date(inventory, names)).collect();
+    findings.extend(foreign_copy(inventory, facts));
+    if inventory.backup.copy_to.is_some() {
+        findings.extend(facts.hosts.keys().filter_map(|host| failed_copy(host, facts.host(host)?)));
+    }
+    findings
+}
+
+fn failed_copy(host: &HostName, observed: &HostFacts) -> Option<Finding> {
+    let failures = [&observed.backups.copy_failure, &observed.backups.audit_log_failure];
+    let cause = failures
+        .into_iter()
+        .flatten()
+        .find_map(|failure| causes::of_storage(&failure.reason, &observed.system))?;
+    Some(Finding::of(Some(host), Severity::Warning, cause))
 }
 
 /// The backups and off-site copies with a date in the future, each with the first host that reports it.

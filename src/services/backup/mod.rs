@@ -2,6 +2,7 @@
 //! restores one. If kuboard-ha does not manage etcd, the hosts of the replicas save the objects of Kuboard.
 
 mod audit_log;
+mod causes;
 pub(crate) mod findings;
 mod identity;
 mod last;
@@ -96,6 +97,11 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     off_site::effects(step, host, inventory, facts);
     identity::effects(step, host, facts);
     last::effects(step, host, facts);
+}
+
+/// The cause if a step has failed because of the storage for off-site copies.
+pub(crate) fn cause(evidence: &Evidence) -> Option<Cause> {
+    causes::of_storage(evidence.printed(&causes::OF_STORAGE)?, &evidence.observed.system)
 }
 
 /// Adds the jobs that schedule backups on the etcd hosts. The timers start once etcd works, whatever the replicas do.
