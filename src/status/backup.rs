@@ -107,7 +107,11 @@ impl FurtherBackups {
     pub(crate) fn observed_summary(&self, is_complete: bool) -> String {
         let is_known =
             is_complete || self.age.is_some() || self.failure.is_some() || self.first_due.is_some();
-        if is_known { self.summary() } else { format!("{}: {NONE_REACHED}", self.title) }
+        if is_known {
+            self.summary()
+        } else {
+            tr!("{}: unknown while a host is unreachable", "{}：有主机无法连接，情况未知", self.title)
+        }
     }
 
     /// Why they need attention: they fail, or two intervals have passed without a new one.

@@ -2,6 +2,7 @@
 
 use minijinja::context;
 
+use super::{causes, retry};
 use crate::facts::backup::BackupReason;
 use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
@@ -92,6 +93,23 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
         off_site::copy_now(&mut job, "audit-log");
         job.done();
     }
+}
+
+/// Adds the job that repeats a failed backup or its copy. Call it after [`plan`].
+pub(super) fn retry_failed(builder: &mut PlanBuilder<'_>) {
+    let Some(host) = wanted(builder.inventory).map(|questdb| &questdb.host) else { return };
+    let failure =
+        builder.observed.host(host).and_then(|observed| observed.backups.audit_log_failure.as_ref());
+    let Some(failure) = failure.filter(|failure| !failure.is_temporary()) else { return };
+
+    let mut job = builder.job("backup.retry-audit-log", STAGE, host);
+    job.after([&JobId::new(INSTALL, host), &JobId::new("backup.off-site", host)]);
+    let is_of_storage = causes::OF_STORAGE.iter().any(|start| failure.reason.starts_with(start));
+    if !is_of_storage || job.inventory().backup.copy_to.is_none() {
+        retry(&mut job, SCRIPT, "questdb");
+    }
+    off_site::copy(&mut job, "audit-log", false);
+    job.done();
 }
 
 /// Adds the job that saves the audit log before a retention deletes records. Call it after [`plan`].

@@ -136,19 +136,18 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
         job.after([&JobId::new(BASELINE_JOB, &host)]);
         let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
         if failure.is_some_and(|failure| !failure.is_temporary()) {
-            let procedure = script_call(
-                "backup.take",
-                SCRIPT,
-                "",
-                choose("try the failed backup again", "重试失败的备份"),
-            )
-            .optional();
-            let reason =
-                Reason::Needed(tr!("this run may have removed the cause", "本次运行可能已排除了原因"));
-            job.call(ResourceId::new("etcd", "backup"), procedure, reason, Risk::None, limits::DATA);
+            retry(&mut job, SCRIPT, "etcd");
         }
         job.done();
     }
+    audit_log::retry_failed(builder);
+}
+
+fn retry(job: &mut JobBuilder<'_, '_>, script: &str, service: &str) {
+    let procedure =
+        script_call("backup.take", script, "", choose("try the failed backup again", "重试失败的备份"));
+    let reason = Reason::Needed(tr!("this run may have removed the cause", "本次运行可能已排除了原因"));
+    job.call(ResourceId::new(service, "backup"), procedure.optional(), reason, Risk::None, limits::DATA);
 }
 
 /// Adds the job that takes a backup before the first risky change of a plan. If it fails, the change does not begin. Returns the jobs to wait

@@ -3,6 +3,7 @@
 use minijinja::context;
 
 use crate::facts::Facts;
+use crate::facts::backup::BackupReason;
 use crate::facts::model::HostFacts;
 use crate::facts::requests::{FactRequests, FileRequest};
 use crate::facts::service::BackupCopy;
@@ -21,7 +22,7 @@ use crate::secret::SecretId;
 use crate::services::backup::{
     FUNCTIONS, SERVICE, STAGE, audit_log, healthy_host, hosts, members, script_file,
 };
-use crate::services::common::jobs::SCHEDULE_JOB;
+use crate::services::common::jobs::{BASELINE_JOB, SCHEDULE_JOB};
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
 
@@ -70,9 +71,10 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let secrets =
         builder.secret(&SecretWanted { id, hosts: &hosts, length, consumed: false, generated_before: false });
     builder.stage(STAGE, choose("Backups", "备份"));
-    let copying = host_with_backup(builder);
-    let is_first = newest_copy(builder.inventory, builder.observed).is_none()
-        && !builder.observed.reached().any(is_about_to_copy);
+    let sender = host_with_backup(builder).or_else(|| copying_host(builder));
+    let is_first = sender.is_some() && has_no_copy(builder);
+    let is_busy = !builder.busy().is_empty();
+
     for host in &hosts {
         let script = match script(builder.inventory, folder, host) {
             Ok(script) => script,
@@ -84,12 +86,42 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
         job.packages(&PACKAGES, choose("they copy backups to another place", "用于异地备份"));
         job.file(script);
-        // So that a mistake in the configuration shows now.
-        if copying.as_ref() == Some(host) && (is_first || changed.contains(host)) {
-            job.after(&new_backup);
-            copy_now(&mut job, DATA);
+        if sender.as_ref() == Some(host) && (is_first || changed.contains(host)) {
+            test_storage(&mut job, new_backup.as_ref());
+        } else if is_busy || is_first {
+            repeat_failed_copy(&mut job);
         }
         job.done();
+    }
+}
+
+/// Whether the storage has no copy. An unreachable host may know one.
+fn has_no_copy(builder: &PlanBuilder<'_>) -> bool {
+    let (inventory, observed) = (builder.inventory, builder.observed);
+    let knows_all = members(inventory).iter().all(|host| observed.host(host).is_some());
+
+    knows_all && newest_copy(inventory, observed).is_none() && !observed.reached().any(is_about_to_copy)
+}
+
+/// Adds the steps that send a copy, so that a mistake in the configuration shows now.
+fn test_storage(job: &mut JobBuilder<'_, '_>, new_backup: Option<&JobId>) {
+    job.after(new_backup);
+    if new_backup.is_none() && !job.host().is_some_and(has_backup_to_copy) {
+        let baseline = JobId::new(BASELINE_JOB, job.host_name());
+        job.after([&baseline]);
+        super::run(
+            job,
+            BackupReason::Scheduled,
+            choose("the first copy tests the storage", "用第一份异地备份测试存储"),
+        );
+    }
+    copy_now(job, DATA);
+}
+
+/// Adds the step that ends the recorded failure of a host, if the storage works again. The run continues if it does not.
+pub(super) fn repeat_failed_copy(job: &mut JobBuilder<'_, '_>) {
+    if job.host().is_some_and(|observed| observed.backups.copy_failure.is_some()) {
+        copy(job, DATA, false);
     }
 }
 

@@ -24,6 +24,8 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
         run(&mut job, BackupReason::Manual, choose("it was requested", "已要求备份"));
         if copying.as_ref() == Some(&host) {
             off_site::copy_now(&mut job, off_site::DATA);
+        } else {
+            off_site::repeat_failed_copy(&mut job);
         }
         job.done();
     }
