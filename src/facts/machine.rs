@@ -33,6 +33,9 @@ pub(crate) struct Files {
     pub unit_additions: BTreeMap<String, Vec<String>>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub immutable: BTreeSet<String>,
+    /// By the name of a backup: the change that it precedes.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub backup_changes: BTreeMap<String, String>,
     /// By path: the certificates in a file whose text is not read, because it also has a private key.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub certificates: BTreeMap<String, String>,

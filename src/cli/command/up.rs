@@ -22,6 +22,7 @@ use crate::cli::output::outcome_view::{Login, summary};
 use crate::cli::output::text::elapsed;
 use crate::cli::output::timings::Timings;
 use crate::cli::output::timings_view::{timings_view, trace};
+use crate::cli::output::undo_view::undo_upgrade;
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
 use crate::language::tr;
@@ -220,7 +221,8 @@ pub(super) fn report(
         let event = OutcomeEvent::new(site, outcome, start.elapsed().as_secs_f64());
         console.document_with_findings(&JsonLine::new(event, SystemTime::now()), &site.inventory)
     } else {
-        console.result(&summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas()))
+        let text = summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas());
+        console.result(&(text + &undo_upgrade(site, outcome, start.elapsed(), console.canvas())))
     };
     Ok(exit(outcome))
 }

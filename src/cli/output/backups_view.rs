@@ -10,7 +10,8 @@ use crate::cli::exit::Exit;
 use crate::cli::language::{counted, is_chinese, tr};
 use crate::cli::output::console::Console;
 use crate::cli::output::login_view::login_view;
-use crate::cli::output::text::{Canvas, columns};
+use crate::cli::output::outcome_view::hang;
+use crate::cli::output::text::{Canvas, Tone, clean_line, columns};
 use crate::cli::site::Site;
 use crate::diagnosis::disk::size;
 use crate::facts::backup::{AuditLogBackup, Backup};
@@ -18,6 +19,7 @@ use crate::facts::{Facts, HostFacts};
 use crate::language::choose;
 use crate::resource::HostName;
 use crate::run::operations::backup::FetchedBackup;
+use crate::services::backup::change::precedes;
 use crate::services::backup::{age, all, members};
 use crate::services::data_history;
 use crate::status::{FurtherBackups, backup_status};
@@ -51,6 +53,9 @@ struct Row<'a> {
     host: &'a HostName,
     #[serde(flatten)]
     backup: &'a Backup,
+    /// The change before which `up` or `down` took it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    precedes: Option<&'a str>,
 }
 
 /// Prints which backup was copied, and where.
@@ -60,7 +65,7 @@ pub(crate) fn print_copy(site: &Site, fetched: &FetchedBackup, console: &Console
         console.document(&Document {
             schema: SCHEMA,
             cluster: &site.inventory.cluster,
-            backups: vec![Row { host, backup }],
+            backups: vec![Row { host, backup, precedes: None }],
             file: Some(path),
             ..Document::default()
         })?;
@@ -93,7 +98,10 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     let exit = if is_unknown { Exit::Unreachable } else { Exit::Ok };
 
     if console.is_json() {
-        let rows = backups.iter().map(|(host, backup)| Row { host, backup }).collect();
+        let rows = backups
+            .iter()
+            .map(|(host, backup)| Row { host, backup, precedes: precedes(facts, backup) })
+            .collect();
         let (schema, cluster) = (SCHEMA, &site.inventory.cluster);
         let (file, off_site) = (None, status.off_site.as_ref());
         console.document(&Document {
@@ -124,7 +132,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
             site.command("backup")
         ),
         (true, false) => tr!("The reachable hosts have no backup\n", "能连接的主机上没有备份\n"),
-        (false, _) => table(&backups, &future(facts), console.canvas()),
+        (false, _) => table(&backups, facts, console.canvas()),
     };
     if let Some(name) = newest {
         text += &tr!("`up --restore newest` takes {name}\n", "`up --restore newest` 会使用 {name}\n");
@@ -154,8 +162,9 @@ fn future(facts: &Facts) -> Vec<&String> {
     facts.reached().flat_map(|observed| &observed.backups.future).collect()
 }
 
-/// One line for each backup, the newest first.
-fn table(backups: &[(HostName, Backup)], future: &[&String], canvas: &Canvas) -> String {
+/// One line for each backup, the newest first, and below it the change that it precedes.
+fn table(backups: &[(HostName, Backup)], facts: &Facts, canvas: &Canvas) -> String {
+    let future = future(facts);
     let wide = backups.iter().map(|(_, backup)| columns(&backup.name)).max().unwrap_or(0);
     let content = if backups.iter().any(|(_, backup)| backup.keys.is_some()) {
         tr!("keys ", "键   ")
@@ -178,6 +187,15 @@ fn table(backups: &[(HostName, Backup)], future: &[&String], canvas: &Canvas) ->
             backup.identity.as_ref().map_or("-", |identity| identity.reason.as_str()).to_owned(),
         ];
         let _ = writeln!(text, "{}", row.join("  "));
+        if let Some(change) = precedes(facts, backup) {
+            hang(
+                &mut text,
+                &tr!("  before ", "  随后的变更："),
+                &clean_line(change),
+                Some(Tone::Dim),
+                canvas,
+            );
+        }
     }
     text
 }
@@ -206,6 +224,6 @@ mod tests {
             20261217T055600Z-etcd2  3 min    17 MiB      3      2         -
             20261210T055600Z-etcd1  7 days   2 KiB       12     2         -
         "#]]
-        .assert_eq(&table(&backups, &[], &Canvas::PLAIN));
+        .assert_eq(&table(&backups, &Facts::default(), &Canvas::PLAIN));
     }
 }

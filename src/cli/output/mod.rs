@@ -31,3 +31,4 @@ pub mod text;
 pub mod timings;
 pub mod timings_view;
 pub mod tty;
+pub(crate) mod undo_view;

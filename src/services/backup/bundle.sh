@@ -49,7 +49,8 @@ finish() {
 	size=$(stat -c %s "$new/$1")
 	shift
 	bundle
-	publish "revision $revision" "size $size" "users $users" "clusters $clusters" "lineage $lineage" "generation $generation" "$@"
+	publish "revision $revision" "size $size" "users $users" "clusters $clusters" "lineage $lineage" "generation $generation" "$@" \
+		${precedes:+"precedes $precedes"}
 	echo "saved revision $revision with $users users and $clusters clusters"
 }
 

@@ -1,7 +1,6 @@
 //! The last backup before `down` stops etcd.
 
-use super::{SCRIPT, audit_log, healthy_host, is_possible, off_site, script_call, write_script};
-use crate::facts::backup::BackupReason;
+use super::{audit_log, backup_before, healthy_host, is_possible, off_site, script_call, write_script};
 use crate::facts::manifest::BACKUP_BEFORE_STOP;
 use crate::facts::model::Facts;
 use crate::language::{choose, tr};
@@ -49,9 +48,7 @@ pub(crate) fn before_stop(
     let have_stopped =
         !replicas.is_empty() && replicas.iter().all(|host| builder.observed.host(host).is_some());
     let value = if have_stopped { id.to_owned() } else { format!("{id}{EARLY}") };
-    let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
-    let mut procedure =
-        script_call("backup.take", SCRIPT, &arguments, choose("take a backup and prove it", "备份并校验"));
+    let mut procedure = backup_before("down");
     procedure.args.extend([("entry", BACKUP_BEFORE_STOP.to_owned()), ("value", value)]);
 
     let mut job = builder.job("backup.last", stage, &host);

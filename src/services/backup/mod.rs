@@ -3,6 +3,7 @@
 
 mod audit_log;
 mod causes;
+pub(crate) mod change;
 pub(crate) mod findings;
 mod identity;
 mod last;
@@ -17,6 +18,8 @@ mod restore;
 
 use minijinja::context;
 
+use crate::diagnosis::Evidence;
+use crate::event::Cause;
 use crate::facts::backup::BackupReason;
 use crate::facts::model::Facts;
 use crate::facts::requests::{FactRequests, FileRequest};
@@ -161,6 +164,8 @@ pub fn before_change(builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobI
     let Some(host) = healthy_host(builder) else { return before };
     let is_managed = builder.inventory.external_etcd.is_none();
     let has_quorum = is_managed.then(|| etcd::healthy_guard(builder, std::slice::from_ref(&host)));
+    let change = change::pending(builder);
+
     builder.stage(STAGE, choose("Backups", "备份"));
     let mut job = builder.job(BEFORE_CHANGE, STAGE, &host);
     job.after(after).after_milestone(Milestone::StoreReady);
@@ -168,9 +173,9 @@ pub fn before_change(builder: &mut PlanBuilder<'_>, after: &[JobId]) -> Vec<JobI
         job.guard(choose("the cluster has quorum", "集群有 quorum"), has_quorum);
     }
     write_script(&mut job);
-    run(
+    run_before(
         &mut job,
-        BackupReason::BeforeChange,
+        &change,
         choose("before a member is replaced or a version changes", "在替换成员或变更版本之前"),
     );
     before.push(job.done());
@@ -183,7 +188,7 @@ pub fn before_adoption(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[
     let mut job = builder.job(BEFORE_CHANGE, STAGE, host);
     job.after(after);
     write_script(&mut job);
-    run(&mut job, BackupReason::BeforeChange, choose("before anything is taken over", "在接管之前"));
+    run_before(&mut job, "up --adopt", choose("before anything is taken over", "在接管之前"));
     job.done()
 }
 
@@ -198,6 +203,20 @@ fn write_script(job: &mut JobBuilder<'_, '_>) {
 /// Takes a backup of the data.
 fn run(job: &mut JobBuilder<'_, '_>, reason: BackupReason, why: &str) {
     run_script(job, SCRIPT, &format!("take {}", reason.as_str()), why);
+}
+
+fn run_before(job: &mut JobBuilder<'_, '_>, change: &str, why: &str) {
+    let reason = Reason::Needed(why.to_owned());
+    job.call(ResourceId::new("etcd", "backup"), backup_before(change), reason, Risk::None, limits::DATA);
+}
+
+/// Takes a backup whose description names this change.
+fn backup_before(change: &str) -> Procedure {
+    let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
+    let mut procedure =
+        script_call("backup.take", SCRIPT, &arguments, choose("take a backup and prove it", "备份并校验"));
+    procedure.args.insert("precedes", change.to_owned());
+    procedure
 }
 
 fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: &str) {

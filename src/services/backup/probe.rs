@@ -45,6 +45,10 @@ fn read(output: &str, facts: &mut HostFacts) {
     let failure = |file: &str| failure(files.get(file)?, now);
     let foreign =
         ["copy-foreign", "audit-log/copy-foreign"].into_iter().filter_map(|file| copy(files.get(file)?, now));
+    let changes =
+        directories("").into_iter().filter_map(|(name, lines)| Some((name, lines.get("precedes")?)));
+    facts.capabilities.files.backup_changes =
+        changes.map(|(name, change)| (name.to_owned(), (*change).to_owned())).collect();
     facts.backups = BackupFacts {
         backups: directories("").into_iter().filter_map(|(name, lines)| backup(name, lines, now)).collect(),
         failure: failure("failed"),
