@@ -12,14 +12,13 @@ use crate::inventory::sources::{CN_IMAGE, is_official, other_sources};
 use crate::language::tr;
 
 const RATE_LIMIT: [&str; 3] = ["toomanyrequests", "rate limit", "429 too many requests"];
-const MISSING: [&str; 8] = [
+const MISSING: [&str; 7] = [
     "manifest unknown",
     "name unknown",
     "repository name not known",
     "no such image",
     "manifest for ",
     "no match for platform",
-    "the archive holds no image named",
     "error from registry: not found",
 ];
 const DENIED: [&str; 10] = [
@@ -78,6 +77,9 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+    if line_with(output, &["the archive holds no image named"]).is_some() {
+        return Some(other_archive(image));
+    }
     if let Some(line) = line_with(output, &MISSING).or_else(|| unresolved(output)) {
         let mirror = if image.starts_with(CN_IMAGE) {
             tr!(
@@ -126,6 +128,17 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         ));
     }
     line_with(output, &UNREACHABLE).map(|line| registry_unreachable(inventory, line))
+}
+
+fn other_archive(image: &str) -> Cause {
+    Cause::new(
+        "docker.image-missing",
+        tr!("The archive of the image does not contain {image}.", "镜像包中没有 {image}。"),
+        tr!(
+            "after a change of kuboard.image, also change the address and the digest in kuboard.image_archive. To make such an archive:\n  docker save {image} | gzip > kuboard.tar.gz",
+            "修改 kuboard.image 之后，还要修改 kuboard.image_archive 中的地址和摘要。生成镜像包：\n  docker save {image} | gzip > kuboard.tar.gz"
+        ),
+    )
 }
 
 /// The failures of TLS that no CA would cure.
