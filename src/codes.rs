@@ -56,6 +56,7 @@ pub(crate) const LOAD_BALANCER_ROUTER_ID_DERIVED: &str = "load_balancer.router-i
 pub(crate) const MOVING_DONE: &str = "moving.done";
 pub(crate) const MOVING_PLAN: &str = "moving.plan";
 pub(crate) const MOVING_UNFINISHED: &str = "moving.unfinished";
+pub(crate) const NOT_COMPARED: &str = "inventory.not-compared";
 pub(crate) const ONLY_REPAIR: &str = "plan.only-repair";
 pub(crate) const PACKAGE_LOCKED: &str = "package.locked";
 pub(crate) const PORT_TAKEN: &str = "port.taken";

@@ -18,6 +18,15 @@ use crate::shell::{Procedure, RUNTIME, quote};
 
 /// Reads an inventory; relative paths in it start at `folder`.
 pub fn load(text: &str, folder: &Path) -> Result<Loaded, Vec<Problem>> {
+    with_context(folder, |context| inventory::load(text, context))
+}
+
+/// The same if this machine may lack its certificates and kubeconfigs.
+pub(crate) fn load_available(text: &str, folder: &Path) -> Result<Loaded, Vec<Problem>> {
+    load(text, folder).or_else(|_| with_context(folder, |context| inventory::load_available(text, context)))
+}
+
+fn with_context<T>(folder: &Path, work: impl FnOnce(&Context<'_>) -> T) -> T {
     let home = std::env::home_dir();
     let read = |path: &Path| {
         files::read_text(path, inventory::LARGEST).map_err(|error| match files::hint(&error) {
@@ -25,7 +34,7 @@ pub fn load(text: &str, folder: &Path) -> Result<Loaded, Vec<Problem>> {
             None => error.to_string(),
         })
     };
-    inventory::load(text, &Context { folder, home: home.as_deref(), read: &read })
+    work(&Context { folder, home: home.as_deref(), read: &read })
 }
 
 /// Masks the secrets that `kuboard.env` has as plain text. A line that ends with `='` precedes a stored secret.

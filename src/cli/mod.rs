@@ -6,6 +6,7 @@ pub mod error;
 pub mod exit;
 mod invocation;
 pub(crate) mod language;
+mod missing_files;
 pub mod output;
 mod run_error;
 mod secrets;

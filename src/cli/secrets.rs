@@ -39,11 +39,29 @@ impl Vault for ThisMachine {
     }
 }
 
-/// Reads all secrets that the inventory names. The error lists all that cannot be used.
-pub fn read_all(inventory: &Inventory, vault: &dyn Vault) -> Result<Secrets, CliError> {
+/// The secrets for the hosts that this machine does not have, or that this user may not read.
+pub(super) fn missing(inventory: &Inventory) -> Vec<SecretId> {
+    let supplied = inventory.supplied_secrets().into_iter();
+    supplied.filter(|(_, source)| is_missing(source)).map(|(id, _)| id).collect()
+}
+
+fn is_missing(source: &SecretSource) -> bool {
+    match source {
+        SecretSource::Env(name) => std::env::var_os(name).is_none(),
+        // A pipe can be read only once.
+        SecretSource::File(path) => !path.exists() || path.is_file() && std::fs::File::open(path).is_err(),
+    }
+}
+
+/// Reads the secrets that the inventory names, except the `skipped` ones. The error lists all that cannot be used.
+pub(super) fn read_except(
+    inventory: &Inventory,
+    vault: &dyn Vault,
+    skipped: &[SecretId],
+) -> Result<Secrets, CliError> {
     let mut secrets = Secrets::default();
     let mut wrong = Vec::new();
-    for (id, source) in inventory.supplied_secrets() {
+    for (id, source) in inventory.supplied_secrets().into_iter().filter(|(id, _)| !skipped.contains(id)) {
         let value = read(vault, source, SecretShape::of(&id))
             .and_then(|value| check_secret_value(&id, &value).map(|()| value))
             .and_then(|value| has_storage(inventory, &id, &value).map(|()| value));
@@ -54,7 +72,9 @@ pub fn read_all(inventory: &Inventory, vault: &dyn Vault) -> Result<Secrets, Cli
             Err(why) => wrong.push(format!("{}: {why}", key(&id))),
         }
     }
-    for (name, cluster) in &inventory.clusters {
+    for (name, cluster) in
+        inventory.clusters.iter().filter(|(_, cluster)| !cluster.kubeconfig.reveal().is_empty())
+    {
         secrets.supplied.insert(SecretId::kubeconfig(name), cluster.kubeconfig.clone());
     }
     let mut login = |name: &HostName, key: &str, source: &Option<SecretSource>| match source {
@@ -112,10 +132,7 @@ fn refusal(wrong: &[String]) -> CliError {
     CliError::new(Exit::Inventory, error)
         .report(report)
         .findings(wrong.iter().map(|line| Finding::cluster(Severity::Blocked, "inventory.secret", line)))
-        .hint(choose(
-            "set the variable or write the file on this machine. A password is one line of text",
-            "请在本机设置该变量或写入该文件。密码只能有一行",
-        ))
+        .hint(choose("set the variable or write the file on this machine", "请在本机设置该变量或写入该文件"))
 }
 
 /// The format of a secret.
@@ -215,7 +232,10 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
         };
     }
     if text.contains(['\n', '\r']) {
-        return Some(choose("has more than one line", "不止一行"));
+        return Some(choose(
+            "has more than one line, but a password is one line of text",
+            "不止一行，而密码只能有一行",
+        ));
     }
     if text.chars().any(char::is_control) {
         return Some(choose("contains a control character", "含有控制字符"));
@@ -230,7 +250,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
 }
 
 /// The key of a secret in the inventory.
-fn key(id: &SecretId) -> String {
+pub(super) fn key(id: &SecretId) -> String {
     match id.as_str() {
         SecretId::QUESTDB_PASSWORD => "questdb.password".to_owned(),
         SecretId::ADMIN_PASSWORD => "kuboard.admin_password".to_owned(),
@@ -279,7 +299,7 @@ mod tests {
     fn one_line_end_of_a_file_is_removed() {
         let vault =
             Sources(BTreeMap::from([("ADMIN", &b"one"[..]), ("/quest", b"two \n"), ("SUDO", b"three")]));
-        let secrets = read_all(&inventory(), &vault).unwrap();
+        let secrets = read_except(&inventory(), &vault, &[]).unwrap();
         assert_eq!(secrets.supplied[&SecretId::new("questdb-password")].reveal(), "two ");
         assert_eq!(secrets.supplied[&SecretId::new("admin-password")].reveal(), "one");
         let login = &secrets.logins[&host("box")];
@@ -330,11 +350,11 @@ mod tests {
     #[test]
     fn errors_name_the_key_but_not_the_value() {
         let vault = Sources(BTreeMap::from([("ADMIN", &b"poison\npoison"[..]), ("SUDO", b"poison\x07")]));
-        let error = read_all(&inventory(), &vault).unwrap_err();
+        let error = read_except(&inventory(), &vault, &[]).unwrap_err();
         assert_eq!(error.kind, Exit::Inventory);
         expect_test::expect![[r#"
             problems:
-              kuboard.admin_password: the environment variable ADMIN has more than one line
+              kuboard.admin_password: the environment variable ADMIN has more than one line, but a password is one line of text
               questdb.password: the file /quest cannot be read: entity not found
               ssh.sudo_password of box: the environment variable SUDO contains a control character
         "#]]
@@ -349,14 +369,16 @@ mod tests {
         assert_eq!(fault(" ", SecretShape::Line), Some("is empty"));
         let vault =
             Sources(BTreeMap::from([("ADMIN", &b"Kuboard123"[..]), ("/quest", b"x"), ("SUDO", b"x")]));
-        assert!(read_all(&inventory(), &vault).unwrap_err().report.contains("kuboard.admin_password"));
+        assert!(
+            read_except(&inventory(), &vault, &[]).unwrap_err().report.contains("kuboard.admin_password")
+        );
         assert!(fault("x", SecretShape::Key).is_some());
         let far = Sources(BTreeMap::from([
             ("ADMIN", "pässword".as_bytes()),
             ("/quest", "é".as_bytes()),
             ("SUDO", b"x"),
         ]));
-        let report = read_all(&inventory(), &far).unwrap_err().report;
+        let report = read_except(&inventory(), &far, &[]).unwrap_err().report;
         assert!(report.contains("questdb.password") && report.contains("ASCII"), "{report}");
         assert!(!report.contains("admin_password"), "{report}");
         assert_eq!(

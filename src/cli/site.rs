@@ -11,13 +11,13 @@ use clap::{Arg, Command};
 use crate::cli::engine::{self, Advice, Problem};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::files;
 use crate::cli::invocation::meant_option;
 use crate::cli::invocation::with_options;
 use crate::cli::output::console::Console;
 use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::Canvas;
 use crate::cli::secrets::{ThisMachine, read_all};
+use crate::cli::{files, missing_files, secrets};
 use crate::codes::LOAD_BALANCER_ROUTER_ID_DERIVED;
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
@@ -71,6 +71,8 @@ impl TypedValueParser for InventoryParser {
     }
 }
 
+type Loader = fn(&str, &Path) -> Result<engine::Loaded, Vec<Problem>>;
+
 /// A valid inventory.
 #[derive(Clone, Debug)]
 pub struct Site {
@@ -95,10 +97,26 @@ pub struct Site {
 impl Site {
     /// Reads and validates the inventory, but not its secrets.
     pub fn load(arg: &InventoryArg, console: &Console) -> Result<Self, CliError> {
+        Self::load_with(arg, console, engine::load)
+    }
+
+    /// The same for a command that needs only SSH. A note names the files and secrets that this machine lacks.
+    pub(crate) fn load_available(arg: &InventoryArg, console: &Console) -> Result<Self, CliError> {
+        let mut site = Self::load_with(arg, console, engine::load_available)?;
+        site.advice.extend(missing_files::note(&site.inventory));
+        Ok(site)
+    }
+
+    /// That note, if there is one.
+    pub(crate) fn not_compared(&self) -> Option<&Finding> {
+        self.advice.iter().find(|finding| finding.code == NOT_COMPARED)
+    }
+
+    fn load_with(arg: &InventoryArg, console: &Console, load: Loader) -> Result<Self, CliError> {
         let name = arg.inventory.display().to_string();
         let shown = if name == "-" { "<stdin>" } else { &name };
         let text = read(&arg.inventory).map_err(|error| unreadable(shown, &error))?;
-        let loaded = engine::load(&text, folder_of(&arg.inventory)).map_err(|problems| {
+        let loaded = load(&text, folder_of(&arg.inventory)).map_err(|problems| {
             if is_installers_file(&text) {
                 return of_installer(shown, &arg.inventory);
             }
@@ -120,7 +138,10 @@ impl Site {
 
     /// Reads the secrets.
     pub fn with_secrets(mut self) -> Result<Self, CliError> {
-        self.secrets = read_all(&self.inventory, &ThisMachine)?;
+        let missing = secrets::missing(&self.inventory);
+        let skipped = if self.not_compared().is_some() { &missing[..] } else { &[] };
+
+        self.secrets = secrets::read_except(&self.inventory, &ThisMachine, skipped)?;
         Ok(self)
     }
 

@@ -39,7 +39,7 @@ pub struct Capabilities {
     pub(crate) kubernetes: super::probe::node::Kubernetes,
     #[serde(flatten)]
     pub(crate) files: machine::Files,
-    /// Files that stay as they are. `earlier_plans` decides which.
+    /// Files that stay as they are. `earlier_plans` and `unread` decide which.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,
 }

@@ -71,18 +71,23 @@ pub fn load(text: &str, context: &Context) -> Result<Loaded, Vec<Problem>> {
     load_text(text, context, true)
 }
 
-/// Reads an inventory whose files may be lost. Its certificates are empty and it has no `clusters`; `None` if it is invalid.
-pub(crate) fn load_without_files(text: &str) -> Option<Inventory> {
-    let context = Context { folder: std::path::Path::new("/"), home: None, read: &|_| Ok(String::new()) };
-    Some(load_text(text, &context, false).ok()?.inventory)
+/// Like [`load`], but a certificate or a kubeconfig that cannot be read has an empty text.
+pub(crate) fn load_available(text: &str, context: &Context) -> Result<Loaded, Vec<Problem>> {
+    load_text(text, context, false)
 }
 
-fn load_text(text: &str, context: &Context, reads_files: bool) -> Result<Loaded, Vec<Problem>> {
+/// Reads an inventory, and none of its files; `None` if it is invalid.
+pub(crate) fn load_without_files(text: &str) -> Option<Inventory> {
+    let context = Context { folder: std::path::Path::new("/"), home: None, read: &|_| Err(String::new()) };
+    Some(load_available(text, &context).ok()?.inventory)
+}
+
+fn load_text(text: &str, context: &Context, requires_files: bool) -> Result<Loaded, Vec<Problem>> {
     let tree = tree::parse(text).map_err(|problem| lookalike::explain_syntax(text, problem))?;
     let report = Report::default();
     // An unreadable value is replaced by its default, so that the rules can check the other values.
     // `Report::problem` drops problems that only follow from such a value.
-    let inventory = decode::inventory(Reading { report: &report, context, reads_files }, &tree);
+    let inventory = decode::inventory(Reading { report: &report, context, requires_files }, &tree);
     validate::inventory(&inventory, &report);
     published::refuse_in(&tree, &report);
     let (advice, problems) = match report.finish() {

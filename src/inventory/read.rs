@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use super::context::Context;
 use super::model::SecretSource;
@@ -16,8 +17,15 @@ use crate::language::{choose, tr};
 pub(crate) struct Reading<'a> {
     pub report: &'a Report,
     pub context: &'a Context<'a>,
-    /// Whether to read the certificates and kubeconfigs that the inventory names.
-    pub reads_files: bool,
+    /// Whether a certificate or a kubeconfig that cannot be read is a problem. Otherwise its text is empty.
+    pub requires_files: bool,
+}
+
+impl Reading<'_> {
+    /// Whether a file that the inventory names stays unread.
+    pub fn skips(&self, file: &Path) -> bool {
+        !self.requires_files && (self.context.read)(file).is_err()
+    }
 }
 
 /// One mapping being read.

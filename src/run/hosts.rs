@@ -42,6 +42,7 @@ use crate::inventory::{Inventory, InventoryChange, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
 use crate::resource::HostName;
+use crate::services::common::unread::keep_unread;
 use crate::services::exec::command_hosts;
 use crate::services::{health, load_balancer};
 use crate::shell::RUNTIME;
@@ -256,6 +257,7 @@ impl Cluster for Hosts<'_> {
             }
             facts.hosts.insert(name, observation.state);
         }
+        keep_unread(self.target.inventory, &mut facts);
         self.disk_speed.complete(&mut facts);
         self.remember_kept(&mut facts);
         self.is_first_run =

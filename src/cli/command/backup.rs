@@ -11,6 +11,7 @@ use crate::cli::command::status::LIMITS;
 use crate::cli::command::{PlannedSite, SavedFacts, observe};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::missing_files::say_note;
 use crate::cli::output::backups_view::{print, print_copy};
 use crate::cli::output::console::Console;
 use crate::cli::output::findings_view::findings_view;
@@ -67,7 +68,8 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
     if let Some(path) = &args.contained_inventory {
         return print_inventory(path, args.identity.as_deref(), console);
     }
-    let site = Site::load(&args.inventory, console)?;
+    let site = Site::load_available(&args.inventory, console)?;
+    say_note(&site, console);
     if let Some(folder) = &args.to {
         let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::observation_feed)?;
         platform.options.connect = LIMITS.0;

@@ -11,6 +11,7 @@ use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::tr;
+use crate::cli::missing_files::say_note;
 use crate::cli::output::console::Console;
 use crate::cli::output::document::PlanDocument;
 use crate::cli::output::exec_ending::ExecEnding;
@@ -87,7 +88,8 @@ fn is_own(address: IpAddr) -> bool {
 pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
     let start = Instant::now();
     require_program(&args.command)?;
-    let site = Site::load(&args.inventory, console)?;
+    let site = Site::load_available(&args.inventory, console)?;
+    say_note(&site, console);
     let hosts = select(&site.inventory, &args.on)?.into_keys().collect();
     let mut request = ExecRequest::new(random_name(), args.command.clone(), hosts);
     request.chosen.clone_from(&args.on);

@@ -11,6 +11,7 @@ use crate::cli::command::status::LIMITS;
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::missing_files::say_note;
 use crate::cli::output::console::Console;
 use crate::cli::output::logs_view::{LogPrinter, stdout_closed};
 use crate::cli::selection::select;
@@ -60,7 +61,8 @@ pub struct LogsArgs {
 }
 
 pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
-    let site = Site::load(&args.inventory, console)?;
+    let site = Site::load_available(&args.inventory, console)?;
+    say_note(&site, console);
     let default = Duration::from_secs(if args.follow { 60 } else { 3600 });
     let since = args.since.unwrap_or_else(|| now().saturating_sub(default));
     let request = LogRequest { sources: sources(&site.inventory, &args.on)?, since, follow: args.follow };

@@ -50,6 +50,7 @@ use crate::language::choose;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits, sources};
+use crate::services::common::unread::keep_unread;
 use crate::services::etcd::FsyncSource;
 use crate::status::Contact;
 
@@ -213,6 +214,7 @@ async fn inspect(
     if let Some(path) = &saved.facts {
         let mut facts: Facts = load_facts(path)?;
         facts.leave_out(&without);
+        keep_unread(&site.inventory, &mut facts);
         let planning = match inspection {
             Inspection::Status => site.target().plan_whole(&facts),
             Inspection::Sources(_) => site.target().forecast(&facts),

@@ -77,7 +77,7 @@ impl StatusArgs {
 }
 
 pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
-    let site = Site::load(&args.inventory, console)?;
+    let site = Site::load_available(&args.inventory, console)?;
     if args.watch {
         return watch(site, global, console).await;
     }

@@ -98,6 +98,7 @@ fn render(view: &View<'_>) -> String {
         view.backups(&mut text);
         view.hosts(&mut text);
         view.drift(&mut text);
+        view.not_compared(&mut text);
     }
     view.findings(&mut text);
     text + &view.last_line()

@@ -8,6 +8,7 @@ use crate::inventory::read::{Reading, SectionReader, key_of};
 use crate::inventory::{UrlError, WebUrl, scalar};
 use crate::language::{choose, tr};
 use crate::resource::shown_address;
+use crate::secret::Secret;
 
 const FORM: &str =
     "write the path of a kubeconfig on this machine, as in `kubeconfig: { file: prod.kubeconfig }`";
@@ -27,7 +28,7 @@ pub(super) fn clusters(
         let source = cluster.required("kubeconfig", FORM);
         let parse = |text: &str| {
             let file = reading.context.resolve(scalar::path(text)?);
-            reading.reads_files.then(|| kubeconfig::read(&file, reading.context)).transpose()
+            (!reading.skips(&file)).then(|| kubeconfig::read(&file, reading.context)).transpose()
         };
         let access = source.required_value("file", parse, FORM).flatten();
         source.report_unknown_keys();
@@ -44,7 +45,11 @@ pub(super) fn clusters(
             },
         };
         cluster.report_unknown_keys();
-        if let Some((access, first)) = access.zip(apiservers.first()) {
+        if access.is_none() && !reading.requires_files {
+            let unread =
+                KubernetesCluster { apiservers, certificate: None, kubeconfig: Secret::new(String::new()) };
+            clusters.insert(entry.key.clone(), unread);
+        } else if let Some((access, first)) = access.zip(apiservers.first()) {
             let kubeconfig = access.kubeconfig(&entry.key, first);
             if access.other_contexts.contains(&entry.key) {
                 advise_context(reading, &entry.key, &path);

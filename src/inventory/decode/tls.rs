@@ -28,7 +28,7 @@ pub(super) fn pem(
 ) -> Option<(PathBuf, String)> {
     let parse = |text: &str| {
         let path = reading.context.resolve(scalar::path(text)?);
-        if !reading.reads_files {
+        if reading.skips(&path) {
             return Ok((path, String::new()));
         }
         let hint = choose(

@@ -35,6 +35,7 @@ use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::common::jobs::{BACKUP_INSTALL_JOB, BASELINE_JOB, SCHEDULE_JOB};
+use crate::services::common::owners::certificate_copy;
 use crate::services::common::timers::{install, script_file, start};
 use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
@@ -274,12 +275,15 @@ fn schedule(
     let services = [Service::Kuboard, Service::Questdb, Service::LoadBalancer].into_iter();
     job.secret_copies(services.flat_map(|service| service.hosts(inventory)));
     match inventory.load_balancer.as_ref().and_then(|balancer| balancer.tls.as_ref()) {
-        Some(tls) => {
-            job.file(FileWanted::new(&certificate(inventory), 0o600, Content::text(&tls.certificate_pem)))
-        }
-        None => {
-            job.no_file(&certificate(inventory), choose("the inventory has no certificate", "清单中没有证书"))
-        }
+        Some(tls) => job.file(FileWanted::new(
+            &certificate_copy(inventory),
+            0o600,
+            Content::text(&tls.certificate_pem),
+        )),
+        None => job.no_file(
+            &certificate_copy(inventory),
+            choose("the inventory has no certificate", "清单中没有证书"),
+        ),
     };
     if inventory.external_etcd.is_some() {
         job.packages(
@@ -303,11 +307,6 @@ fn schedule(
     job.after([&scheduled]).after_milestone(Milestone::ReplicaReady);
     identity.record_baseline(&mut job, host);
     job.done();
-}
-
-/// The copy of the load balancer's certificate, for backups.
-fn certificate(inventory: &Inventory) -> String {
-    format!("{}/certificate.pem", manual::state(inventory))
 }
 
 fn unit_file(unit: &str) -> String {
@@ -371,7 +370,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
 /// The unit and the files that go when a host no longer takes backups. Its backups are kept.
 pub fn leftovers(inventory: &Inventory) -> (&'static str, Vec<String>) {
     let files = [SCRIPT, off_site::SCRIPT].map(str::to_owned).into_iter();
-    (TIMER, files.chain([unit_file(SERVICE), unit_file(TIMER), certificate(inventory)]).collect())
+    (TIMER, files.chain([unit_file(SERVICE), unit_file(TIMER), certificate_copy(inventory)]).collect())
 }
 
 #[cfg(test)]

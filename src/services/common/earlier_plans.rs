@@ -2,6 +2,7 @@
 //!
 //! Nobody has reviewed the files that changed since. So they stay as they are, and the next `up` without a saved plan writes them.
 
+use super::owners::CONTAINER_HOSTS;
 use super::units;
 use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
@@ -13,7 +14,6 @@ use crate::plan::model::{Finding, Severity};
 
 const HAPROXY: &str = "/etc/haproxy/haproxy.cfg";
 const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
-const CONTAINER_HOSTS: &str = "/etc/hosts";
 /// They stand for the changes that no single file shows.
 const RELEASE_1_2: &str = "1.2";
 const RELEASE_1_3: &str = "1.3";

@@ -10,6 +10,7 @@ pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod timers;
 pub(crate) mod units;
+pub(crate) mod unread;
 pub(crate) mod usage;
 
 use crate::profile::Folder;

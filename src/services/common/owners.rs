@@ -20,6 +20,8 @@ pub(crate) const PROXY_CFG: &str = "/etc/kuboard-etcd-proxy/haproxy.cfg";
 pub(crate) const PROXY_CA: &str = "/etc/kuboard-etcd-proxy/ca.crt";
 pub(crate) const PROXY_CLIENT: &str = "/etc/kuboard-etcd-proxy/client.pem";
 pub(crate) const ADMIN_FILE: &str = "/etc/kuboard-admin.yaml";
+/// Stands for the names that a replica gets from its host.
+pub(crate) const CONTAINER_HOSTS: &str = "/etc/hosts";
 pub(crate) const WATCH_SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
 pub(crate) const HAPROXY_CFG: &str = "/etc/haproxy/haproxy.cfg";
 pub(crate) const KEEPALIVED_CONF: &str = "/etc/keepalived/keepalived.conf";
@@ -31,6 +33,11 @@ pub(crate) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serv
 /// The file that allows a member to start without data.
 pub(crate) fn first_start_file(inventory: &Inventory) -> String {
     format!("{}/etcd-first-start", manual::state(inventory))
+}
+
+/// The copy of the load balancer's certificate, for backups.
+pub(crate) fn certificate_copy(inventory: &Inventory) -> String {
+    format!("{}/certificate.pem", manual::state(inventory))
 }
 
 /// What a service has on each of its hosts, apart from its data and its programs.

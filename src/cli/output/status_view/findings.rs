@@ -7,7 +7,7 @@ use super::{Omit, View};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::login_view::is_login;
 use crate::cli::output::text::Canvas;
-use crate::codes::MOVING_UNFINISHED;
+use crate::codes::{MOVING_UNFINISHED, NOT_COMPARED};
 use crate::language::tr;
 use crate::plan::model::{Finding, Severity};
 use crate::planner::shown::{is_always_shown, is_pressing};
@@ -48,6 +48,12 @@ impl View<'_> {
         if !notices.is_empty() {
             let gap = if self.omit < Omit::HealthyRows { "\n" } else { "" };
             let _ = write!(text, "{gap}{notices}");
+        }
+    }
+
+    pub(super) fn not_compared(&self, text: &mut String) {
+        if let Some(note) = self.notices.findings.iter().find(|finding| finding.code == NOT_COMPARED) {
+            self.line(text, &tr!("note", "提示"), &note.message);
         }
     }
 
