@@ -53,7 +53,7 @@ const UPLOADS: usize = 8;
 /// The hosts of a cluster and the open connections to them.
 pub struct Hosts<'a> {
     target: Target<'a>,
-    options: HostOptions,
+    pub(super) options: HostOptions,
     pub(super) fleet: Fleet,
     pub(super) sessions: BTreeMap<HostName, Session>,
     given_up: GivenUp,

@@ -24,6 +24,7 @@ mod outcome;
 pub(crate) mod packages;
 pub(crate) mod reviewed;
 pub(crate) mod sources;
+pub(crate) mod stored_files;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
 
+use super::with_all_secrets;
 use crate::cli::command::terminal::{Screen, answer};
 use crate::cli::command::{interrupted, options};
 use crate::cli::engine::Cancel;
@@ -96,7 +97,8 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
     request.is_rolling = args.rolling;
     request.own_host = request.hosts.iter().find(|host| is_own(site.inventory.address(host))).cloned();
     request.limit = Duration::from_secs(args.timeout);
-    let site = Site { goal: Goal::Exec(Box::new(request.clone())), ..site.with_secrets()? };
+    let site = with_all_secrets(site, global).await?;
+    let site = Site { goal: Goal::Exec(Box::new(request.clone())), ..site };
 
     let feed = if args.dry_run { console.observation_feed() } else { console.run_feed() };
     let cancel = Cancel::new();

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 
+use super::with_all_secrets;
 use crate::cli::command::options;
 use crate::cli::command::status::LIMITS;
 use crate::cli::engine::Cancel;
@@ -66,7 +67,7 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
     let default = Duration::from_secs(if args.follow { 60 } else { 3600 });
     let since = args.since.unwrap_or_else(|| now().saturating_sub(default));
     let request = LogRequest { sources: sources(&site.inventory, &args.on)?, since, follow: args.follow };
-    let site = site.with_secrets()?;
+    let site = with_all_secrets(site, global).await?;
     let cancel = Cancel::new();
     signals::listen(&cancel, &Console::silent_feed());
     let options = HostOptions { connect: LIMITS.0, ..options(global, &cancel, Arc::new(Silent)) };

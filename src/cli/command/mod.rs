@@ -49,6 +49,7 @@ use crate::host::fleet::ConnectLimits;
 use crate::language::choose;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
+use crate::run::stored_files::StoredFiles;
 use crate::run::{Cluster as _, DiskSpeed, HostOptions, Hosts, ObserveLimits, sources};
 use crate::services::common::unread::keep_unread;
 use crate::services::etcd::FsyncSource;
@@ -276,6 +277,33 @@ async fn inspect(
     };
     drop(hosts);
     Ok(PlannedSite { site, facts, planning, contact })
+}
+
+/// Reads the secrets, and gets those that this machine lacks from the hosts, so that the output can mask them too.
+async fn with_all_secrets(site: Site, global: &Global) -> Result<Site, CliError> {
+    let mut site = site.with_secrets()?;
+    let mut lacking: Vec<SecretId> = site.inventory.supplied_secrets().into_keys().collect();
+    lacking.extend(site.inventory.clusters.keys().map(|name| SecretId::kubeconfig(name)));
+    lacking.retain(|id| !site.secrets.supplied.contains_key(id));
+    if lacking.is_empty() {
+        return Ok(site);
+    }
+
+    let names: Vec<&str> = lacking.iter().map(SecretId::as_str).collect();
+    let answers = quiet_hosts(&site, global).stored_files(&site.inventory, &names).await;
+    let stored = StoredFiles::newest(answers.into_values().flatten());
+    for id in lacking {
+        if let Some(value) = stored.get(id.as_str()) {
+            site.secrets.supplied.insert(id, value.clone());
+        }
+    }
+    Ok(site)
+}
+
+/// The hosts for a short question, without progress and with little time for dead ones.
+fn quiet_hosts<'s>(site: &'s Site, global: &Global) -> Hosts<'s> {
+    let options = options(global, &Cancel::new(), Arc::new(Silent));
+    Hosts::new(site.target(), HostOptions { connect: status::LIMITS.0, ..options })
 }
 
 /// The options for a run on all hosts.
