@@ -4,6 +4,7 @@ pub mod command;
 pub mod engine;
 pub mod error;
 pub mod exit;
+mod handover;
 mod invocation;
 pub(crate) mod language;
 mod missing_files;

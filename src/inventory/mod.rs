@@ -24,6 +24,7 @@ mod problem;
 mod published;
 mod read;
 pub mod release;
+pub(crate) mod relocate;
 #[cfg(test)]
 pub mod sample;
 pub(crate) mod scalar;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use super::init_folder::TakeOver;
 use crate::cli::Global;
 use crate::cli::command::init_host::{self, LoginArgs};
 use crate::cli::command::starter::starter;
@@ -23,29 +24,54 @@ use crate::shell::word;
 /// Without an argument, it is a starter for three hosts that run Kuboard. With the host of a Kuboard that runs, it continues this Kuboard.
 /// With the file of a Kubernetes installer, it is a load balancer for that cluster. Change the lines marked CHANGE, then run `kuboard-ha
 /// check`.
+///
+/// With --to, it gets the inventory of a cluster that kuboard-ha has built, with its certificates and secrets. They come from a host of
+/// that cluster, or from a backup.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha init > inventory.yaml
   kuboard-ha init root@10.0.0.5 > inventory.yaml   a Kuboard that runs there
   kuboard-ha init hosts.ini > inventory.yaml       KubeSphere 2.1, kubespray, kubeasz
-  kuboard-ha init cluster.yaml > inventory.yaml    KubeKey, kubespray, RKE, Rainbond")]
+  kuboard-ha init cluster.yaml > inventory.yaml    KubeKey, kubespray, RKE, Rainbond
+  kuboard-ha init root@10.0.0.5 --to kuboard       take over from a colleague
+  kuboard-ha init backup.tar.age --identity key.txt --to kuboard")]
 pub struct InitArgs {
     /// Hosts with a Kuboard that runs, as [USER@]HOST; or one file: the inventory of Ansible, KubeKey, RKE or Rainbond. They
     /// are only read
     #[arg(value_name = "HOST|FILE")]
     sources: Vec<String>,
+    /// Write the inventory that was applied last, and the files that it names, into this new folder
+    #[arg(long, value_name = "FOLDER", requires = "sources")]
+    to: Option<PathBuf>,
+    /// The file with the private key for an encrypted backup
+    #[arg(long, value_name = "FILE", requires = "to")]
+    identity: Option<PathBuf>,
     #[command(flatten)]
     login: LoginArgs,
 }
 
 pub(super) async fn run(args: &InitArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
+    if let Some(folder) = &args.to {
+        let take_over = TakeOver { folder, login: &args.login, global, console };
+        return match &args.sources[..] {
+            [file] if is_file(file) || args.identity.is_some() => {
+                take_over.read_backup(Path::new(file), args.identity.as_deref())
+            }
+            hosts => take_over.read_hosts(hosts).await,
+        };
+    }
+
     match &args.sources[..] {
-        [file] if file.contains('/') || Path::new(file).exists() => from_file(Path::new(file), console)?,
+        [file] if is_file(file) => from_file(Path::new(file), console)?,
         [_, ..] => return init_host::run(&args.sources, &args.login, global, console).await,
         [] => console.text(&with_comments(&starter()))?,
     }
     Ok(Exit::Ok)
+}
+
+fn is_file(source: &str) -> bool {
+    source.contains('/') || Path::new(source).exists()
 }
 
 fn from_file(path: &Path, console: &Console) -> Result<(), CliError> {

@@ -41,12 +41,12 @@ pub struct LoginArgs {
     ssh_config: Option<PathBuf>,
     /// A file with the password for sudo
     #[arg(long, value_name = "FILE")]
-    sudo_password: Option<PathBuf>,
+    pub(super) sudo_password: Option<PathBuf>,
 }
 
 impl LoginArgs {
     /// The lines of the inventory's section `ssh`.
-    fn settings(&self, user: Option<&str>) -> Vec<(&'static str, String)> {
+    pub(super) fn settings(&self, user: Option<&str>) -> Vec<(&'static str, String)> {
         // In an inventory, a relative path starts at its own folder.
         let path =
             |path: &Path| quoted(&absolute(path).unwrap_or_else(|_| path.to_owned()).to_string_lossy());
@@ -72,14 +72,7 @@ pub(super) async fn run(
     global: &Global,
     console: &Console,
 ) -> Result<Exit, CliError> {
-    let logins = names
-        .iter()
-        .map(|name| {
-            NamedHost::parse(name).ok_or_else(|| {
-                CliError::new(Exit::Usage, format!("there is no file {name}, and it is no host"))
-            })
-        })
-        .collect::<Result<Vec<_>, _>>()?;
+    let logins = named_hosts(names)?;
     let settings = login.settings(logins.iter().find_map(|login| login.user.as_deref()));
     let site = site(&logins, &settings, console)?;
     let saved = SavedFacts { facts: None, save_facts: None };
@@ -112,6 +105,11 @@ pub(super) async fn run(
     };
     console.text(&with_comments(&valid(text)))?;
     Ok(Exit::Ok)
+}
+
+pub(super) fn named_hosts(names: &[String]) -> Result<Vec<NamedHost>, CliError> {
+    let unknown = |name| CliError::new(Exit::Usage, format!("there is no file {name}, and it is no host"));
+    names.iter().map(|name| NamedHost::parse(name).ok_or_else(|| unknown(name))).collect()
 }
 
 /// Fails if a machine runs a Kuboard that cannot be migrated or adopted, or if they are too few for a new one.
@@ -147,7 +145,11 @@ fn own_address(observed: &HostFacts) -> Option<std::net::IpAddr> {
 }
 
 /// A site with these machines and no services.
-fn site(logins: &[NamedHost], settings: &[(&str, String)], console: &Console) -> Result<Site, CliError> {
+pub(super) fn site(
+    logins: &[NamedHost],
+    settings: &[(&str, String)],
+    console: &Console,
+) -> Result<Site, CliError> {
     let mut text = "cluster: kuboard\nssh:\n  host_keys: strict\n".to_owned();
     for (key, value) in settings {
         let _ = writeln!(text, "  {key}: {value}");

@@ -13,9 +13,8 @@ use age::{Decryptor, Encryptor, IdentityFile};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 
-use super::{OperationError, RefusalKind};
+use super::{OperationError, RefusalKind, snapshot};
 use crate::artifact::{ArchiveProblem, Limits, digest_reader, read_tar};
 use crate::digest::Sha256Digest;
 use crate::facts::backup::{Backup, BackupFormat};
@@ -24,21 +23,20 @@ use crate::language::{choose, tr};
 use crate::plan::goal::BackupArchive;
 use crate::resource::Artifact;
 use crate::run::archives::OpenFiles;
+use crate::run::stored_files::{INVENTORY, StoredFiles};
 use crate::run::{BACKUP, files};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::backup::described;
 use crate::services::kuboard::agent_addresses;
 
 /// Far more than etcd can store.
-const LIMITS: Limits = Limits { entries: 1000, bytes: 64 << 30, ratio: u64::MAX };
+pub(super) const LIMITS: Limits = Limits { entries: 1000, bytes: 64 << 30, ratio: u64::MAX };
 /// The size limit of the imported clusters, in bytes.
 const LARGEST_CLUSTERS: usize = 64 << 20;
 /// The first line of an encrypted file.
 const ENCRYPTED: &str = "age-encryption.org/v1";
-/// A snapshot ends with the SHA-256 digest of all bytes before.
-const DIGEST: usize = 32;
 
-/// A checked backup in an open file. An encrypted one is decrypted into an unlinked temporary file.
+/// A checked backup in an open file.
 pub(crate) struct BackupFile {
     pub content: BackupContent,
     file: File,
@@ -58,39 +56,41 @@ pub(crate) struct BackupContent {
 impl BackupFile {
     /// Reads and checks a whole file. `identity` is the file with the private key for an encrypted one.
     pub fn open(path: &Path, identity: Option<&Path>) -> Result<Self, OperationError> {
-        let failed = |error: &dyn Error| {
-            OperationError::new(
-                RefusalKind::Usage,
-                tr!("cannot use the backup {}", "无法使用备份 {}", path.display()),
-            )
-            .because(error)
-        };
-        let mut input = File::open(path).map_err(|error| failed(&error))?;
-        let mut start = Vec::new();
-        let read =
-            (&mut input).take(ENCRYPTED.len() as u64).read_to_end(&mut start).and_then(|_| input.rewind());
-        read.map_err(|error| failed(&error))?;
-        if start != ENCRYPTED.as_bytes() {
-            let content = check(BufReader::new(&input)).map_err(|problem| failed(&problem))?;
-            return Ok(Self { content, file: input });
-        }
-        let Some(identity) = identity else {
-            let error = OperationError::new(
-                RefusalKind::Usage,
-                tr!("the backup {} is encrypted", "备份 {} 已加密", path.display()),
-            );
-            return Err(error.hint(choose(
-                "pass the file with your private key: --identity FILE",
-                "请指定私钥文件：--identity FILE",
-            )));
-        };
-        let identities = identities(identity)?;
-        let mut decrypted = tempfile::tempfile().map_err(|error| failed(&error))?;
-        let opened = Decryptor::new_buffered(BufReader::new(input))
-            .and_then(|input| input.decrypt(identities.iter().map(|identity| &**identity as _)));
-        let input = opened.map_err(|error| failed(&error))?;
-        let content = copy(input, &mut decrypted).map_err(|error| failed(&*error))?;
-        Ok(Self { content, file: decrypted })
+        Self::checked(open_tar(path, identity)?, path)
+    }
+
+    /// Reads and checks the result of [`open_tar`].
+    pub(super) fn checked(mut file: File, path: &Path) -> Result<Self, OperationError> {
+        file.rewind().map_err(|error| unusable(path, &error))?;
+        let content =
+            check(BufReader::with_capacity(1 << 18, &file)).map_err(|problem| unusable(path, &problem))?;
+        Ok(Self { content, file })
+    }
+
+    /// The inventory, the certificate and the secrets in it, and the kubeconfigs of these clusters.
+    pub fn stored_files(&self, clusters: &[&str]) -> Result<StoredFiles, ArchiveProblem> {
+        let mut file = &self.file;
+        file.rewind().map_err(|error| corrupt(&error))?;
+
+        let mut stored = StoredFiles::default();
+        read_tar(BufReader::new(file), LIMITS, |member, content| {
+            match member.split_once('/').map_or("", |(_, name)| name) {
+                "etcd.db" => {
+                    for (name, object) in
+                        snapshot::clusters(content, clusters).map_err(|error| corrupt(&error))?
+                    {
+                        stored.insert(SecretId::kubeconfig(name).as_str(), object);
+                    }
+                }
+                name @ (INVENTORY | "certificate.pem") => stored.insert(name, text(content)?.into_bytes()),
+                name if let Some(id) = name.strip_prefix("secrets/") => {
+                    stored.insert(id, text(content)?.into_bytes())
+                }
+                _ => {}
+            }
+            Ok(())
+        })?;
+        Ok(stored)
     }
 
     /// Reads and checks a file that a host has sent.
@@ -123,6 +123,43 @@ impl BackupFile {
             audit_log: None,
         })
     }
+}
+
+/// Opens the tar archive in a file. An encrypted one is decrypted into an unlinked temporary file.
+pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, OperationError> {
+    let mut input = File::open(path).map_err(|error| unusable(path, &error))?;
+    let mut start = Vec::new();
+    let read = (&mut input).take(ENCRYPTED.len() as u64).read_to_end(&mut start);
+    read.and_then(|_| input.rewind()).map_err(|error| unusable(path, &error))?;
+    if start != ENCRYPTED.as_bytes() {
+        return Ok(input);
+    }
+
+    let Some(identity) = identity else {
+        let message = tr!("the backup {} is encrypted", "备份 {} 已加密", path.display());
+        let hint =
+            choose("pass the file with your private key: --identity FILE", "请指定私钥文件：--identity FILE");
+        return Err(OperationError::new(RefusalKind::Usage, message).hint(hint));
+    };
+    decrypted(input, &identities(identity)?).map_err(|error| unusable(path, &*error))
+}
+
+fn decrypted(
+    input: File,
+    identities: &[Box<dyn age::Identity + Send + Sync>],
+) -> Result<File, Box<dyn Error>> {
+    let decryptor = Decryptor::new_buffered(BufReader::new(input))?;
+    let mut plain = decryptor.decrypt(identities.iter().map(|identity| &**identity as _))?;
+
+    let mut file = tempfile::tempfile()?;
+    io::copy(&mut plain, &mut file)?;
+    file.rewind()?;
+    Ok(file)
+}
+
+pub(super) fn unusable(path: &Path, error: &dyn Error) -> OperationError {
+    let message = tr!("cannot use the backup {}", "无法使用备份 {}", path.display());
+    OperationError::new(RefusalKind::Usage, message).because(error)
 }
 
 /// Adds a file to `open`, and returns the artifact by which plans name it.
@@ -232,7 +269,7 @@ fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
             "clusters.json" => agent_clusters = with_agents(content),
             "objects" => has_only_objects = true,
             "etcd.db" => {
-                check_snapshot(content).map_err(|error| corrupt(&error))?;
+                snapshot::check(content).map_err(|error| corrupt(&error))?;
                 has_data = true;
             }
             name => {
@@ -268,29 +305,11 @@ fn with_agents(content: &mut dyn Read) -> Vec<String> {
     entries.collect()
 }
 
-fn text(content: &mut dyn Read) -> Result<String, ArchiveProblem> {
+pub(super) fn text(content: &mut dyn Read) -> Result<String, ArchiveProblem> {
     files::bounded(content, LARGEST).and_then(files::text).map_err(|error| corrupt(&error))
 }
 
-/// Fails unless a snapshot of etcd is complete and unchanged.
-fn check_snapshot(content: &mut dyn Read) -> io::Result<()> {
-    let (mut hash, mut bytes) = (Sha256::new(), Vec::new());
-    loop {
-        let end = bytes.len().saturating_sub(DIGEST);
-        hash.update(&bytes[..end]);
-        bytes.drain(..end);
-        if Read::take(&mut *content, 1 << 20).read_to_end(&mut bytes)? == 0 {
-            let is_intact = *bytes == hash.finalize()[..];
-            return if is_intact {
-                Ok(())
-            } else {
-                Err(io::Error::other(choose("the data does not match its digest", "数据与摘要不符")))
-            };
-        }
-    }
-}
-
-fn corrupt(error: &io::Error) -> ArchiveProblem {
+pub(super) fn corrupt(error: &io::Error) -> ArchiveProblem {
     ArchiveProblem::Corrupt { why: error.to_string() }
 }
 

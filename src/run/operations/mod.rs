@@ -13,6 +13,7 @@ mod named_host;
 mod old_host;
 mod preview;
 pub mod restore;
+mod snapshot;
 
 use std::fs::File;
 
