@@ -16,9 +16,9 @@ use crate::cli::invocation::with_options;
 use crate::cli::output::console::Console;
 use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::Canvas;
-use crate::cli::secrets::{ThisMachine, read_all};
+use crate::cli::secrets::ThisMachine;
 use crate::cli::{files, missing_files, secrets};
-use crate::codes::LOAD_BALANCER_ROUTER_ID_DERIVED;
+use crate::codes::{LOAD_BALANCER_ROUTER_ID_DERIVED, NOT_COMPARED};
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
 use crate::language::counted;
@@ -120,7 +120,11 @@ impl Site {
             if is_installers_file(&text) {
                 return of_installer(shown, &arg.inventory);
             }
-            invalid(shown, &engine::masked(&text, &problems), &problems, console.stderr_canvas())
+            let error = invalid(shown, &engine::masked(&text, &problems), &problems, console.stderr_canvas());
+            match engine::load_available(&text, folder_of(&arg.inventory)) {
+                Ok(loaded) => error.hint(missing_files::hint(&loaded.inventory)),
+                Err(_) => error,
+            }
         })?;
         let advice = loaded.advice.into_iter().map(|advice| finding(shown, advice)).collect();
         let is_found = is_default_inventory(&name);
@@ -141,7 +145,9 @@ impl Site {
         let missing = secrets::missing(&self.inventory);
         let skipped = if self.not_compared().is_some() { &missing[..] } else { &[] };
 
-        self.secrets = secrets::read_except(&self.inventory, &ThisMachine, skipped)?;
+        self.secrets = secrets::read_except(&self.inventory, &ThisMachine, skipped).map_err(|error| {
+            if missing == skipped { error } else { error.hint(missing_files::hint(&self.inventory)) }
+        })?;
         Ok(self)
     }
 
@@ -243,8 +249,8 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
             )
         }
         ErrorKind::NotFound => tr!(
-            "give its path as the argument, or set {VARIABLE}. To write a new one:\n  kuboard-ha init > {DEFAULT}",
-            "请把路径作为参数，或设置 {VARIABLE}。生成新的清单：\n  kuboard-ha init --lang zh > {DEFAULT}"
+            "give its path as the argument, or set {VARIABLE}. To get that of a cluster from one of its hosts:\n  kuboard-ha init HOST --to FOLDER\nto write a new one:\n  kuboard-ha init > {DEFAULT}",
+            "请把路径作为参数，或设置 {VARIABLE}。从集群的一台主机取回清单：\n  kuboard-ha init HOST --to FOLDER\n生成新的清单：\n  kuboard-ha init --lang zh > {DEFAULT}"
         ),
         _ => files::hint(error)
             .unwrap_or(choose("give the path of a file that you may read", "请给出一个可读文件的路径"))
