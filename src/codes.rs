@@ -64,6 +64,7 @@ pub(crate) const QUESTDB_BEGINS_EMPTY: &str = "questdb.begins-empty";
 pub(crate) const QUESTDB_DATA_MISSING: &str = "questdb.data-missing";
 pub(crate) const QUESTDB_DELETES: &str = "questdb.deletes-records";
 pub(crate) const QUESTDB_FOREIGN_DATA: &str = "questdb.foreign-data";
+pub(crate) const QUESTDB_RESTORE: &str = "questdb.restore";
 pub(crate) const QUESTDB_UPGRADE: &str = "questdb.upgrade";
 pub(crate) const REPAIR_REFUSED: &str = "plan.repair-refused";
 pub(crate) const SECRET_AGENT_KEY_ROTATION: &str = "secret.agent-key-rotation";

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::service::Backup;
+use crate::facts::service::{AuditLogBackup, Backup};
 use crate::plan::exec::ExecRequest;
 use crate::resource::{Artifact, HostName};
 use crate::secret::{Fingerprint, SecretId};
@@ -72,7 +72,7 @@ pub enum DownExtent {
     DeleteData,
 }
 
-/// A request to replace the data of etcd.
+/// A request to replace the data of etcd, or the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoreRequest {
     /// Tells this restore from earlier ones: a random word without spaces.
@@ -80,6 +80,15 @@ pub struct RestoreRequest {
     pub(crate) source: RestoreSource,
     /// Whether the data is replaced although this source was restored before.
     pub(crate) again: bool,
+    /// With this, the request replaces the audit log, and etcd keeps its data.
+    pub(crate) audit_log: Option<AuditLogArchive>,
+}
+
+/// A verified backup of the audit log in a file on this machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AuditLogArchive {
+    pub artifact: Artifact,
+    pub backup: AuditLogBackup,
 }
 
 /// Where the data of a restore comes from.
@@ -146,7 +155,7 @@ impl Goal {
             Self::Adopt => Some("up --adopt".to_owned()),
             Self::RotateSecrets(Rotation { agent_key: false, .. }) => Some("up --rotate-secrets".to_owned()),
             Self::RotateSecrets(_) => Some("up --rotate-secrets=agent-key".to_owned()),
-            Self::Restore { .. } | Self::ReplaceData(_) => self.restore().map(|request| {
+            Self::Restore { .. } | Self::ReplaceData(_) => self.request().map(|request| {
                 let again = if request.again { " --again" } else { "" };
                 format!("up --restore {}{again}", request.source.name())
             }),
@@ -175,8 +184,18 @@ impl Goal {
         !matches!(self, Self::Down(_) | Self::Exec(_))
     }
 
-    /// The restore that this goal asks for.
+    /// The restore of etcd that this goal asks for.
     pub(crate) fn restore(&self) -> Option<RestoreRequest> {
+        self.request().filter(|request| request.audit_log.is_none())
+    }
+
+    /// The restore of the audit log that this goal asks for.
+    pub(crate) fn audit_log_restore(&self) -> Option<(&RestoreRequest, &AuditLogArchive)> {
+        let Self::ReplaceData(request) = self else { return None };
+        Some((request, request.audit_log.as_ref()?))
+    }
+
+    fn request(&self) -> Option<RestoreRequest> {
         match self {
             Self::ReplaceData(request) => Some((**request).clone()),
             Self::Restore { id, source, member, archive } => {
@@ -187,7 +206,7 @@ impl Goal {
                     }
                     (None, None) => RestoreSource::Backup(source.clone()),
                 };
-                Some(RestoreRequest { id: id.clone(), source, again: false })
+                Some(RestoreRequest { id: id.clone(), source, again: false, audit_log: None })
             }
             _ => None,
         }

@@ -180,7 +180,7 @@ fn check_rest(builder: &mut PlanBuilder<'_>, plan_rest: fn(&mut PlanBuilder<'_>)
 
 /// Plans the first of these parts that must run alone, or else all of them.
 fn converge(builder: &mut PlanBuilder<'_>) {
-    let parts: [fn(&mut PlanBuilder<'_>); 8] = [
+    let parts: [fn(&mut PlanBuilder<'_>); 9] = [
         down::start,
         questdb::make_room,
         system::prepare,
@@ -188,6 +188,7 @@ fn converge(builder: &mut PlanBuilder<'_>) {
         backup::returned_members,
         backup::check_data,
         adoption::plan,
+        questdb::restore,
         deploy,
     ];
     for part in parts {

@@ -71,7 +71,7 @@ pub struct UpArgs {
     /// Generate a new SSO secret and a new password for QuestDB; with =agent-key also a new key for the agents
     #[arg(long, value_name = "WHAT", num_args = 0..=1, require_equals = true, default_missing_value = "login")]
     rotate_secrets: Option<RotationScope>,
-    /// Restore `newest`, a backup from `kuboard-ha backup --list`, a file, or the data of one etcd host. Or migrate from a Kuboard in one
+    /// Restore `newest`, a backup from `kuboard-ha backup --list`, a file, the data of one etcd host, or `audit-log/newest`. Or migrate from a Kuboard in one
     /// container, on [USER@]HOST
     #[arg(long, value_name = "BACKUP", conflicts_with = "rotate_secrets")]
     restore: Option<String>,

@@ -16,11 +16,12 @@ use crate::cli::site::Site;
 use crate::diagnosis::disk::size;
 use crate::facts::backup::{AuditLogBackup, Backup};
 use crate::facts::{Facts, HostFacts};
+use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::resource::HostName;
 use crate::run::operations::backup::FetchedBackup;
 use crate::services::backup::change::precedes;
-use crate::services::backup::{age, all, members};
+use crate::services::backup::{AUDIT_LOG, NEWEST, age, all, find_audit_log, members};
 use crate::services::data_history;
 use crate::status::{FurtherBackups, backup_status};
 
@@ -144,6 +145,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
         let (bytes, rows) = (size(*bytes), counted(rows, "record", "条记录"));
         let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", age(*seconds));
     }
+    text.extend(audit_log_restore(&site.inventory, facts).map(|line| console.canvas().wrapped(&line)));
     console.result(&text)?;
     for host in unreachable {
         let state = match facts.host(host) {
@@ -155,6 +157,24 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     }
     console.say(&login_view(facts, console.stderr_canvas()));
     Ok(Exit::Ok)
+}
+
+/// How the audit log comes back.
+fn audit_log_restore(inventory: &Inventory, facts: &Facts) -> Option<String> {
+    if let Some((_, AuditLogBackup { name, .. })) = find_audit_log(facts, NEWEST) {
+        return Some(tr!(
+            "`up --restore {AUDIT_LOG}newest` takes {name}",
+            "`up --restore {AUDIT_LOG}newest` 会使用 {name}"
+        ));
+    }
+
+    let storage = &inventory.backup.copy_to.as_ref()?.rclone;
+    inventory.backup.audit_log.then(|| {
+        tr!(
+            "{storage} may have earlier copies of the audit log. `up --restore FILE` takes one",
+            "{storage} 中可能有审计日志较早的异地备份，可以用 `up --restore FILE` 恢复"
+        )
+    })
 }
 
 /// The names of backups with a date in the future.

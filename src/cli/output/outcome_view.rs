@@ -17,7 +17,7 @@ use crate::cli::site::Site;
 use crate::codes::ONLY_REPAIR;
 use crate::facts::Facts;
 use crate::inventory::model::EnvValue;
-use crate::plan::goal::Goal;
+use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::Finding;
 use crate::plan::title::step_title;
 use crate::resource::HostName;
@@ -348,6 +348,15 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
                 site.inventory.etcd.data_dir
             ),
         );
+    }
+    let is_from_file =
+        site.goal.restore().is_some_and(|request| matches!(request.source, RestoreSource::File(_)));
+    if is_from_file && site.inventory.backup.audit_log {
+        let text = tr!(
+            "this backup has no audit log. To restore that too, give `--restore` a copy with `audit-log` in its name",
+            "这份备份不含审计日志。要一并恢复，请把名称中带 `audit-log` 的异地备份交给 `--restore`"
+        );
+        row(&tr!("audit", "审计"), &text);
     }
     // A wrapped command cannot be pasted.
     let label = canvas.cell(Some(Tone::Strong), &tr!("next", "下一步"), wide);

@@ -3,6 +3,7 @@
 //! They reach hosts and the user only through [`Platform`], so the same code runs on simulated hosts. [`exec`] keeps its
 //! connections between its parts, and has its own trait for that.
 
+mod audit_log;
 pub mod backup;
 mod backup_file;
 pub mod down;

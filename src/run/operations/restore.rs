@@ -1,10 +1,11 @@
-//! `up --restore`: restores a backup, a file or the data of a member, or migrates another Kuboard.
+//! `up --restore`: restores a backup, a file, the data of a member or the audit log, or migrates another Kuboard.
 
 use std::path::Path;
 
-use super::migrate;
+use super::backup_file::open_tar;
 use super::old_host::OldHost;
 use super::{BackupFile, Ending, NamedHost, OperationError, Phase, Platform, RefusalKind};
+use super::{audit_log, migrate};
 use crate::facts::backup::BackupFormat;
 use crate::facts::{Facts, HostState};
 use crate::inventory::{Inventory, closest};
@@ -13,7 +14,7 @@ use crate::plan::goal::{Goal, RestoreRequest, RestoreSource};
 use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::{Outcome, random_name};
-use crate::services::backup::{NEWEST, is_name, resolve};
+use crate::services::backup::{AUDIT_LOG, NEWEST, is_name, resolve};
 
 /// The options of `up --restore`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,7 +31,12 @@ pub struct RestoreOptions<'a> {
 
 impl RestoreOptions<'_> {
     pub(super) fn goal(&self, source: RestoreSource) -> Goal {
-        Goal::ReplaceData(Box::new(RestoreRequest { id: random_name(), source, again: self.again }))
+        Goal::ReplaceData(Box::new(RestoreRequest {
+            id: random_name(),
+            source,
+            again: self.again,
+            audit_log: None,
+        }))
     }
 }
 
@@ -112,6 +118,13 @@ async fn resolved(
 ) -> Result<(Phase, Facts), OperationError> {
     let phase = requested(inventory, options)?;
     let facts = platform.observe(&phase).await?;
+    if phase.goal.audit_log_restore().is_some() {
+        return Ok((phase, facts));
+    }
+    if let Some(phase) = audit_log::of_host(platform, &phase, &facts, options).await? {
+        return Ok((phase, facts));
+    }
+
     let (goal, finding) = resolve(inventory, &facts, phase.goal);
     Ok((Phase { goal, findings: Vec::from_iter(finding), ..phase }, facts))
 }
@@ -122,7 +135,12 @@ fn requested(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phas
         Source::Backup | Source::Machine(_) => RestoreSource::Backup(options.source.to_owned()),
         Source::Member(host) => RestoreSource::Member { host, backup: None },
         Source::File(path) => {
-            let file = BackupFile::open(path, options.identity)?;
+            let file = open_tar(path, options.identity)?;
+            if audit_log::is_in(&file) {
+                return audit_log::of_file(inventory, options, file, path);
+            }
+
+            let file = BackupFile::checked(file, path)?;
             require_same_format(inventory, &file, path)?;
             RestoreSource::File(file.into_archive(&inventory.cluster, &mut phase.files)?)
         }
@@ -147,7 +165,8 @@ fn require_same_format(inventory: &Inventory, file: &BackupFile, path: &Path) ->
 }
 
 fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, OperationError> {
-    let (path, is_name) = (Path::new(text), is_name(text));
+    let plain = text.strip_prefix(AUDIT_LOG).unwrap_or(text);
+    let (path, is_name) = (Path::new(text), is_name(plain) || plain == NEWEST);
     let has_ending = path.extension().is_some_and(|ending| ending == "tar" || ending == "age");
     let is_path = text.contains('/') || has_ending;
     let host = HostName::new(text);
@@ -158,7 +177,7 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
     if inventory.hosts.contains_key(&host) {
         fitting.push((Source::Member(host), choose("a host of the inventory", "清单中的主机")));
     }
-    if is_name || text == NEWEST {
+    if is_name {
         fitting.push((Source::Backup, choose("the name of a backup", "备份名")));
     }
     if let [(source, first), (_, second), ..] = &fitting[..] {

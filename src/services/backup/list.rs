@@ -3,9 +3,13 @@
 use crate::facts::Facts;
 use crate::facts::backup::Backup;
 use crate::facts::lineage::NEWEST;
+use crate::facts::service::AuditLogBackup;
 use crate::inventory::Inventory;
 use crate::plan::manual;
 use crate::resource::HostName;
+
+/// The start of the names of backups of the audit log, and their folder among the backups.
+pub(crate) const AUDIT_LOG: &str = "audit-log/";
 
 /// The folder of the backups on each etcd host.
 pub fn folder(inventory: &Inventory) -> String {
@@ -18,6 +22,20 @@ pub fn find(facts: &Facts, source: &str) -> Option<(HostName, Backup)> {
         if source == NEWEST { backup.users > 0 } else { backup.name == source }
     };
     all(facts).into_iter().find(is_wanted)
+}
+
+/// The backup of the audit log with this name, or the youngest one with records, and its host.
+pub(crate) fn find_audit_log<'f>(facts: &'f Facts, name: &str) -> Option<(&'f HostName, &'f AuditLogBackup)> {
+    let mut fitting = Vec::new();
+    for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
+        for backup in &observed.backups.audit_log {
+            let is_dated = !observed.backups.future.contains(&format!("{AUDIT_LOG}{}", backup.name));
+            if backup.name == name || name == NEWEST && backup.rows > 0 && is_dated {
+                fitting.push((host, backup));
+            }
+        }
+    }
+    fitting.into_iter().min_by_key(|(_, backup)| backup.age)
 }
 
 /// All backups with their hosts, the newest first.

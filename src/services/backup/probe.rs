@@ -116,6 +116,12 @@ pub fn described(name: &str, info: &str, now: u64) -> Option<Backup> {
         .filter(|_| is_name(name))
 }
 
+/// The same for a backup of the audit log.
+pub(crate) fn described_audit_log(name: &str, info: &str, now: u64) -> Option<AuditLogBackup> {
+    let lines = info.lines().filter_map(|line| line.split_once(' ')).collect();
+    audit_log(name, &lines, now).filter(|backup| is_name(&backup.name))
+}
+
 /// `taken 1797486960`, `revision 41877`, `size 18000000`, `users 3`, `clusters 2`
 fn backup(name: &str, lines: &Lines<'_>, now: u64) -> Option<Backup> {
     Some(Backup {

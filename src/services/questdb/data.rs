@@ -5,6 +5,7 @@ use crate::codes::{QUESTDB_BEGINS_EMPTY, QUESTDB_DATA_MISSING, QUESTDB_FOREIGN_D
 use crate::facts::manifest::Setting;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::QuestdbFacts;
+use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
@@ -286,7 +287,17 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             ),
         )
     };
-    Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint))
+    Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint + off_site_hint(inventory)))
+}
+
+fn off_site_hint(inventory: &Inventory) -> &'static str {
+    if !inventory.backup.audit_log || inventory.backup.copy_to.is_none() {
+        return "";
+    }
+    choose(
+        "\nto start with an off-site copy that has `audit-log` in its name:\n  kuboard-ha up --restore FILE --identity key.txt",
+        "\n要从名称中带 `audit-log` 的异地备份开始：\n  kuboard-ha up --restore FILE --identity key.txt",
+    )
 }
 
 /// Whether a replica has worked with an audit log. A first run writes its settings before QuestDB has started.

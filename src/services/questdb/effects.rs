@@ -12,6 +12,7 @@ use crate::services::questdb::requests::READY;
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     let Some(observed) = facts.host_mut(host) else { return };
     super::retention::effects(step, observed);
+    super::restore::effects(step, observed);
     match &step.action {
         Action::Package { names } if names.iter().any(|name| name == JAVA_PACKAGE) => {
             observed.questdb.get_or_insert_default().java = Some(JAVA_NEEDED);

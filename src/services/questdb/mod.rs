@@ -12,6 +12,7 @@ mod plan;
 mod profile;
 mod read;
 mod requests;
+mod restore;
 mod retention;
 
 pub use adoption::{adopt, by_hand};
@@ -28,4 +29,5 @@ pub use plan::{BACKUP_FOLDER, java, plan};
 pub use profile::profile;
 pub use requests::requests;
 pub(crate) use requests::{probe, ready};
+pub(crate) use restore::plan as restore;
 pub(crate) use retention::{loses_records, make_room, plan as plan_retention, records_to_delete};

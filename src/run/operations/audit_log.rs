@@ -1,0 +1,181 @@
+//! The source of a restore of the audit log. It is read and verified on this machine, before any host changes.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek as _};
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use flate2::read::GzDecoder;
+
+use super::backup_file::{LIMITS, corrupt, keep_open, text, unusable};
+use super::restore::RestoreOptions;
+use super::{OperationError, Phase, Platform, RefusalKind};
+use crate::artifact::{ArchiveProblem, read_tar};
+use crate::facts::backup::AuditLogBackup;
+use crate::facts::model::Facts;
+use crate::inventory::Inventory;
+use crate::language::{choose, tr};
+use crate::plan::goal::{AuditLogArchive, Goal, RestoreRequest, RestoreSource};
+use crate::resource::HostName;
+use crate::run::random_name;
+use crate::services::backup::{self, AUDIT_LOG, NEWEST};
+
+const DATABASE: &str = "questdb.tar.gz";
+
+/// Whether a tar archive has a backup of the audit log.
+pub(super) fn is_in(file: &File) -> bool {
+    let mut archive = tar::Archive::new(file);
+    let mut members =
+        archive.entries_with_seek().into_iter().flatten().map_while(Result::ok).take(LIMITS.entries);
+    members.any(|member| member.path().is_ok_and(|path| path.ends_with(DATABASE)))
+}
+
+/// The phase that restores the backup in this tar archive. `origin` names it in errors.
+pub(super) fn of_file(
+    inventory: &Inventory,
+    options: &RestoreOptions<'_>,
+    mut file: File,
+    origin: &Path,
+) -> Result<Phase, OperationError> {
+    if inventory.questdb.is_none() {
+        let message = tr!(
+            "{} is a backup of the audit log, but the inventory has no `questdb`",
+            "{} 是审计日志的备份，但清单中没有 `questdb`",
+            origin.display()
+        );
+        return Err(OperationError::new(RefusalKind::Blocked, message)
+            .hint(choose("add this section first", "请先加上这一部分")));
+    }
+    file.rewind().map_err(|error| unusable(origin, &error))?;
+    let backup = check(BufReader::new(&file)).map_err(|problem| unusable(origin, &problem))?;
+
+    let mut phase = Phase::new(inventory, Goal::Converge);
+    let artifact = keep_open(file, &backup.name, &mut phase.files)?;
+    let source = RestoreSource::Backup(format!("{AUDIT_LOG}{}", backup.name));
+    let audit_log = Some(AuditLogArchive { artifact, backup });
+    phase.goal = Goal::ReplaceData(Box::new(RestoreRequest {
+        id: random_name(),
+        source,
+        again: options.again,
+        audit_log,
+    }));
+    Ok(phase)
+}
+
+/// The phase that restores a backup on a host; `None` if the source does not mean one of the audit log.
+pub(super) async fn of_host(
+    platform: &mut impl Platform,
+    phase: &Phase,
+    facts: &Facts,
+    options: &RestoreOptions<'_>,
+) -> Result<Option<Phase>, OperationError> {
+    let found = match options.source.strip_prefix(AUDIT_LOG) {
+        Some(name) => Some(backup::find_audit_log(facts, name).ok_or_else(|| not_found(name))?),
+        None if options.source == NEWEST || backup::find(facts, options.source).is_some() => None,
+        None => backup::find_audit_log(facts, options.source),
+    };
+    let Some((host, AuditLogBackup { name, .. })) = found else { return Ok(None) };
+
+    let folder = format!("{}/{AUDIT_LOG}{name}", backup::folder(&phase.inventory));
+    let file = download(platform, phase, host, &folder).await?;
+    of_file(&phase.inventory, options, file, Path::new(&format!("{host}:{folder}"))).map(Some)
+}
+
+async fn download(
+    platform: &mut impl Platform,
+    phase: &Phase,
+    host: &HostName,
+    folder: &str,
+) -> Result<File, OperationError> {
+    let files = tempfile::tempfile().and_then(|file| Ok((file.try_clone()?, file)));
+    let (writer, file) = files.map_err(|error| {
+        OperationError::new(RefusalKind::Local, choose("cannot copy the backup", "无法复制备份"))
+            .because(&error)
+    })?;
+
+    platform.download(phase, host, folder, writer).await?;
+    Ok(file)
+}
+
+fn not_found(name: &str) -> OperationError {
+    let message = tr!(
+        "no reachable host has the backup {AUDIT_LOG}{name}",
+        "能连接的主机上都没有备份 {AUDIT_LOG}{name}"
+    );
+    OperationError::new(RefusalKind::Blocked, message).hint(choose(
+        "to list the backups:\n  kuboard-ha backup --list\nto restore an off-site copy, give its file and --identity",
+        "列出备份：\n  kuboard-ha backup --list\n要恢复异地备份，请指定它的文件和 --identity",
+    ))
+}
+
+/// Reads a backup to its end.
+fn check(input: impl Read) -> Result<AuditLogBackup, ArchiveProblem> {
+    let (mut info, mut has_database) = (String::new(), false);
+    let listing = read_tar(input, LIMITS, |member, content| {
+        match member.split_once('/').map_or("", |(_, name)| name) {
+            "info" => info = text(content)?,
+            DATABASE => has_database = check_database(content).map_err(|error| corrupt(&error))?,
+            _ => {}
+        }
+        Ok(())
+    })?;
+
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    match backup::described_audit_log(&listing.top.unwrap_or_default(), &info, now) {
+        Some(backup) if has_database => Ok(backup),
+        _ => Err(ArchiveProblem::Missing { members: ["info", "db"].map(str::to_owned).into() }),
+    }
+}
+
+/// Whether the archive has a database. It fails if the checksum of gzip is wrong, which comes last.
+fn check_database(content: &mut dyn Read) -> io::Result<bool> {
+    let mut archive = tar::Archive::new(GzDecoder::new(content));
+    let mut has_database = false;
+    for member in archive.entries()? {
+        has_database |= member?.path()?.starts_with("db");
+    }
+
+    io::copy(&mut archive.into_inner(), &mut io::sink())?;
+    Ok(has_database)
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
+
+    use super::*;
+
+    fn tar<W: io::Write>(output: W, members: &[(&str, &[u8])]) -> W {
+        let mut archive = tar::Builder::new(output);
+        for (name, content) in members {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            archive.append_data(&mut header, name, *content).unwrap();
+        }
+        archive.into_inner().unwrap()
+    }
+
+    fn backup(database: &[u8]) -> Vec<u8> {
+        let info = ("20261217T023600Z-a/info", &b"taken 5\nsize 9\nrows 3\n"[..]);
+        tar(Vec::new(), &[info, ("20261217T023600Z-a/questdb.tar.gz", database)])
+    }
+
+    fn database(member: &str) -> Vec<u8> {
+        tar(GzEncoder::new(Vec::new(), Compression::none()), &[(member, b"records")]).finish().unwrap()
+    }
+
+    #[test]
+    fn only_a_whole_database_passes() {
+        let whole = database("db/audit_events/_txn");
+        assert_eq!(check(&backup(&whole)[..]).unwrap().rows, 3);
+
+        for position in [0, 40, 530, whole.len() - 20, whole.len() - 6] {
+            let mut damaged = whole.clone();
+            damaged[position] ^= 1;
+            assert!(check(&backup(&damaged)[..]).is_err(), "byte {position}");
+        }
+        assert!(check(&backup(&whole[..whole.len() - 4])[..]).is_err());
+        assert!(check(&backup(&database("conf/server.conf"))[..]).is_err());
+    }
+}
