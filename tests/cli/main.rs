@@ -3,6 +3,7 @@
 mod backup_files;
 mod bombs;
 mod commands;
+mod completions;
 #[path = "../host/executable.rs"]
 mod executable;
 mod first_hour;

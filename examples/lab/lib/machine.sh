@@ -67,6 +67,7 @@ tmux tmux
 busybox busybox
 dash dash
 fish fish
+zsh zsh
 csh csh
 openssl openssl
 sudo sudo

@@ -33,6 +33,9 @@ pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, Cli
     let mut program = program().mut_subcommands(|command| command.mut_args(offer));
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut program, "kuboard-ha", &mut script);
-    console.text(&String::from_utf8_lossy(&script))?;
+
+    // For bash, clap_complete 4.6 replaces the hyphen of the name in two ways, so its labels never match.
+    let script = String::from_utf8_lossy(&script).replace("kuboard__subcmd__ha", "kuboard__ha");
+    console.text(&script)?;
     Ok(Exit::Ok)
 }
