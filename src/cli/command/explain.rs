@@ -9,6 +9,8 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::is_chinese;
 use crate::cli::output::console::Console;
+use crate::cli::output::outcome_view::hang;
+use crate::cli::output::text::Canvas;
 use crate::codes;
 use crate::language::{choose, tr};
 
@@ -28,7 +30,12 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
     let Some(code) = args.code.as_deref().map(|code| code.trim_matches(['[', ']'])) else {
         let mut list = String::new();
         for (code, explanation) in all {
-            let _ = writeln!(list, "{code:30} {}", explanation.summary);
+            let (label, summary) = (format!("{code:30} "), explanation.summary.replace('\n', " "));
+            if console.canvas().terminal {
+                hang(&mut list, &label, &summary, None, console.canvas());
+            } else {
+                let _ = writeln!(list, "{label}{summary}");
+            }
         }
         console.text(&list)?;
         return Ok(Exit::Ok);
@@ -43,16 +50,53 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
             )),
         });
     };
-    let canvas = console.canvas();
-    // The Chinese pages have one line for each paragraph.
-    let text = without_links(explanation.text);
-    let text = if is_chinese() { canvas.wrapped(&text) } else { text + "\n" };
+    let text = reflowed(&without_links(explanation.text), console.canvas());
     console.text(&format!("{code}\n\n{text}"))?;
     Ok(Exit::Ok)
+}
+
+/// Wraps the paragraphs and lists of a page anew. Commands and tables stay as they are.
+fn reflowed(markdown: &str, canvas: &Canvas) -> String {
+    let mut blocks = Vec::new();
+    for block in markdown.split("\n\n") {
+        let mut text = String::new();
+        if block.starts_with([' ', '|']) {
+            text = format!("{block}\n");
+        } else if let Some(items) = block.strip_prefix("- ") {
+            for item in items.split("\n- ") {
+                hang(&mut text, "- ", &on_one_line(item), None, canvas);
+            }
+        } else {
+            text = canvas.wrapped(&on_one_line(block));
+        }
+        blocks.push(text);
+    }
+    blocks.join("\n")
+}
+
+fn on_one_line(paragraph: &str) -> String {
+    paragraph.lines().map(str::trim).collect::<Vec<_>>().join(choose(" ", ""))
 }
 
 /// Turns `[text](../page.md#section)` into `text (docs/page.md#section)`.
 fn without_links(text: &str) -> String {
     let Ok(link) = Regex::new(r"\[([^\]]+)\]\(([^) ]+)\)") else { return text.to_owned() };
     link.replace_all(text, "$1 ($2)").replace("(../", if is_chinese() { "(docs/zh-CN/" } else { "(docs/" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::output::text::columns;
+
+    #[test]
+    fn prose_of_every_page_fits_80_columns() {
+        for (code, page) in codes::all() {
+            let text = reflowed(&without_links(page.text), &Canvas { width: 80, ..Canvas::PLAIN });
+            let prose = text.lines().filter(|line| !line.starts_with("    ") && !line.starts_with('|'));
+
+            assert_eq!(Vec::from_iter(prose.filter(|line| columns(line) > 80)), [""; 0], "{code}");
+            assert!(text.split_whitespace().eq(without_links(page.text).split_whitespace()), "{code}");
+        }
+    }
 }
