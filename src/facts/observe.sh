@@ -284,8 +284,10 @@ read_texts() {
 	awk -v mark="$mark" -v words="($secret_words|auth|pass|pwd|key)[a-z_-]*" '
 		function guarded(line) {
 			gsub(/:\/\/[^ \/]*@/, "://***@", line)
-			# The name of a server may contain such a word.
-			if (line ~ /^[ \t]*server / || !match(tolower(line), words)) return line
+			# The name of a server may contain such a word, and so does that of our backend.
+			searched = tolower(line)
+			gsub(/passing/, "backend", searched)
+			if (line ~ /^[ \t]*server / || !match(searched, words)) return line
 			at = RSTART + RLENGTH - 1
 			return length(line) > at ? substr(line, 1, at) " ***" : line
 		}

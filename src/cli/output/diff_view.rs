@@ -14,21 +14,44 @@ use crate::secret::mask_variables;
 
 /// Unified differences of all files that the jobs write. Hosts with the same difference share one.
 pub fn diff_view(facts: &Facts, plan: &Plan, jobs: &[&Job], canvas: &Canvas) -> String {
+    Diffs::default().render(facts, plan, jobs, canvas)
+}
+
+/// The differences that a plan has shown so far, each with its first host. A rolling update has the same ones for each host.
+#[derive(Default)]
+pub(super) struct Diffs(Vec<(HostName, FileDiff)>);
+
+impl Diffs {
+    pub(super) fn render(&mut self, facts: &Facts, plan: &Plan, jobs: &[&Job], canvas: &Canvas) -> String {
+        let mut text = String::new();
+        for (hosts, diff) in shared_diffs(facts, plan, jobs, canvas) {
+            let title = canvas.paint(Tone::Strong, format!("{} {}", names(&hosts), diff.title));
+            if let Some((first, _)) = self.0.iter().find(|(_, shown)| *shown == diff) {
+                text += &tr!("      {title}: as on {first}\n", "      {title}：与 {first} 相同\n");
+            } else {
+                let _ = write!(text, "      {title}\n{}", diff.body);
+                self.0.push((hosts[0].clone(), diff));
+            }
+        }
+        text
+    }
+}
+
+fn shared_diffs<'j>(
+    facts: &Facts,
+    plan: &Plan,
+    jobs: &[&'j Job],
+    canvas: &Canvas,
+) -> Vec<(Vec<&'j HostName>, FileDiff)> {
     let mut all: Vec<(Vec<&HostName>, FileDiff)> = Vec::new();
     for (host, step) in jobs.iter().flat_map(|job| job.steps.iter().map(|step| (&job.host, step))) {
-        let Some(diff) = file_diff(facts, plan, host, step, canvas) else {
-            continue;
-        };
+        let Some(diff) = file_diff(facts, plan, host, step, canvas) else { continue };
         match all.iter_mut().find(|(_, other)| *other == diff) {
             Some((hosts, _)) => hosts.push(host),
             None => all.push((vec![host], diff)),
         }
     }
-    all.into_iter().fold(String::new(), |mut text, (hosts, diff)| {
-        let title = canvas.paint(Tone::Strong, format!("{} {}", names(hosts), diff.title));
-        let _ = write!(text, "      {title}\n{}", diff.body);
-        text
-    })
+    all
 }
 
 /// Shortens each script that a host does not have yet to one line, in a plan that is only shown.

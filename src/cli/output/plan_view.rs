@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 
 use self::order::Group;
 use crate::cli::language::{counted, is_chinese, tr};
-use crate::cli::output::diff_view::diff_view;
+use crate::cli::output::diff_view::Diffs;
 use crate::cli::output::findings_view::{Notices, long_hints};
 use crate::cli::output::login_view::has_login;
 use crate::cli::output::text::{
@@ -79,11 +79,12 @@ impl PlanView<'_> {
         if !self.planning.is_blocked() {
             let listed = waits.listed(plan);
             let groups = order::groups(&listed);
+            let mut diffs = Diffs::default();
             for section in groups.chunk_by(|one, other| one.stage == other.stage) {
                 let stage = plan.stages.iter().find(|stage| stage.id == *section[0].stage);
                 let title = stage.map_or("", |stage| &stage.title);
                 let _ = write!(text, "\n{}\n", canvas.paint(Tone::Strong, title));
-                self.section(&mut text, &listed, section, canvas);
+                self.section(&mut text, &listed, section, &mut diffs, canvas);
             }
             let folded = plan.step_count() - listed.step_count();
             if folded > 0 {
@@ -170,7 +171,14 @@ impl PlanView<'_> {
         )
     }
 
-    fn section(&self, text: &mut String, plan: &Plan, groups: &[Group<'_>], canvas: &Canvas) {
+    fn section(
+        &self,
+        text: &mut String,
+        plan: &Plan,
+        groups: &[Group<'_>],
+        diffs: &mut Diffs,
+        canvas: &Canvas,
+    ) {
         // The column of the reasons. Longer titles have their reason on the next line if necessary.
         let titles = groups.iter().flat_map(|group| &group.rows).map(|row| columns(&row.title));
         let column = titles.filter(|title| *title <= (canvas.width - 6) * 3 / 5).max().unwrap_or(0);
@@ -184,7 +192,7 @@ impl PlanView<'_> {
                 row.render(text, column, canvas);
             }
             if self.diff {
-                text.push_str(&diff_view(self.facts, plan, &group.jobs, canvas));
+                text.push_str(&diffs.render(self.facts, plan, &group.jobs, canvas));
             }
         }
     }
