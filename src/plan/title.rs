@@ -35,8 +35,8 @@ pub fn step_title(step: &Step) -> String {
         }
         Action::SetAside { path } => {
             tr!(
-                "set aside the data in {path} (moved to aside-RUN in it, not deleted)",
-                "把 {path} 中的数据移到其中的 aside-RUN（不删除）"
+                "set aside the data in {path} (moved to aside-… in it, not deleted)",
+                "把 {path} 中的数据移到其中的 aside-…（不删除）"
             )
         }
         Action::User { name, .. } => tr!("create the system user {name}", "创建系统用户 {name}"),

@@ -194,14 +194,16 @@ struct SharedFinding<'a> {
     hosts: Vec<&'a HostName>,
 }
 
-const ANY_HOST: &str = "HOST";
+const ANY_HOST: Text = Text("each host", "每台主机");
 
-/// The finding with [`ANY_HOST`] for the name of its host. Commands keep the name, so that they can be copied.
+/// The finding with [`ANY_HOST`] for the name of its host. Commands and paths keep the name, so that they can be copied.
 fn for_any_host(finding: &Finding) -> Option<Finding> {
-    let name =
-        Regex::new(&format!(r"(?-u:\b){}(?-u:\b)", regex::escape(finding.host.as_ref()?.as_str()))).ok()?;
+    let name = regex::escape(finding.host.as_ref()?.as_str());
+    let name = Regex::new(&format!(r"(^|[ (]|[^\x00-\x7f]){name}($|[ ,;:)]|\. |\.$|[^\x00-\x7f])")).ok()?;
+    let general = format!("${{1}}{ANY_HOST}${{2}}");
+
     let in_line = |line: &str| {
-        if line.starts_with(' ') { line.to_owned() } else { name.replace_all(line, ANY_HOST).into_owned() }
+        if line.starts_with(' ') { line.to_owned() } else { name.replace_all(line, &general).into_owned() }
     };
     let in_text = |text: &str| text.split('\n').map(in_line).collect::<Vec<_>>().join("\n");
     let (message, hint) = (in_text(&finding.message), finding.hint.as_deref().map(in_text));

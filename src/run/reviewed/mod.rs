@@ -75,14 +75,15 @@ impl SavedChange {
             Action::Image { source: ImageSource::Load { artifact }, .. } => Some(artifact.sha256.clone()),
             _ => None,
         };
-        Self { image, ..Self::titled(job, step, step_title(step)) }
+        Self { image, ..Self::titled(job, step, &step_title(step)) }
     }
 
     fn in_format_3(job: &Job, step: &Step) -> Self {
-        Self::titled(job, step, earlier_plans::format_3_title(&step_title(step)).to_owned())
+        Self::titled(job, step, earlier_plans::format_3_title(&step_title(step)))
     }
 
-    fn titled(job: &Job, step: &Step, title: String) -> Self {
+    fn titled(job: &Job, step: &Step, title: &str) -> Self {
+        let title = earlier_plans::saved_title(title);
         // Arguments of procedures and sources of archives may change between two runs. Their titles and resources name what matters.
         let is_named = matches!(step.action, Action::Call(_) | Action::Install { .. } | Action::Image { .. });
         let content = (!is_named).then_some(&step.action);
@@ -256,7 +257,7 @@ impl SavedPlan {
                 let detail = change
                     .image
                     .map_or_else(|| shown.reason.to_string(), |digest| format!("sha256 {digest}"));
-                lines.push(format!("{}: {} ({detail})", change.host, form(job, shown).title));
+                lines.push(format!("{}: {} ({detail})", change.host, step_title(shown)));
             }
         }
         (lines, unread)
