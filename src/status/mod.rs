@@ -27,7 +27,7 @@ use crate::inventory::Inventory;
 use crate::language::tr;
 use crate::plan::model::{Action, Finding, Planning};
 use crate::resource::{Arch, HostName, ResourceId};
-use crate::services::{health, tls_change};
+use crate::services::{health, load_balancer, tls_change};
 pub(crate) use crate::status::backup::NONE_REACHED;
 pub use crate::status::backup::{BackupStatus, FurtherBackups, backup_status};
 pub(crate) use crate::status::certificate::CertificateStatus;
@@ -207,13 +207,15 @@ fn host_status(facts: &Facts, name: &HostName) -> HostStatus {
 }
 
 /// The differences, from the steps of the plan. Waits and records count only if there is nothing else. Unused
-/// archives never count, because they do no harm. Faults have their own reasons, and a certificate that still
+/// archives and drains never count, because they are no differences. Faults have their own reasons, and a certificate that still
 /// works has a warning.
 pub fn drift(planning: &Planning) -> Vec<Drift> {
     let mut all: Vec<Drift> = Vec::new();
     let steps = || {
         planning.plan.steps().filter(|(job, step)| {
             job.stage.0 != health::STAGE
+                && !load_balancer::begins_drain(job)
+                && !load_balancer::ends_drain(job)
                 && !matches!(step.action, Action::Unstage { .. })
                 && !tls_change::only_renews(&planning.plan, job, step)
         })

@@ -6,7 +6,7 @@ mod balancer;
 mod etcd;
 mod evidence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::balancer::balancer;
 use self::etcd::{etcd, external_etcd};
@@ -300,13 +300,15 @@ fn differences(status: &Status, reasons: &mut Reasons) {
         several => reasons
             .add(Evidence::Defect, tr!("{several} findings block changes", "有 {several} 个问题阻止变更")),
     }
-    match status.drift.len() {
+
+    let drifting: BTreeSet<&HostName> = status.drift.iter().map(|drift| &drift.host).collect();
+    match drifting.len() {
         0 => {}
         1 => reasons
-            .add(Evidence::Defect, choose("one thing differs from the inventory", "有 1 处与清单不一致")),
+            .add(Evidence::Defect, choose("one host differs from the inventory", "有 1 台主机与清单不一致")),
         several => reasons.add(
             Evidence::Defect,
-            tr!("{several} things differ from the inventory", "有 {several} 处与清单不一致"),
+            tr!("{several} hosts differ from the inventory", "有 {several} 台主机与清单不一致"),
         ),
     }
 }
