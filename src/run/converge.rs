@@ -9,6 +9,8 @@ use crate::host::cancel::Cancel;
 use crate::plan::model::{Plan, Planning, Risk};
 use crate::planner::shown::doubts;
 use crate::planner::urgent;
+use crate::resource::HostName;
+use crate::run::operations::exec::CommandResult;
 
 /// How many plans a run applies before it gives up.
 pub(super) const ROUNDS: u32 = 5;
@@ -31,6 +33,10 @@ pub trait Operator {
     fn planned(&mut self, _round: u32, _planning: &Planning, _facts: &Facts) {}
     /// Whether the plan may be applied. Asked again only if the risk rises or something else would be replaced.
     async fn confirm(&mut self, planning: &Planning, facts: &Facts) -> bool;
+    /// Learns that a host of a rolling command has its turn. `number` counts from 1.
+    fn turn_begins(&mut self, _host: &HostName, _number: usize) {}
+    /// Receives the result of that host, before the next one has its turn.
+    fn turn_ended(&mut self, _host: &HostName, _result: &CommandResult) {}
 }
 
 /// Runs the loop.

@@ -109,7 +109,7 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
         HostOptions { without: others.cloned().collect(), ..options(global, &cancel, feed.clone()) };
     let mut hosts = Hosts::new(site.target(), options);
     let screen = Screen { console, feed: &feed, cancel: &cancel, yes: args.yes };
-    let mut operator = Prompt { site: &site, request: &request, screen };
+    let mut operator = Prompt { site: &site, request: &request, screen, printed: Vec::new() };
     let mut execution = Execution {
         inventory: &site.inventory,
         request: &request,
@@ -145,7 +145,8 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
         let event = JsonLine::new(ending.event(start.elapsed()), SystemTime::now());
         let _ = console.document_with_findings(&event, &site.inventory);
     } else {
-        let _ = console.result(&outputs(&report, console.canvas()));
+        let unprinted = report.hosts.iter().filter(|(host, _)| !operator.printed.contains(host));
+        let _ = console.result(&outputs(unprinted, console.canvas()));
         console.say(&ending.render(start.elapsed(), console.stderr_canvas()));
     }
     Ok(ending.exit)
@@ -199,11 +200,13 @@ fn print_plan(
     })
 }
 
-/// Says what will happen, and asks.
+/// Says what will happen, asks, and reports each turn of a rolling command.
 struct Prompt<'a> {
     site: &'a Site,
     request: &'a ExecRequest,
     screen: Screen<'a>,
+    /// The hosts whose output is on the screen.
+    printed: Vec<HostName>,
 }
 
 impl Operator for Prompt<'_> {
@@ -225,5 +228,39 @@ impl Operator for Prompt<'_> {
         }
         console.say(&tr!("Continue? [y/N] ", "是否继续？[y/N] "));
         answer(console, cancel).await
+    }
+
+    fn turn_begins(&mut self, host: &HostName, number: usize) {
+        let all = self.request.hosts.len();
+        self.progress(
+            &tr!("host {number} of {all}: {host}", "第 {number} 台，共 {all} 台：{host}"),
+            Tone::Strong,
+        );
+    }
+
+    fn turn_ended(&mut self, host: &HostName, result: &CommandResult) {
+        let Screen { console, feed, .. } = self.screen;
+        if !console.is_json() {
+            feed.clear();
+            let _ = console.result(&outputs([(host, result)], console.canvas()));
+            self.printed.push(host.clone());
+        }
+
+        if result.is_done() && result.state.has_rebooted {
+            self.progress(&tr!("{host} is done, and has rebooted", "{host} 已完成，并已重启"), Tone::Good);
+        } else if result.is_done() {
+            self.progress(&tr!("{host} is done", "{host} 已完成"), Tone::Good);
+        }
+    }
+}
+
+impl Prompt<'_> {
+    /// Prints a line that stays above the rows of the running steps.
+    fn progress(&self, line: &str, tone: Tone) {
+        let Screen { console, feed, .. } = self.screen;
+        if !console.is_quiet() && !console.is_json() {
+            feed.clear();
+            console.say(&format!("{}\n", console.stderr_canvas().paint(tone, line)));
+        }
     }
 }

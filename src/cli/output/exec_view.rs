@@ -13,7 +13,7 @@ use crate::inventory::model::Audit;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
-use crate::run::operations::exec::ExecReport;
+use crate::run::operations::exec::CommandResult;
 use crate::secret::Secret;
 use crate::services::exec::{OUTPUT_BYTES, order};
 use crate::shell::quote;
@@ -120,9 +120,12 @@ pub(crate) fn plan_view(
 }
 
 /// Each different output once, after the names of its hosts.
-pub(crate) fn outputs(report: &ExecReport, canvas: &Canvas) -> String {
+pub(crate) fn outputs<'r>(
+    results: impl IntoIterator<Item = (&'r HostName, &'r CommandResult)>,
+    canvas: &Canvas,
+) -> String {
     let mut groups: Vec<((&str, bool), Vec<HostName>)> = Vec::new();
-    for (host, result) in report.hosts.iter().filter(|(_, result)| !result.state.output.is_empty()) {
+    for (host, result) in results.into_iter().filter(|(_, result)| !result.state.output.is_empty()) {
         let output = (result.state.output.as_str(), result.state.is_truncated);
         match groups.iter_mut().find(|(known, _)| *known == output) {
             Some((_, hosts)) => hosts.push(host.clone()),

@@ -128,7 +128,10 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         while !waiting.is_empty() {
             waiting = exec::order(self.inventory, &report.outcome.facts, self.request, &waiting);
             let host = waiting.remove(0);
+
+            self.operator.turn_begins(&host, self.request.hosts.len() - waiting.len());
             self.turn(&host, &waiting, report).await?;
+            self.operator.turn_ended(&host, &report.hosts[&host]);
             if !report.outcome.is_success() || !report.hosts[&host].is_done() {
                 break;
             }

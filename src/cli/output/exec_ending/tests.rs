@@ -55,7 +55,7 @@ fn equal_output_is_printed_once_without_control_characters() {
     let hosts =
         ["6.1.0\n", "one\r\n\n\x1b[2Jtwo", "6.1.0\n"].map(|output| ended(CommandEnd::Exited(0), output));
     let report = report(RunResult::Converged, hosts);
-    assert_eq!(outputs(&report, &NARROW), "etcd1, etcd3: 6.1.0\netcd2:\n  one\n\n  \\x1b[2Jtwo\n");
+    assert_eq!(outputs(&report.hosts, &NARROW), "etcd1, etcd3: 6.1.0\netcd2:\n  one\n\n  \\x1b[2Jtwo\n");
     assert_eq!(summary(&report, false), (Exit::Ok, "kuboard: done on 3 hosts (12 s)\n".to_owned()));
 }
 

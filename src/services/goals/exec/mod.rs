@@ -96,13 +96,13 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
     if let Some(log) = inventory.audit_log().filter(|log| request.hosts.contains(&log.host)) {
         let message = if inventory.strict_audit_log().is_some() {
             choose(
-                "The audit log pauses while this host reboots. Users get error 503 during that time, because kuboard.audit is `strict`.",
-                "这台主机重启期间审计日志会暂停。因为 kuboard.audit 为 `strict`，这段时间用户会看到 503 错误。",
+                "If the command reboots this host or stops QuestDB, the audit log pauses. Users get error 503 during that time, because kuboard.audit is `strict`.",
+                "如果命令会重启这台主机或停止 QuestDB，审计日志会暂停。因为 kuboard.audit 为 `strict`，这段时间用户会看到 503 错误。",
             )
         } else {
             choose(
-                "The audit log pauses while this host reboots. Kuboard keeps working, but does not record what users do.",
-                "这台主机重启期间审计日志会暂停。Kuboard 仍可使用，但不记录用户的操作。",
+                "If the command reboots this host or stops QuestDB, the audit log pauses. Kuboard keeps working, but does not record what users do.",
+                "如果命令会重启这台主机或停止 QuestDB，审计日志会暂停。Kuboard 仍可使用，但不记录用户的操作。",
             )
         };
         let finding = Finding::on(&log.host, Severity::Warning, "exec.audit-log-pauses", message);
