@@ -7,6 +7,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::outcome_view::Login;
+use crate::cli::output::plan_summary::PlanSummary;
 use crate::cli::output::plan_view::PlanView;
 use crate::cli::output::question::question;
 use crate::cli::site::Site;
@@ -16,6 +17,9 @@ use crate::facts::Facts;
 use crate::plan::model::{Finding, Planning, Risk};
 use crate::planner::shown::doubts;
 use crate::run::Operator;
+
+/// A plan with more lines is summed up before the question.
+const LONGEST_PLAN: usize = 24;
 
 /// Where findings and questions are shown.
 #[derive(Clone, Copy)]
@@ -104,8 +108,16 @@ impl Terminal<'_> {
         let (console, shown) = (self.screen.console, &self.screen.console.shown(planning));
         let canvas = console.stderr_canvas();
         let view = PlanView { cluster, planning: shown, notices, facts, diff: false };
-        console.say(&view.render_with(console.waits(), canvas));
-        console.say(&question(&self.site.inventory, &self.site.goal, facts, planning, canvas));
+        let (inventory, goal) = (&self.site.inventory, &self.site.goal);
+
+        let mut steps = view.render_with(console.waits(), canvas);
+        if steps.lines().count() > LONGEST_PLAN && !console.is_verbose() {
+            let summary = PlanSummary { inventory, goal, facts, plan: &shown.plan };
+            steps = view.summed_up(&summary.render(canvas), canvas);
+        }
+
+        console.say(&steps);
+        console.say(&question(inventory, goal, facts, planning, canvas));
         answer(self.screen.console, self.screen.cancel).await
     }
 }

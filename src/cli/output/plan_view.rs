@@ -72,6 +72,13 @@ impl PlanView<'_> {
         canvas.wrapped(&self.headline(canvas)) + &self.body(waits, canvas)
     }
 
+    /// Like [`Self::render`], with these lines in place of the steps.
+    pub(crate) fn summed_up(&self, summary: &str, canvas: &Canvas) -> String {
+        let mut text = format!("{}\n{summary}\n", canvas.wrapped(&self.headline(canvas)));
+        text.extend(self.rest().map(|sentence| canvas.wrapped(&sentence)));
+        text + &tr!("`-v` and `--dry-run` show each step.\n", "`-v` 和 `--dry-run` 会显示每个步骤。\n")
+    }
+
     /// The text below the headline.
     pub(crate) fn body(&self, waits: Waits, canvas: &Canvas) -> String {
         let mut text = String::new();
