@@ -1,4 +1,4 @@
-//! Records on a host which warnings and notes `up` has shown. Later runs print only their codes, until the text changes.
+//! Records on the hosts which warnings and notes `up` has shown. Later runs print only their codes, until the text changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::facts::Facts;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{
-    Action, Finding, Job, JobId, Planning, Reason, Risk, Severity, Stage, StageId, Step,
+    Action, Finding, Job, JobId, Plan, Planning, Reason, Risk, Severity, Stage, StageId, Step,
 };
 use crate::planner::preflight::EXPOSED;
 use crate::resource::{HostName, ResourceId, Sha256Digest};
@@ -20,6 +20,8 @@ use crate::services::load_balancer::is_about_certificate;
 
 /// The stage of the job that records the findings.
 const STAGE: &str = "findings";
+/// With a single record, all known warnings would return on the day when its host is dead.
+const RECORDING_HOSTS: usize = 3;
 
 /// The codes of warnings and notes that an earlier `up` has shown with the same text.
 pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
@@ -32,12 +34,14 @@ pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
     known.map(|(code, _)| code.to_owned()).collect()
 }
 
-/// Adds a last job for one host that records the findings that are new, except `accepted` ones. A plan that changes nothing else
-/// stays as it is.
+/// Adds last jobs that record the findings that are new, except `accepted` ones. A plan that changes nothing else stays as it is.
 pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeSet<String>) {
-    let changes = |job: &&Job| job.steps.iter().any(is_change);
-    let first = planning.plan.jobs.iter().find(changes).filter(|_| !planning.is_blocked());
-    let Some(host) = first.map(|job| job.host.clone()) else { return };
+    let changing = planning.plan.jobs.iter().filter(|job| job.steps.iter().any(is_change));
+    let hosts: BTreeSet<HostName> = changing.map(|job| job.host.clone()).collect();
+    if hosts.is_empty() || planning.is_blocked() {
+        return;
+    }
+
     let known = known_codes(&planning.findings, facts);
     let entries: BTreeMap<String, String> = digests(&planning.findings)
         .into_iter()
@@ -59,9 +63,17 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         risk: Risk::None,
         limit: limits::QUICK,
     };
+    planning.plan.stages.push(Stage { id: StageId(STAGE.to_owned()), title: tr!("Findings", "提示") });
+    for host in hosts.into_iter().take(RECORDING_HOSTS) {
+        let job = last_job(&planning.plan, host, step.clone());
+        planning.plan.jobs.push(job);
+    }
+}
+
+fn last_job(plan: &Plan, host: HostName, step: Step) -> Job {
     // If a job fails, the jobs directly before it are undone. A failed record is no reason for that.
-    let after = planning.plan.jobs.iter().filter(|job| job.host == host && job.undo.is_empty());
-    let job = Job {
+    let after = plan.jobs.iter().filter(|job| job.host == host && job.undo.is_empty());
+    Job {
         id: JobId::new("findings.record", &host),
         stage: StageId(STAGE.to_owned()),
         after: after.map(|job| job.id.clone()).collect(),
@@ -69,9 +81,7 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         guards: Vec::new(),
         steps: vec![step],
         undo: Vec::new(),
-    };
-    planning.plan.stages.push(Stage { id: job.stage.clone(), title: tr!("Findings", "提示") });
-    planning.plan.jobs.push(job);
+    }
 }
 
 /// Whether a warning has a deadline, or leaves the site open. No screen says beside it that there is nothing to do.
@@ -177,7 +187,7 @@ mod tests {
         record_findings(&mut planning, &facts, &BTreeSet::new());
         let last = planning.plan.jobs.last().unwrap();
         let own = fresh().plan.jobs.iter().filter(|job| job.host == last.host).count();
-        assert_eq!((last.id.as_str(), last.after.len()), ("findings.record@etcd1", own));
+        assert_eq!((last.id.as_str(), last.after.len()), ("findings.record@etcd3", own));
 
         let facts = applied(&planning, facts);
         let codes = ["etcd.version-advised-against", "kuboard.licence"].map(str::to_owned);

@@ -8,9 +8,11 @@ use regex::Regex;
 use crate::cli::invocation::with_options;
 use crate::cli::language::tr;
 use crate::cli::output::login_view::{has_login, is_login, observed_only};
+use crate::cli::output::question::DECISIVE;
 use crate::cli::output::text::{Canvas, Tone, clean, columns, names, wrap};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::language::Text;
 use crate::plan::model::{Finding, Planning, Risk, Severity};
 use crate::planner::shown::{is_always_shown, is_pressing, known_codes};
 use crate::resource::HostName;
@@ -48,9 +50,12 @@ pub struct Notices {
 impl Notices {
     /// Divides the findings. Accepted warnings and notes are left out.
     pub fn new(inventory: &Inventory, facts: &Facts, planning: &Planning, detail: Detail) -> Self {
-        // Before something is replaced, the user must see all warnings.
-        let folds = detail == Detail::Normal && planning.plan.risk() < Risk::Replace;
-        let known = if folds { known_codes(&planning.findings, facts) } else { BTreeSet::new() };
+        let mut known =
+            if detail == Detail::Normal { known_codes(&planning.findings, facts) } else { BTreeSet::new() };
+        // Before something is replaced, the user must see the hints about it.
+        if planning.plan.risk() == Risk::Replace {
+            known.retain(|code| !DECISIVE.contains(&code.as_str()));
+        }
         // An urgent repair has the findings that block as warnings.
         let hides_accepted = !planning.only_repairs();
 
@@ -295,8 +300,8 @@ mod tests {
         };
         let findings = [on("n1", "ls"), on("n10", "ls"), on("n2", "ping n2"), on("n3", "ping n3")];
         expect_test::expect![[r#"
-            blocked  n1 n10: It fails on HOST. [a.b]
-                     hint: on HOST:
+            blocked  n1 n10: It fails on each host. [a.b]
+                     hint: on each host:
                              ls
             blocked  n2: It fails on n2. [a.b]
                      hint: on n2:
@@ -332,7 +337,7 @@ mod tests {
         assert_eq!(notices(&facts, &planning, Detail::Quiet), "");
 
         let replacement = Planning { findings: planning.findings, ..replacing("etcd2") };
-        assert_eq!(notices(&facts, &replacement, Detail::Normal), new, "a replacement needs all warnings");
+        assert_eq!(notices(&facts, &replacement, Detail::Normal), known, "they do not decide a replacement");
     }
 
     #[test]

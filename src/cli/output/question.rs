@@ -23,7 +23,7 @@ use crate::services::health::{Logins, logins};
 const ROWS: usize = 24;
 
 /// The findings that say what a run replaces or loses, the most important first.
-const DECISIVE: [&str; 21] = [
+pub(super) const DECISIVE: [&str; 21] = [
     BACKUP_RESTORE,
     MOVING_PLAN,
     DOWN_DELETES_DATA,
