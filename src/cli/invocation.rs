@@ -139,6 +139,9 @@ pub(super) fn meant_option(argument: &str) -> Option<String> {
     if has(argument) {
         return Some(format!("--{argument}"));
     }
+    if argument == "restore" {
+        return Some("kuboard-ha up --restore newest".to_owned());
+    }
     (has("on") && !argument.contains(['/', '.'])).then(|| format!("--on {}", word(argument)))
 }
 

@@ -42,6 +42,17 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
             "down --uninstall",
         ),
         "restore" => (tr!("to restore the newest backup:", "恢复最新的备份："), "up --restore newest"),
+        "validate" | "lint" | "verify" | "preflight" => {
+            (tr!("to check the inventory and the hosts:", "检查清单和主机："), "check")
+        }
+        "version" => (tr!("to print the version:", "显示版本："), "--version"),
+        "password" | "passwd" => return Some(unknown(&word).hint(first_password())),
+        "--tail" | "-n" | "--lines" if verb == Some("logs") => {
+            (tr!("for the last lines:", "查看最后几行："), "logs --since 10m | tail -n 100")
+        }
+        "--grep" | "--level" | "--errors" if verb == Some("logs") => {
+            (tr!("for errors only:", "只看错误："), "logs | grep -iE 'error|fail|warn'")
+        }
         "display" => (tr!("to see the state of the cluster:", "查看集群状态："), "status"),
         "-f" | "--file" | "-c" | "--config" | "-i" | "--inventory" => (
             tr!("give the inventory without an option, as in:", "清单直接作为参数，不需要选项，例如："),
@@ -57,8 +68,19 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
         }
         _ => return exec_without_dashes(arguments),
     };
-    let message = tr!("kuboard-ha has no `{word}` here", "kuboard-ha 在这里不支持 `{word}`");
-    Some(CliError::new(Exit::Usage, message).hint(format!("{purpose}\n  kuboard-ha {command}")))
+    Some(unknown(&word).hint(format!("{purpose}\n  kuboard-ha {command}")))
+}
+
+fn unknown(word: &str) -> CliError {
+    CliError::new(Exit::Usage, tr!("kuboard-ha has no `{word}` here", "kuboard-ha 在这里不支持 `{word}`"))
+}
+
+fn first_password() -> String {
+    let command = "ssh root@HOST cat /var/lib/kuboard-ha/CLUSTER/secrets/admin-password";
+    tr!(
+        "the first password of admin is on each Kuboard host:\n  {command}",
+        "admin 的初始密码保存在每台 Kuboard 主机上：\n  {command}"
+    )
 }
 
 /// The tip for `exec uptime`: the program starts at the first word that is no option of `exec` and no inventory.

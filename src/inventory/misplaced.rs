@@ -36,6 +36,12 @@ pub(super) fn repeated(first: &MapEntry, again: &MapEntry) -> String {
 /// Where a key belongs that the mapping at `path` does not know.
 pub(super) fn place_of(key: &str, path: &str, report: &Report) -> Option<String> {
     let has = |section: &str, key: &str| keys_at(section).is_some_and(|keys| keys.get(key).is_some());
+    if path == "kuboard" && ["version", "tag"].contains(&key) {
+        return Some(tr!(
+            "the version is the tag of the image: write `image: eipwork/kuboard:VERSION`",
+            "版本就是镜像的标签：请写 `image: eipwork/kuboard:VERSION`"
+        ));
+    }
     if let Some((section, rest)) = key.split_once('.') {
         let parent = [path, ""].into_iter().find(|parent| has(parent, section))?;
         let nested: String = key

@@ -67,12 +67,19 @@ pub struct ExecArgs {
     /// Do not ask
     #[arg(short, long)]
     yes: bool,
-    /// End the command after this time. With --rolling, a reboot may take as long again
-    #[arg(long, value_name = "SECONDS", default_value_t = ExecRequest::LIMIT, value_parser = clap::value_parser!(u64).range(1..=604_800))]
+    /// End the command after this time: 600, 90s, 10m. With --rolling, a reboot may take as long again
+    #[arg(long, value_name = "DURATION", default_value_t = ExecRequest::LIMIT, value_parser = seconds)]
     timeout: u64,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
+}
+
+fn seconds(text: &str) -> Result<u64, &'static str> {
+    match super::wait::duration(text)?.as_secs() {
+        seconds @ 1..=604_800 => Ok(seconds),
+        _ => Err("it must be between 1 s and 7 days."),
+    }
 }
 
 /// Whether this machine has the address. Nothing is sent: the kernel only chooses a source address.

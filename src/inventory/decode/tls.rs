@@ -8,6 +8,7 @@ use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
 use crate::inventory::scalar;
 use crate::language::{choose, tr};
+use crate::shell::word;
 
 /// Reads the keys `certificate` and `key` of a section.
 pub(super) fn tls(reading: Reading<'_>, section: &SectionReader<'_>) -> Option<Tls> {
@@ -46,6 +47,14 @@ pub(super) fn pem(
                 tr!("`{text}` also contains a private key", "`{text}` 中还含有私钥"),
                 hint,
             ));
+        }
+        if pem.contains("-----BEGIN PKCS7-----") {
+            let hint = tr!(
+                "convert it, with the server's certificate first:\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
+                "请转换它，并把服务器证书放在最前面：\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
+                word(text)
+            );
+            return Err(ValueError::new(tr!("`{text}` is in the format P7B", "`{text}` 是 P7B 格式"), hint));
         }
         if !pem.contains("-----BEGIN CERTIFICATE-----") {
             let hint = choose(

@@ -1,7 +1,8 @@
 //! `backup`: takes a backup now, or copies one to this machine.
 
-use std::fs::File;
+use std::fs::{DirBuilder, File};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::backup_file::save;
@@ -40,12 +41,11 @@ pub async fn fetch(
     plain: bool,
 ) -> Result<FetchedBackup, OperationError> {
     let recipient = if plain { None } else { Some(recipient(inventory)?) };
-    if !to.is_dir() {
-        return Err(OperationError::new(
-            RefusalKind::Usage,
-            tr!("there is no folder {}", "目录 {} 不存在", to.display()),
-        ));
-    }
+    DirBuilder::new().mode(0o700).recursive(true).create(to).map_err(|error| {
+        let message = tr!("cannot create the folder {}", "无法创建目录 {}", to.display());
+        OperationError::new(RefusalKind::Usage, message).because(&error)
+    })?;
+
     let phase = Phase::new(inventory, Goal::Converge);
     let facts = platform.observe(&phase).await?;
     if facts.has_unreachable_host() && members(inventory).iter().all(|host| facts.host(host).is_none()) {
