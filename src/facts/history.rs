@@ -51,7 +51,7 @@ pub struct RecordedResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HistoryFacts {
-    /// Whether the last run applied exactly the present inventory. Then only its record was read.
+    /// Whether the last run applied exactly the present inventory. If it has succeeded, only its record was read.
     pub is_current: bool,
     /// The records, the oldest first.
     pub runs: Vec<RunRecord>,

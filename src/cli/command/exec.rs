@@ -18,7 +18,7 @@ use crate::cli::output::document::PlanDocument;
 use crate::cli::output::exec_ending::ExecEnding;
 use crate::cli::output::exec_view::{announcement, outputs, plan_view};
 use crate::cli::output::json::JsonLine;
-use crate::cli::output::text::clean_line;
+use crate::cli::output::text::{Tone, clean_line};
 use crate::cli::selection::select;
 use crate::cli::site::{InventoryArg, Site};
 use crate::cli::{Global, signals};
@@ -27,7 +27,8 @@ use crate::facts::Facts;
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
 use crate::plan::model::Planning;
-use crate::run::operations::exec::Execution;
+use crate::resource::HostName;
+use crate::run::operations::exec::{CommandResult, Execution};
 use crate::run::{HostOptions, Hosts, Operator, random_name};
 
 /// Run a command as root on the hosts, all at once or one at a time
@@ -154,6 +155,13 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
     } else {
         let unprinted = report.hosts.iter().filter(|(host, _)| !operator.printed.contains(host));
         let _ = console.result(&outputs(unprinted, console.canvas()));
+        if report.hosts.values().any(|result| result.state.output.lines().any(|line| line == "***")) {
+            let note = tr!(
+                "*** is a secret of the cluster. To read it, log in with ssh.",
+                "*** 是集群的密钥。要查看它，请用 ssh 登录主机。"
+            );
+            console.say(&console.stderr_canvas().wrapped(&note));
+        }
         console.say(&ending.render(start.elapsed(), console.stderr_canvas()));
     }
     Ok(ending.exit)

@@ -16,6 +16,7 @@ use crate::cli::output::text::{
 use crate::cli::site::Site;
 use crate::codes::ONLY_REPAIR;
 use crate::facts::Facts;
+use crate::host::ssh::SshTransport;
 use crate::inventory::model::EnvValue;
 use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::Finding;
@@ -395,8 +396,9 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
             tr!("as {user}, with the first password from your inventory", "用户 {user}，使用清单中的初始密码")
         }
         Some(FirstPassword::Host { host, path }) => tr!(
-            "as {user}. To read the first password, run as root on {host}:\n  cat {path}",
-            "用户 {user}。要查看初始密码，在 {host} 上以 root 身份执行：\n  cat {path}"
+            "as {user}. To read the first password:\n  {}",
+            "用户 {user}。查看初始密码：\n  {}",
+            SshTransport::command_as_root(host, &inventory.hosts[host].ssh, &format!("cat {path}"))
         ),
         None => tr!(
             "as {user}; the first password is on the hosts that were left out",

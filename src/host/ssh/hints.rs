@@ -232,7 +232,7 @@ impl LoginHints<'_> {
         )
     }
 
-    fn connection(&self, options: &str) -> String {
+    pub(super) fn connection(&self, options: &str) -> String {
         let login = self.0;
         let mut words = vec!["ssh".to_owned()];
         words.extend((!options.is_empty()).then(|| options.to_owned()));

@@ -52,6 +52,18 @@ impl SshTransport {
         Self { name, settings, password, client, connection, is_public: false, earlier: Arc::default() }
     }
 
+    /// The command with which a user runs a program as root on a host.
+    pub(crate) fn command_as_root(name: &HostName, settings: &model::Ssh, program: &str) -> String {
+        let transport = Self::new(name.clone(), settings.clone(), None, &SshClient::default());
+        let deadlines = Deadlines::default();
+        let hints = hints::LoginHints(&transport.login(&deadlines));
+
+        match settings.user.as_deref() {
+            Some("root") => format!("{} {program}", hints.connection("")),
+            _ => format!("{} sudo {program}", hints.connection("-t")),
+        }
+    }
+
     /// Returns the connection, and whether it is new.
     async fn connection(&self, deadlines: &Deadlines) -> Result<(Arc<Connection>, bool), HostError> {
         let mut connection = self.connection.lock().await;
