@@ -192,7 +192,7 @@ impl Site {
         if needs_same_command {
             return tr!("the same command continues", "再次执行同一条命令即可继续");
         }
-        with_options(&format!("`{}` continues", self.command("up")))
+        with_options(&tr!("`{}` continues", "执行 `{}` 即可继续", self.command("up")))
     }
 
     /// The host with this name.
