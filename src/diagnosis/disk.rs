@@ -23,12 +23,22 @@ pub fn place(points: &str, names: &str) -> String {
 
 /// The cause for a full file system. `needed` ends the sentence.
 pub fn full(point: &str, free: u64, names: &str, needed: &str) -> Cause {
+    full_disk(point, None, free, names, needed)
+}
+
+/// The same if its device is known, as `MAJOR:MINOR`. It may be mounted in places that no service uses.
+pub(crate) fn full_disk(point: &str, device: Option<&str>, free: u64, names: &str, needed: &str) -> Cause {
+    let places =
+        device.map_or_else(|| point.to_owned(), |device| format!("$(findmnt -nro TARGET -S {device})"));
+    let largest = format!("du -xh --max-depth=2 {places} | sort -h | tail");
+    let deleted = "ls -l /proc/[0-9]*/fd | grep deleted";
+
     Cause::new(
         DISK_FULL,
         tr!("{} free on {}; {needed}.", "{1} 剩余 {0}；{needed}。", size(free), place(point, names)),
         tr!(
-            "free space there; find the largest directories:\n  du -xh --max-depth=2 {point} | sort -h | tail",
-            "请释放空间。查找最大的目录：\n  du -xh --max-depth=2 {point} | sort -h | tail"
+            "free space there; find the largest directories, and deleted files that are still open:\n  {largest}\n  {deleted}",
+            "请释放空间。查找最大的目录，以及已删除但仍被打开的文件：\n  {largest}\n  {deleted}"
         ),
     )
 }

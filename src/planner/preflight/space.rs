@@ -64,7 +64,7 @@ pub(super) fn find(
         let low: u64 = found.iter().map(|(_, folder, _)| folder.grows_to).sum();
         if mount.free < floor {
             let needed = tr!("at least {} are needed", "至少需要 {}", size(floor));
-            let cause = disk::full(&points, mount.free, &names, &needed);
+            let cause = disk::full_disk(&points, mount.device.as_deref(), mount.free, &names, &needed);
             findings.push(with_sizes(Finding::of(Some(host), full, cause), inventory, observed, mount));
         } else if mount.free < low {
             let message = tr!(
@@ -110,8 +110,8 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
     let list: Vec<String> =
         sizes.iter().map(|found| format!("{} ({})", found.path, amount(found.bytes))).collect();
     finding.message = tr!(
-        "{} Of the directories that grow, the largest are {}.",
-        "{}会增长的目录中，最大的是 {}。",
+        "{} Of the directories of the services, the largest are {}.",
+        "{}各服务的目录中，最大的是 {}。",
         finding.message,
         list.join(", ")
     );
