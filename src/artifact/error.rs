@@ -273,6 +273,9 @@ impl Error {
     pub fn hint(&self) -> String {
         match self {
             Self::Damaged { origin, .. } => proxy::hint(origin, None, self.own_hint()),
+            Self::Fetch { what, .. } if what.starts_with(IMAGE) => {
+                format!("{}\n{}", self.own_hint(), saved_image("IMAGE"))
+            }
             _ => self.own_hint(),
         }
     }
@@ -338,6 +341,14 @@ impl Error {
             .to_owned(),
         }
     }
+}
+
+/// The hint for an image whose source is gone.
+pub(crate) fn saved_image(image: &str) -> String {
+    tr!(
+        "if the source is gone, the hosts of the other replicas still have the image. There, write an archive for kuboard.image_archive:\n  docker save {image} | gzip > kuboard.tar.gz",
+        "如果来源已不存在，其他副本的主机上仍有这个镜像。可以在那里为 kuboard.image_archive 生成镜像包：\n  docker save {image} | gzip > kuboard.tar.gz"
+    )
 }
 
 /// The section of the inventory with the source of the archive that has this title.

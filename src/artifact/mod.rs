@@ -21,6 +21,7 @@ mod unpack;
 
 pub(crate) use cache::digest_reader;
 pub use cache::{Cache, FetchLimits, digest_file};
+pub(crate) use error::saved_image;
 pub use error::{ArchiveProblem, Damage, Error, FetchFailure};
 pub use fetch::fetch;
 pub(crate) use fetch::probe;

@@ -3,6 +3,7 @@
 //! New installations of Docker 29 use containerd's image store. Its messages leave out the error codes of the registry (moby's
 //! `daemon/containerd/registry_errors.go`), and name the address of the manifest instead of `/v2/`.
 
+use crate::artifact::saved_image;
 use crate::catalog::image_registry;
 use crate::codes::{DOCKER_RATE_LIMIT, DOCKER_REGISTRY_DENIED};
 use crate::diagnosis::plain;
@@ -89,12 +90,13 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         } else {
             String::new()
         };
+        let saved = saved_image(&inventory.kuboard.image);
         return Some(Cause::new(
             "docker.image-missing",
             tr!("The image {image} does not exist: {}.", "镜像 {image} 不存在：{}。", plain(line)),
             tr!(
-                "correct kuboard.image in the inventory. To test it on the host:\n  docker pull {image}{mirror}",
-                "请更正清单中的 kuboard.image。在主机上测试：\n  docker pull {image}{mirror}"
+                "correct kuboard.image in the inventory. To test it on the host:\n  docker pull {image}{mirror}\n{saved}",
+                "请更正清单中的 kuboard.image。在主机上测试：\n  docker pull {image}{mirror}\n{saved}"
             ),
         ));
     }
