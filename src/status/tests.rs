@@ -267,7 +267,7 @@ fn drift_alone_is_degraded_and_listed() {
     let inventory = manual();
     let status = status(&inventory, &well(&inventory), &one_difference());
     assert_eq!(status.verdict, Verdict::Degraded);
-    assert_eq!(status.reasons, ["one thing differs from the inventory"]);
+    assert_eq!(status.reasons, ["one host differs from the inventory"]);
     let drift = serde_json::to_value(&status.drift).unwrap();
     assert_eq!(
         drift,

@@ -4,13 +4,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use crate::argv;
 use crate::checks::{converged, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::net;
 use crate::poison::{Poison, Watch, private_words};
 use crate::poll::{LIMIT, until};
+use crate::{argv, take_over};
 
 const NETWORK: &str = "10.99.55";
 const REPLICAS: [&str; 2] = ["node-1", "node-2"];
@@ -33,6 +33,10 @@ fn kubernetes_clusters_are_imported() {
     course.must("up builds Kuboard and imports the cluster", import);
     course.step("every replica opens it with the rights of each account", |lab| opens(lab, "prod"));
     course.step("agents are counted for each replica", agents);
+    course.step("a cluster is judged by the certificate that Kuboard has", expired_in_kuboard);
+    course.step("a user without rights is refused before any change", without_rights);
+    course.step("a colleague gets the kubeconfig from the hosts, and from a backup", take_over);
+    course.step("status and up name etcd's authentication", authentication);
     course.step("status names a cluster with decoded tokens, and the way out", decoded_tokens);
     let mut before_import = String::new();
     course.step("a killed import of this and a second cluster is finished by the next up", |lab| {
@@ -125,6 +129,78 @@ fn opens(lab: &Lab, cluster: &str) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// The kubeconfig of prod with another client certificate. `options` are those of `openssl x509`.
+fn with_certificate(lab: &Lab, subject: &str, options: &str) -> String {
+    let issue = format!(
+        "cd /srv/kubernetes && openssl req -new -key admin.key -subj {subject} |
+        openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial 7 {options} 2>/dev/null | base64 -w 0"
+    );
+    let kubeconfig = lab.exec(MASTER, "cat /srv/kubernetes/admin.conf");
+    let present = kubeconfig.lines().find_map(|line| line.trim().strip_prefix("client-certificate-data: "));
+    kubeconfig.replace(present.unwrap(), lab.exec(MASTER, &issue).trim())
+}
+
+fn expired_in_kuboard(lab: &Lab) {
+    let key = "/kind/KubernetesCluster/cluster/prod/prod";
+    let stored = lab.exec("node-1", &format!("etcdctl get --print-value-only {key}"));
+    let put = |object: &str| {
+        std::fs::write(lab.file("object"), object.trim()).unwrap();
+        lab.exec_with_input(
+            "node-1",
+            &format!("etcdctl put {key}"),
+            std::fs::File::open(lab.file("object")).unwrap(),
+        );
+    };
+    let mut expired: Value = serde_json::from_str(&stored).unwrap();
+    expired["spec"]["kubeconfig"] = with_certificate(lab, "/O=system:masters/CN=admin", "-days -1").into();
+
+    put(&expired.to_string());
+    let status = lab.run(&["status", "--check"]);
+    put(&stored);
+
+    let status = status.exits(10);
+    status.says("prod does not accept the credentials that Kuboard has");
+    status.says("paste a new kubeconfig on Kuboard's web page");
+    converged(lab);
+}
+
+fn without_rights(lab: &Lab) {
+    let before = lab.inventory.text();
+    std::fs::write(lab.file("guest.kubeconfig"), with_certificate(lab, "/CN=guest", "-days 400")).unwrap();
+    lab.inventory.edit("clusters:\n", "clusters:\n  guest:\n    kubeconfig: { file: guest.kubeconfig }\n");
+
+    let check = lab.run(&["check"]);
+    lab.inventory.write(&before);
+    check.exits(5).says("may not create ClusterRoleBindings");
+}
+
+fn take_over(lab: &Lab) {
+    let kubeconfig = std::fs::read_to_string(lab.file("prod.kubeconfig")).unwrap();
+    let key = kubeconfig.lines().find_map(|line| line.trim().strip_prefix("client-key-data: ")).unwrap();
+    take_over::from_the_hosts(lab, &["clusters.prod.kubeconfig"], key);
+
+    let colleague = take_over::Colleague::new();
+    lab.run(&["backup", "--plain", "--to", colleague.path("copy").to_str().unwrap()]).exits(0);
+    colleague.run("init copy/* --to new").exits(0);
+    assert!(std::fs::read_to_string(colleague.path("new/prod.kubeconfig")).unwrap().contains(key));
+}
+
+fn authentication(lab: &Lab) {
+    lab.exec(
+        "node-1",
+        "etcdctl user add root:lab && etcdctl user grant-role root root && etcdctl auth enable",
+    );
+    let [status, up, backup] = ["status", "up", "backup"].map(|command| lab.run(&[command]));
+    lab.exec("node-1", "etcdctl --user root:lab auth disable");
+
+    status.says("etcd's authentication is turned on");
+    up.says("etcdctl --user root auth disable");
+    assert!(!up.has_said("hardening"), "{}", up.transcript());
+    backup.exits(6).says("etcdctl --user root auth disable");
+    lab.run(&["backup"]).exits(0);
+    crate::checks::healthy(lab);
 }
 
 /// Imports a cluster by the name that KubeKey writes, and removes it again.

@@ -37,6 +37,9 @@ fn cluster_is_built_changed_repaired_and_removed() {
     for name in ["a member loses its replica", "a new host replaces the leader"] {
         course.step(&format!("{name}, and the edit is undone"), |lab| edit(lab, name));
     }
+    course.step("the history has the edit that brought the new host", |lab| {
+        lab.run(&["status", "--history"]).exits(0).says(": added 10.99.21.14");
+    });
     course.must("down --delete-data removes the cluster", delete);
     course.end();
 }

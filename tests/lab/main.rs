@@ -80,6 +80,7 @@ mod single_host;
 mod slow;
 mod slow_disk;
 mod starved;
+mod take_over;
 mod tool;
 mod torture;
 mod turns;

@@ -1,16 +1,15 @@
 //! All machines are lost. The cluster comes back on new ones from an encrypted copy in another place.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::checks::{built, converged, login_works, private_files};
-use crate::cold;
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::pgwire;
-use crate::poll::until;
 use crate::s3::{PASSWORD, S3};
 use crate::tool::Running;
+use crate::{cold, take_over};
 
 pub const RECIPIENT: &str = "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe";
 const IDENTITY: &str = "AGE-SECRET-KEY-16AGAUZL75VWL5R68QTXXS6YAED0QXL6TUTELMYZG7DDLR7629P9QAFW3TL";
@@ -39,6 +38,8 @@ fn all_machines_are_lost() {
     course.step("the audit log comes back from a backup", audit_log);
     course.step("backups are copied to another host over SFTP", copy_to_sftp);
     course.must("backups are copied to S3, after the password was corrected", |lab| copy_to_s3(lab, &s3));
+    course.step("a colleague takes over from the hosts alone", take_over);
+    course.step("an upgrade names the backup that undoes it", upgrade);
     course.end();
     let (before, authority) = (identity(&lab), lab.exec("store", AUTHORITY));
 
@@ -59,6 +60,7 @@ fn all_machines_are_lost() {
         login_works(lab.address("front"), 80);
         converged(lab);
     });
+    course.step("the audit log comes back from its off-site copy", audit_log_from_copy);
     course.step("a new, empty cluster becomes the old one, although the restore is killed", |lab| {
         lab.renew();
         // Without the packages for copies, `up` needs half the time.
@@ -93,7 +95,6 @@ fn copy(lab: &Lab) {
     }
     let folder = lab.file("copied");
     let _ = std::fs::remove_dir_all(&folder);
-    std::fs::create_dir_all(&folder).unwrap();
     let to = folder.to_str().unwrap();
     lab.run(&["backup", "--to", to]).exits(5).says("--plain");
     let text = lab.inventory.text();
@@ -127,7 +128,7 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
     let text = lab.inventory.text();
     let copy_to = format!("copy_to: {{ rclone: \"{FOLDER}\", config: {{ file: rclone.conf }} }}");
     lab.inventory.write(&format!("{text}  {copy_to}\n"));
-    lab.run(&["up"]).exits(6).says("SignatureDoesNotMatch");
+    lab.run(&["up"]).exits(6).says("[backup.storage-denied]");
     lab.run(&["backup", "--list"])
         .exits(0)
         .says("copies in s3:backups/kuboard: none yet, failing for 0 min: store: cannot list");
@@ -148,7 +149,8 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
     // What the user has after the loss of all machines.
     std::fs::write(lab.file("key.txt"), IDENTITY).unwrap();
     let download = "rm -rf backups && newest=$(rclone --config rclone.conf lsf \"$0\" | grep -v audit-log | tail -n 1) &&
-        rclone --config rclone.conf copy \"$0/$newest\" backups";
+        rclone --config rclone.conf copy \"$0/$newest\" backups &&
+        rclone --config rclone.conf copyto \"$0/$(rclone --config rclone.conf lsf \"$0\" | grep audit-log)\" audit.tar.age";
     let folder = lab.file("");
     let downloaded = Command::new("sh")
         .args(["-c", download, FOLDER])
@@ -158,26 +160,95 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
     assert!(downloaded.unwrap().success());
 }
 
-/// Runs the commands of the documentation.
+fn query(lab: &Lab, text: &str) -> Result<(), String> {
+    let password = lab.exec("store", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
+    pgwire::query(lab.address("store"), &password, text).map(drop)
+}
+
 fn audit_log(lab: &Lab) {
     let text = lab.inventory.text();
     lab.inventory.write(&format!("{text}  audit_log: true\n"));
     lab.run(&["up", "--yes"]).exits(0);
+    query(lab, "create table saved (x int)").unwrap();
     let list = lab.run(&["backup", "-o", "json"]).exits(0).document();
-    let backup = &list["audit_log"][0];
-    assert!(backup["rows"].as_u64() > Some(0), "{list}");
-    let password = lab.exec("store", "cat /var/lib/kuboard-ha/kuboard/secrets/questdb-password");
-    let query = |text| pgwire::query(lab.address("store"), &password, text);
-    query("drop table audit_events").unwrap();
-    let page = include_str!("../../docs/backup.md");
-    let (_, commands) = page.split_once("\nsystemctl stop questdb\n").unwrap();
-    let (commands, _) = commands.split_once("```").unwrap();
-    let commands = commands
-        .replace("DATA_DIR", "/var/lib/questdb")
-        .replace("20261217T023600Z-questdb", backup["name"].as_str().unwrap());
-    lab.exec("store", &format!("set -e\nsystemctl stop questdb\n{commands}"));
-    until("the records are back", || query("select * from audit_events"));
+    let name = format!("audit-log/{}", list["audit_log"][0]["name"].as_str().unwrap());
+    query(lab, "drop table saved").unwrap();
+    query(lab, "create table later (x int)").unwrap();
+
+    lab.run(&["up", "--restore", &name]).exits(5).says("the present records are set aside");
+    let mut run = lab.start(&["up", "--restore", &name, "--yes", "-o", "json"]);
+    while let Some(event) = run.next_event() {
+        if event["kind"] == "step-started" && event["title"] == "give QuestDB the records of the backup" {
+            run.kill();
+        }
+    }
+    assert_eq!(run.finish().code, None, "the restore must be killed");
+    lab.run(&["up", "--restore", &name, "--yes", "--wait", "1m"]).exits(0);
+
+    query(lab, "select * from saved").unwrap();
+    query(lab, "select * from later").unwrap_err();
+    lab.exec("store", "ls -d /var/lib/questdb/aside-*/db/later");
+    lab.run(&["up", "--restore", &name]).exits(0).says("add --again");
     converged(lab);
+}
+
+fn audit_log_from_copy(lab: &Lab) {
+    let [copy, key, damaged] = ["audit.tar.age", "key.txt", "damaged.tar.age"].map(|name| lab.file(name));
+    let bytes = std::fs::read(&copy).unwrap();
+    std::fs::write(&damaged, &bytes[..bytes.len() - 1]).unwrap();
+    let restore = |file: &Path| {
+        lab.run(&["up", "--yes", "--restore", file.to_str().unwrap(), "--identity", key.to_str().unwrap()])
+    };
+
+    restore(&damaged).exits(2).says("cannot use the backup");
+    query(lab, "select * from saved").unwrap_err();
+    restore(&copy).exits(0);
+    query(lab, "select * from saved").unwrap();
+    converged(lab);
+}
+
+/// With HTTPS, and a secret from a variable.
+fn take_over(lab: &Lab) {
+    let before = lab.inventory.text();
+    let request =
+        "req -x509 -newkey rsa:2048 -nodes -keyout site.key -out site.pem -days 400 -subj /CN=kuboard";
+    let created = Command::new("openssl").args(request.split(' ')).current_dir(lab.file("")).output();
+    assert!(created.unwrap().status.success());
+    let balancer = format!(
+        "{{ hosts: [front], address: {NETWORK}.20, port: 8080, tls: {{ certificate: site.pem, key: {{ file: site.key }} }} }}"
+    );
+    lab.inventory.write(&format!("load_balancer: {balancer}\n{before}"));
+    lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  env: { MAIL_LOGIN: { file: mail } }\n");
+    std::fs::write(lab.file("mail"), "lab-mail-password\n").unwrap();
+    lab.run(&["up", "--yes"]).exits(0);
+
+    let keys =
+        ["load_balancer.tls.certificate", "load_balancer.tls.key", "backup.copy_to.config", "MAIL_LOGIN"];
+    let colleague = take_over::from_the_hosts(lab, &keys, "lab-mail-password");
+    let printed = colleague.run("exec --yes --on front -- cat /etc/kuboard.env").exits(0);
+    assert!(printed.has_said("MAIL_LOGIN=***"), "{}", printed.transcript());
+    assert_eq!(lab.status()["certificate"]["days_left"], 399);
+
+    lab.inventory.write(&before);
+    lab.run(&["up", "--yes"]).exits(0).says("This inventory turns off: HTTPS");
+}
+
+fn upgrade(lab: &Lab) {
+    let before = lab.inventory.text();
+    let image = before.lines().find_map(|line| line.strip_prefix("  image: ")).unwrap();
+    lab.exec("front", &format!("docker tag {image} {image}-next"));
+    lab.inventory.edit(&format!("image: {image}"), &format!("image: {image}-next"));
+
+    let ending = lab.run(&["up", "--yes"]).exits(0).stdout;
+    let undo = ending.split_whitespace().last().unwrap();
+    assert!(ending.contains(&format!("`kuboard.image: {image}`")), "{ending}");
+
+    lab.inventory.write(&before);
+    lab.run(&["up", "--yes"]).exits(0);
+    let list = lab.run(&["backup", "--list", "-o", "json"]).exits(0).document();
+    let backup = list["backups"].as_array().unwrap().iter().find(|backup| backup["name"] == undo).unwrap();
+    assert_eq!(backup["precedes"], format!("kuboard.image {image} -> {image}-next"));
+    assert_eq!(backup["identity"]["reason"], "before-change");
 }
 
 /// Starts a command that reads the backup, as if from a new machine.
