@@ -4,18 +4,15 @@
 use std::collections::BTreeMap;
 
 use crate::codes::FILE_FOREIGN;
-use crate::event::day;
-use crate::facts::HostFacts;
-use crate::facts::chain::{chain_expiry, only_certificates};
 use crate::facts::manifest::UNKNOWN;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::JobBuilder;
+use crate::plan::difference::difference;
 use crate::plan::effects::sysctl_content;
 use crate::plan::model::{Action, Check, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, Content, ResourceId, Sha256Digest};
-use crate::secret::mask_variables;
 
 /// A file as it should be.
 #[derive(Clone, Debug)]
@@ -336,142 +333,5 @@ impl JobBuilder<'_, '_> {
             "如果有程序在使用它，请另选主机。否则请在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
         );
         self.find(Severity::Blocked, FILE_FOREIGN, message, hint);
-    }
-}
-
-/// The reason to write our file again, if there is one.
-fn difference(
-    host: &HostFacts,
-    observed: &FileFact,
-    same: bool,
-    intact: bool,
-    wanted: &FileWanted,
-) -> Option<Reason> {
-    if !same || !intact {
-        let old = observed.text.as_ref().or(host.capabilities.files.certificates.get(&wanted.path));
-        let (old, new) = (old.map_or("", String::as_str), wanted.content.masked());
-        let changes = changed_certificate(old, &new).unwrap_or_else(|| changed_lines(old, &new));
-
-        return Some(Reason::Differs(if same {
-            tr!(
-                "changed by hand since kuboard-ha wrote it: {changes}",
-                "kuboard-ha 写入后被手工修改过：{changes}"
-            )
-        } else {
-            changes
-        }));
-    }
-
-    if observed.mode != wanted.mode {
-        return Some(Reason::Differs(tr!(
-            "mode {:04o} -> {:04o}",
-            "权限 {:04o} -> {:04o}",
-            observed.mode,
-            wanted.mode
-        )));
-    }
-    (observed.owner != wanted.owner)
-        .then(|| Reason::Differs(tr!("owner {} -> {}", "属主 {} -> {}", observed.owner, wanted.owner)))
-}
-
-/// The difference in a few words, if the new text has certificates.
-fn changed_certificate(old: &str, new: &str) -> Option<String> {
-    let after = day(chain_expiry(&only_certificates(new))?);
-    Some(match chain_expiry(old).map(day) {
-        Some(before) if before != after => {
-            tr!("the certificate expires {before} -> {after}", "证书到期日 {before} -> {after}")
-        }
-        _ => tr!(
-            "another chain or key; the certificate expires on {after}",
-            "证书链或私钥有变化；证书于 {after} 到期"
-        ),
-    })
-}
-
-/// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
-fn changed_lines(old: &str, new: &str) -> String {
-    let old = &mask_variables(old);
-    let new = &mask_variables(new);
-    let before = settings(old);
-    let after = settings(new);
-    let mut changes: Vec<String> = after
-        .iter()
-        .filter_map(|(name, value)| match before.get(name) {
-            Some(observed) if observed == value => None,
-            // The host masks the whole value, the wanted text only the secret in it.
-            Some(&"***") if value.contains("***") => None,
-            Some(observed) if observed.len() + value.len() > 120 => {
-                Some(tr!("{name} changed", "修改 {name}"))
-            }
-            Some(observed) => Some(format!("{name} {observed} -> {value}")),
-            None => Some(tr!("{name} added", "新增 {name}")),
-        })
-        .collect();
-    changes.extend(
-        before
-            .keys()
-            .filter(|name| !after.contains_key(*name))
-            .map(|name| tr!("{name} removed", "删除 {name}")),
-    );
-    match changes.len() {
-        0 if old == new => tr!("a secret in it changed", "其中的密钥有变化"),
-        0 => tr!("its text changed", "内容有变化"),
-        1..=3 => changes.join(", "),
-        more => tr!("{}, and {} more", "{}，另有 {} 处", changes[..3].join(", "), more - 3),
-    }
-}
-
-/// The settings of a text by name. If a name occurs more than once, each whole line is a name without a
-/// value.
-fn settings(text: &str) -> BTreeMap<&str, &str> {
-    let lines: Vec<_> = text.lines().filter_map(|line| Some((line.trim(), setting(line)?))).collect();
-    let mut is_repeated = BTreeMap::new();
-    for (_, (name, _)) in &lines {
-        is_repeated.insert(*name, is_repeated.contains_key(name));
-    }
-    let entry = |(line, (name, value))| if is_repeated[name] { (line, "") } else { (name, value) };
-    lines.into_iter().map(entry).collect()
-}
-
-/// Name and value of a `NAME=value` line; `None` for comments and section headers.
-fn setting(line: &str) -> Option<(&str, &str)> {
-    let line = line.trim();
-    if line.is_empty() || line.starts_with('#') || line.starts_with('[') {
-        return None;
-    }
-    let (name, value) = line.split_once('=')?;
-    let name = name.trim();
-    (!name.contains(' ')).then_some((name, value.trim()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn difference_names_the_changed_settings() {
-        let old = "# c\nETCD_SNAPSHOT_COUNT=10000\nA=1\n";
-        assert_eq!(
-            changed_lines(old, "# c\nETCD_SNAPSHOT_COUNT=50000\nA=1\n"),
-            "ETCD_SNAPSHOT_COUNT 10000 -> 50000"
-        );
-        assert_eq!(changed_lines(old, "# d\nETCD_SNAPSHOT_COUNT=10000\nA=1\n"), "its text changed");
-        assert_eq!(changed_lines(old, old), "a secret in it changed");
-        assert_eq!(changed_lines("A=1\nA=2\nB=1", "A=1\nA=3\nB=1"), "A=3 added, A=2 removed");
-        assert_eq!(changed_lines("", "return <p id=a>"), "its text changed");
-        assert_eq!(changed_lines("", "A=1\nB=2\nC=3\nD=4\n"), "A added, B added, C added, and 1 more");
-    }
-
-    #[test]
-    fn renewed_certificate_is_described_by_its_dates() {
-        let old = include_str!("../../tests/certificates/expired-issuer.pem");
-        let new = format!("***\n{}", include_str!("../../tests/certificates/chain.pem"));
-
-        assert_eq!(
-            changed_certificate(old, &new).unwrap(),
-            "the certificate expires 2026-07-01 -> 2027-01-01"
-        );
-        assert!(changed_certificate("", &new).unwrap().ends_with("expires on 2027-01-01"));
-        assert_eq!(changed_certificate("A=1", "A=2"), None);
     }
 }

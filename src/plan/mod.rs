@@ -5,6 +5,7 @@ pub mod adoption;
 pub(crate) mod availability;
 pub mod builder;
 pub mod diff;
+mod difference;
 pub mod effects;
 pub mod exec;
 pub mod finding;
