@@ -196,6 +196,6 @@ fn copies_need_a_key_or_plain() {
     let inventory = inventory.to_str().unwrap();
     let (_, error) = folder.run(&["backup", "--to", ".", inventory], 5);
     assert!(error.contains("encrypt_to") && error.contains("--plain"), "{error}");
-    let (_, error) = folder.run(&["backup", "--to", "missing", "--plain", inventory], 2);
-    assert!(error.contains("there is no folder missing"), "{error}");
+    let (_, error) = folder.run(&["backup", "--to", "/dev/null/copies", "--plain", inventory], 2);
+    assert!(error.contains("cannot create the folder /dev/null/copies"), "{error}");
 }

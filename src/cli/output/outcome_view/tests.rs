@@ -75,8 +75,8 @@ fn a_successful_run_prints_the_url_the_login_and_the_next_command() {
         (83 changes in 41 s)
 
           open     http://10.99.16.20
-          sign in  as admin. To read the first password, run as root on kuboard-1:
-                     cat /var/lib/kuboard-ha/kuboard/secrets/admin-password
+          sign in  as admin. To read the first password:
+                     ssh -t 10.99.16.21 sudo cat /var/lib/kuboard-ha/kuboard/secrets/admin-password
           next     kuboard-ha status
     "#]]
     .assert_eq(&shown(&converged));
@@ -124,7 +124,7 @@ fn hosts_that_were_left_out_are_not_up() {
         left out: etcd3 questdb. Run `kuboard-ha up` when back"#]]
     .assert_eq(&shown(&outcome).lines().take(3).collect::<Vec<_>>().join("\n"));
     outcome.facts.without.insert(host("kuboard-1"));
-    assert!(shown(&outcome).contains("on kuboard-2:"), "{}", shown(&outcome));
+    assert!(shown(&outcome).contains("ssh -t 10.99.16.22 sudo cat"), "{}", shown(&outcome));
     outcome.facts.without.remove(&host("kuboard-1"));
     outcome.result = RunResult::Unchanged;
     let unchanged = shown(&outcome);

@@ -52,7 +52,7 @@ fn chinese_rows_have_the_same_columns() {
     expect_test::expect![[r#"
         kuboard 的状态：降级
           - etcd2 无法连接（no route）
-          - 有 6 处与清单不一致
+          - 有 3 台主机与清单不一致
 
         etcd      3 个成员中 2 个健康；不能再容忍故障
                   etcd1  健康       leader    3.5.6  数据 20 KiB  index 12
@@ -189,7 +189,7 @@ fn a_changed_setting_is_drift() {
     let inventory = manual();
     expect_test::expect![[r#"
         kuboard is degraded
-          - 6 things differ from the inventory
+          - 3 hosts differ from the inventory
 
         etcd      3 of 3 members healthy; survives 1 more failure
                   etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
