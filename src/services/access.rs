@@ -2,6 +2,7 @@
 //! it and applies changes at a daemon-reload, without a restart.
 
 pub(crate) mod filter;
+mod filter_unit;
 pub(crate) mod forward;
 mod list;
 pub(crate) mod networks;

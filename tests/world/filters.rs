@@ -126,9 +126,12 @@ impl World {
         }
     }
 
+    /// The unit also loads a changed list by itself, at any time.
     fn nftables_admits(&self, host: &HostName, unit: &'static str, address: IpAddr) -> bool {
         let loaded = self.filters.in_nftables.get(&(host.clone(), unit)).and_then(Option::as_deref);
-        !self.is_active(host, PORTS_UNIT) || admits(loaded, address)
+        let on_disk = self.facts.host(host).and_then(|observed| list_on_disk(observed, unit));
+
+        !self.is_active(host, PORTS_UNIT) || (admits(loaded, address) && admits(on_disk, address))
     }
 
     /// Whether the rules of a host let one of its containers connect to another host. Their unit loads a changed script by itself.

@@ -4,6 +4,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::PORTS_UNIT;
+use super::filter_unit::FilterUnit;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{Active, Facts, HostFacts};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -23,6 +24,12 @@ use crate::template;
 
 const SCRIPT: &str = "/opt/kuboard-ha/filter-ports";
 const UNIT_FILE: &str = units::PORTS.file;
+const UNIT: FilterUnit = FilterUnit {
+    unit: units::PORTS,
+    description: "Packet filter for etcd and QuestDB",
+    before: "etcd.service questdb.service",
+    script: SCRIPT,
+};
 const PACKAGE: &str = "nftables";
 const LOAD: &str = "access.load-filter";
 
@@ -70,26 +77,31 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     );
     // Users may have created this unit from an earlier hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
-    let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
-    match files(job.inventory(), job.host_name(), has_selinux) {
-        Ok(files) => {
-            for file in files {
-                job.file(file);
-            }
+
+    let Some(predicted) = job.host() else { return };
+    match files(job.inventory(), job.host_name(), predicted) {
+        Ok([script, unit]) => {
+            job.file(script);
+            let is_rewritten = job.file(unit);
+            job.reloaded_units(PORTS_UNIT);
+            UNIT.restart_if_outdated(job, is_rewritten);
         }
         Err(error) => job.defect("access.template", &error),
     }
-    job.reloaded_units(PORTS_UNIT);
 }
 
-fn files(inventory: &Inventory, host: &HostName, has_selinux: bool) -> Result<[FileWanted; 2], RenderError> {
+fn files(
+    inventory: &Inventory,
+    host: &HostName,
+    observed: &HostFacts,
+) -> Result<[FileWanted; 2], RenderError> {
     let services = Service::RESTRICTED.into_iter().filter(|service| !service.hosts(inventory).is_empty());
     let lists: Vec<_> =
         services.map(|service| (service.access_file(), service.restricted_ports(inventory))).collect();
     let address = inventory.address(host);
     let own = format!("{} daddr {address}", if address.is_ipv4() { "ip" } else { "ip6" });
     let script = render(template!("access/filter-ports"), &context! { own, lists => Serde(lists) })?;
-    let unit = render(units::PORTS.template, &context! { script => SCRIPT, has_selinux })?;
+    let unit = UNIT.content(observed)?;
     Ok([FileWanted::new(SCRIPT, 0o755, script), FileWanted::new(UNIT_FILE, 0o644, unit)])
 }
 
@@ -147,8 +159,7 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
     match &step.action {
         Action::Call(call) if call.name == LOAD => {
             observed.capabilities.network.filters_ports = true;
-            observed.units.entry(PORTS_UNIT.to_owned()).or_default().get_or_insert_default().active =
-                Active::Active;
+            UNIT.mark_loaded(observed);
         }
         Action::WriteFile { path, .. } if observed.capabilities.network.filters_ports => {
             let is_list = Service::RESTRICTED.iter().any(|service| service.access_file() == *path);

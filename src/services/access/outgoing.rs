@@ -6,9 +6,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use minijinja::context;
 use minijinja::value::Serde;
 
+use super::filter_unit::FilterUnit;
 use super::{forward, networks};
 use crate::facts::capabilities::Offer;
-use crate::facts::model::{Active, FileFact, FileState, Observed};
+use crate::facts::model::{FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::traffic::LocalClient;
 use crate::facts::{Facts, HostFacts};
@@ -16,7 +17,7 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
-use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange};
+use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, ResourceId};
 use crate::services::common::earlier_plans;
@@ -33,6 +34,12 @@ pub(crate) const OPEN: &str = "etcd.open-on-host";
 /// In `/etc`, because Docker must not wait for a late disk.
 const SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
 const FILES: [&str; 2] = [OUTGOING.file, SCRIPT];
+const UNIT: FilterUnit = FilterUnit {
+    unit: OUTGOING,
+    description: "Keeps other containers from etcd and QuestDB",
+    before: "docker.service containerd.service crio.service kubelet.service etcd.service",
+    script: SCRIPT,
+};
 const STAGE: &str = "system";
 const LOAD: &str = "access.load-outgoing";
 
@@ -258,19 +265,10 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     let script = script(&rules, loopback_port)?;
     provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
     recovery::write(job, SCRIPT, script);
-    let values = context! { script => SCRIPT, has_selinux => observed.system.has_selinux() };
-    recovery::write(job, OUTGOING.file, render(OUTGOING.template, &values)?);
+    let is_rewritten = recovery::write(job, OUTGOING.file, UNIT.content(observed)?);
     job.enabled(OUTGOING.name);
     job.reloaded_units(OUTGOING.name);
-
-    let has_edit = job.host().is_some_and(|predicted| FILES.iter().any(|path| predicted.may_use_edit(path)));
-    if has_edit {
-        let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
-        // A restart removes the rules for a moment.
-        let can_reload = observed.runs(OUTGOING.name) && !observed.may_use_edit(OUTGOING.file);
-        let change = if can_reload { UnitChange::Reload } else { UnitChange::Restart };
-        job.unit(OUTGOING.name, change, &FILES, reason, Risk::None, limits::QUICK);
-    }
+    UNIT.restart_if_outdated(job, is_rewritten);
 
     if !job.host().is_some_and(|predicted| {
         predicted.capabilities.network.filters_outgoing && predicted.runs(OUTGOING.name)
@@ -353,8 +351,7 @@ pub(crate) fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
         Action::Call(call) if call.name == LOAD => {
             observed.capabilities.network.filters_outgoing = true;
             observed.capabilities.network.local_clients.clear();
-            observed.units.entry(OUTGOING.name.to_owned()).or_default().get_or_insert_default().active =
-                Active::Active;
+            UNIT.mark_loaded(observed);
         }
         Action::WriteFile { path, .. } if path == SCRIPT => {
             observed.capabilities.network.filters_outgoing = false;

@@ -66,7 +66,15 @@ const REVISIONS: [&[&str]; 5] = [
     // 1.3
     &[RELEASE_1_3, HAPROXY, units::OUTGOING.file],
     // 1.4
-    &[hand_edits::RELOADS, SECOND_CHECK, "/opt/kuboard-ha/etcd/backup"],
+    &[
+        hand_edits::RELOADS,
+        SECOND_CHECK,
+        "/etc/kuboard-ha-outgoing.sh",
+        "/opt/kuboard-ha/etcd/backup",
+        HAPROXY,
+        units::OUTGOING.file,
+        units::PORTS.file,
+    ],
 ];
 
 /// The revision of the plans that this version saves.

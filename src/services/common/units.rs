@@ -17,7 +17,7 @@ pub(crate) struct Unit {
     pub file: &'static str,
     /// The file with its settings for automatic restarts.
     pub drop_in: &'static str,
-    /// The template of that file; empty if only distributions provide the unit.
+    /// The template of that file; empty if only distributions provide the unit, or if several units share one.
     pub template: Template,
     pub owner: Owner,
     /// Its name in `logs`. A timer has no log.
@@ -116,9 +116,9 @@ units! {
         Down::First, Restart::Itself;
     RETENTION_TIMER = "kuboard-ha-retention.timer" from "questdb", Owner::Service(Service::Questdb), None,
         Down::First, Restart::Itself;
-    PORTS = "kuboard-ha-ports.service" from "access", Owner::Access, Some("ports"),
+    PORTS = "kuboard-ha-ports.service", Owner::Access, Some("ports"),
         Down::Stays, Restart::WithUnit;
-    OUTGOING = "kuboard-ha-outgoing.service" from "access", Owner::Host, Some("outgoing"),
+    OUTGOING = "kuboard-ha-outgoing.service", Owner::Host, Some("outgoing"),
         Down::Stays, Restart::Itself;
     DISKS = "kuboard-ha-disks.service" from "recovery", Owner::Host, Some("disks"),
         Down::Stays, Restart::Itself;

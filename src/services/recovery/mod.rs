@@ -143,13 +143,14 @@ pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
 }
 
 /// Only kuboard-ha uses these names, so a file that is not in the manifest does not block. A copy of it is kept.
-pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) {
+/// Returns whether the file changes.
+pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) -> bool {
     if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
         let adopt = Action::Adopt { path: path.to_owned() };
         let reason = Reason::Needed(tr!("the manifest does not list it", "manifest 中没有它"));
         job.step(ResourceId::new("file", path), adopt, reason, Risk::None, limits::QUICK);
     }
-    job.file(FileWanted::new(path, 0o644, content));
+    job.file(FileWanted::new(path, 0o644, content))
 }
 
 /// Whether a file that is not in the manifest has this content already. Another cluster on the host writes the same files.
