@@ -340,10 +340,13 @@ sysctl_apply() {
 
 # ---- users, packages
 
+# add_user NAME HOME : the packet filter admits etcd's user by its number. Many images run as 999 or a number near it, which useradd
+# would choose. systemd leaves 60706 to 61183 unused (systemd.io/UIDS-GIDS).
 add_user() {
 	id "$1" >/dev/null 2>&1 && return 0
 	if command -v useradd >/dev/null 2>&1; then
-		useradd --system --user-group --home-dir "$2" --no-create-home --shell /usr/sbin/nologin "$1"
+		useradd --system --key SYS_UID_MIN=60900 --key SYS_UID_MAX=61079 --user-group --home-dir "$2" --no-create-home \
+			--shell /usr/sbin/nologin "$1"
 	else
 		addgroup -S "$1" 2>/dev/null || true
 		adduser -S -D -H -h "$2" -s /sbin/nologin -G "$1" "$1"
