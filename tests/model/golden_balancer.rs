@@ -244,10 +244,7 @@ fn haproxy_accepts_its_configuration() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/haproxy").join(file);
         let output = Command::new("haproxy").arg("-c").arg("-f").arg(&path).output().unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-
-        // HAProxy 1.8 has only this way to send a header with a check, which 2.2 has deprecated.
-        let is_expected = |line: &str| file == "haproxy-1.8.cfg" && line.contains("hiding headers");
-        let warns = stderr.lines().any(|line| line.contains("WARNING") && !is_expected(line));
+        let warns = stderr.contains("WARNING");
         assert!(output.status.success() && !warns, "{file}: {stderr}");
     }
 }
