@@ -819,8 +819,10 @@ container_new() {
 	# containerd 2 gives a container only 1024 open files (moby#51485). The engine may be unable to exceed its own hard limit.
 	container_files=$(awk '/^Max open files/ { print ($5 < 524288 ? $5 : 524288) }' \
 		"/proc/$(cat /run/docker.pid 2>/dev/null)/limits" 2>/dev/null) || container_files=8192
+	# The label has the fingerprints of passwords, and every user can read a command line.
+	printf 'kuboard-ha.config=%s\n' "$container_label" >"$WORK/$container.label"
 	DOCKER_CONFIG=$WORK/no-settings docker "$container_command" --name "$container" --ulimit "nofile=$container_files" \
-		--label "kuboard-ha.config=$container_label" --env-file "$container_env" "$@"
+		--label-file "$WORK/$container.label" --env-file "$container_env" "$@"
 }
 
 # container_up COMMAND... : runs a command that starts $container. If power was lost within about 0.1 s after
