@@ -106,7 +106,8 @@ pub fn proxy_arp(lab: &Lab) {
     assert_eq!((stranger, gateway), (vec!["vip.taken".to_owned()], vec!["vip.proxy-arp".to_owned()]));
 }
 
-/// The balancers remember a machine at the floating address from earlier traffic. That is a conflict only while the machine is there.
+/// The balancers remember a machine at the floating address from earlier traffic. That is a conflict only while the machine is there,
+/// even if it answers nothing but ARP.
 pub fn known_machine(lab: &Lab) {
     const HARDWARE: &str = "02:00:00:00:00:20";
     // During this time, the kernel uses an old entry without confirming it.
@@ -118,7 +119,7 @@ pub fn known_machine(lab: &Lab) {
         "etcd1",
         &format!(
             "set -e; ip netns add known; ip link add lan link eth0 netns known address {HARDWARE} type macvlan mode bridge
-            ip netns exec known sh -ec 'ip address add {floating}/24 dev lan; ip link set lan up'"
+            ip netns exec known sh -ec 'ip address add {floating}/24 dev lan; ip link set lan up; ip rule add ipproto tcp blackhole'"
         ),
     );
     let remember = format!(

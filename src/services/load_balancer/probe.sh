@@ -68,12 +68,17 @@ find_neighbour() {
 }
 
 # The request above made the kernel resolve the hardware address. A holder never resolves its own address, but its check does. An entry
-# from earlier traffic becomes REACHABLE only 5 s after its next use, so it counts only if that machine reacts to a connection.
+# from earlier traffic becomes REACHABLE only 5 s after its next use. Without the entry, the kernel asks at once, and even a machine that
+# drops all connections answers.
 if command -v ip >/dev/null 2>&1; then
 	find_neighbour
 	if [ -n "$unconfirmed" ]; then
 		neighbour=
-		if [ "$holds" = no ] && at_address host "$address" "$port"; then find_neighbour; fi
+		if [ "$holds" = no ]; then
+			ip neigh flush to "$address"
+			at_address host "$address" "$port" || true
+			find_neighbour
+		fi
 	fi
 	if [ -n "$neighbour" ]; then
 		echo "neighbour $neighbour"
