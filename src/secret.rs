@@ -1,6 +1,7 @@
 //! Secret values that cannot be printed: `Debug`, `Display` and `Serialize` give `***`.
 
 use std::fmt;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -17,17 +18,72 @@ pub(crate) fn names_secret(name: &str) -> bool {
     SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// The lines of an environment file, with `***` for each value whose name says that it is a secret.
+/// The lines of an environment file, with `***` for each value whose name says that it is a secret, and for the login and the query
+/// of each URL in a value.
 pub(crate) fn mask_variables(text: &str) -> String {
-    let is_secret = |name: &str| {
-        names_secret(name) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
-    };
-    let mask = |line: &str| match line.split_once('=') {
-        Some((name, value)) if !value.is_empty() && is_secret(name) => format!("{name}=***"),
-        _ => line.to_owned(),
-    };
+    text.split('\n').map(mask_variable).collect::<Vec<_>>().join("\n")
+}
 
-    text.split('\n').map(mask).collect::<Vec<_>>().join("\n")
+fn mask_variable(line: &str) -> String {
+    let Some((name, value)) = line.split_once('=') else { return line.to_owned() };
+    let is_variable = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+
+    if !is_variable || value.is_empty() {
+        line.to_owned()
+    } else if names_secret(name) {
+        format!("{name}=***")
+    } else {
+        mask_addresses(line)
+    }
+}
+
+/// The text with `***` for the login and the query of each URL.
+pub(crate) fn mask_addresses(text: &str) -> String {
+    let mut masked = String::new();
+    let mut copied = 0;
+    for span in secrets_in_addresses(text.as_bytes()).into_iter().filter(|span| !span.is_empty()) {
+        // A password with a question mark also looks like the start of a query.
+        if span.start >= copied {
+            masked.push_str(&text[copied..span.start]);
+            masked.push_str("***");
+        }
+        copied = span.end.max(copied);
+    }
+    masked + &text[copied..]
+}
+
+/// Whether a URL in the text has a login, or a query that names a secret.
+pub(crate) fn has_secret_address(text: &str) -> bool {
+    let spans = secrets_in_addresses(text.as_bytes());
+    spans.into_iter().any(|span| text[span.end..].starts_with('@') || names_secret(&text[span]))
+}
+
+/// The login and the query in `scheme://LOGIN@host/path?QUERY`.
+pub(crate) fn secrets_in_addresses(text: &[u8]) -> Vec<Range<usize>> {
+    let mut spans = Vec::new();
+    let mut at = 0;
+    while let Some(found) = text[at..].windows(3).position(|three| three == b"://") {
+        let start = at + found + 3;
+        let ends = |byte: &u8| byte.is_ascii_whitespace() || b"\"'`".contains(byte);
+        let end = text[start..].iter().position(ends).map_or(text.len(), |length| start + length);
+        let word = &text[start..end];
+        let slash = word.iter().position(|byte| *byte == b'/').unwrap_or(word.len());
+        let at_sign = |part: &[u8]| part.iter().rposition(|byte| *byte == b'@');
+        let port =
+            word[..slash].iter().position(|byte| *byte == b':').map_or(&b""[..], |at| &word[at + 1..slash]);
+        // In `user:pa/ss@host`, the text that looks like a port is half a password.
+        let is_partial_secret = !port.iter().all(u8::is_ascii_digit);
+        if let Some(length) =
+            at_sign(&word[..slash]).or_else(|| is_partial_secret.then(|| at_sign(word)).flatten())
+        {
+            spans.push(start..start + length);
+        }
+        if let Some(query) = word.iter().position(|byte| *byte == b'?') {
+            spans.push(start + query + 1..end);
+        }
+        at = end;
+    }
+    spans
 }
 
 /// A value that must not be shown; only [`Secret::reveal`] returns it.
@@ -265,5 +321,19 @@ mod tests {
         let print = Fingerprint::of("c", &SecretId::new("sso-secret"), &Secret::new("value".into()));
         assert_eq!(print.as_str(), "a41c41bb4ac4d69d");
         assert_ne!(print, Fingerprint::of("d", &SecretId::new("sso-secret"), &Secret::new("value".into())));
+    }
+
+    #[test]
+    fn secrets_inside_urls_are_masked() {
+        for (line, masked, is_secret) in [
+            ("HTTPS_PROXY=http://ops:hunter2@proxy:3128", "HTTPS_PROXY=http://***@proxy:3128", true),
+            ("HTTPS_PROXY=http://ops:hun/t?er2@proxy:3128", "HTTPS_PROXY=http://***", true),
+            ("HOOK=https://h/send?access_token=abc", "HOOK=https://h/send?***", true),
+            ("PAGE=https://h/start?lang=zh", "PAGE=https://h/start?***", false),
+            ("KUBOARD_ENDPOINT=https://h:8443/a@b", "KUBOARD_ENDPOINT=https://h:8443/a@b", false),
+            ("MY_TOKEN=abc", "MY_TOKEN=***", false),
+        ] {
+            assert_eq!((mask_variables(line).as_str(), has_secret_address(line)), (masked, is_secret));
+        }
     }
 }

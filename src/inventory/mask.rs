@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::problem::Problem;
 use super::scalar;
-use crate::secret::SECRET_WORDS;
+use crate::secret::{SECRET_WORDS, secrets_in_addresses};
 
 /// What separates a key from its value. Chinese input methods write the full-width colon.
 const SIGNS: [&str; 3] = [":", "=", "："];
@@ -118,34 +118,6 @@ fn indent(text: &[u8]) -> usize {
 
 fn is_key_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-')
-}
-
-/// The login and the query in `scheme://LOGIN@host/path?QUERY`.
-fn secrets_in_addresses(text: &[u8]) -> Vec<Range<usize>> {
-    let mut spans = Vec::new();
-    let mut at = 0;
-    while let Some(found) = text[at..].windows(3).position(|three| three == b"://") {
-        let start = at + found + 3;
-        let ends = |byte: &u8| byte.is_ascii_whitespace() || b"\"'".contains(byte);
-        let end = text[start..].iter().position(ends).map_or(text.len(), |length| start + length);
-        let word = &text[start..end];
-        let slash = word.iter().position(|byte| *byte == b'/').unwrap_or(word.len());
-        let at_sign = |part: &[u8]| part.iter().rposition(|byte| *byte == b'@');
-        let port =
-            word[..slash].iter().position(|byte| *byte == b':').map_or(&b""[..], |at| &word[at + 1..slash]);
-        // In `user:pa/ss@host`, the text that looks like a port is half a password.
-        let is_partial_secret = !port.iter().all(u8::is_ascii_digit);
-        if let Some(length) =
-            at_sign(&word[..slash]).or_else(|| is_partial_secret.then(|| at_sign(word)).flatten())
-        {
-            spans.push(start..start + length);
-        }
-        if let Some(query) = word.iter().position(|byte| *byte == b'?') {
-            spans.push(start + query + 1..end);
-        }
-        at = end;
-    }
-    spans
 }
 
 fn is_line_end(byte: u8) -> bool {

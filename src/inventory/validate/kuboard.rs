@@ -6,7 +6,7 @@ use crate::inventory::problem::Report;
 use crate::inventory::read::key_of;
 use crate::inventory::{UrlError, WebUrl, scalar};
 use crate::language::{choose, tr};
-use crate::secret::names_secret;
+use crate::secret::{has_secret_address, names_secret};
 
 /// Environment variables that kuboard-ha sets, with what to do instead.
 const OWNED: &[(&str, &str)] = &[
@@ -267,7 +267,7 @@ fn env(kuboard: &Kuboard, report: &Report) {
                         "请写明值的来源：`{name}: {{ env: NAME }}` 或 `{{ file: PATH }}`"
                     ),
                 );
-            } else if names_secret(name) && text != "quest" {
+            } else if (names_secret(name) || has_secret_address(text)) && text != "quest" {
                 report.advise(
                     &path,
                     "kuboard.plain-secret",

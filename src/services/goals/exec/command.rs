@@ -7,6 +7,7 @@ use crate::plan::builder::JobBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{Reason, Risk};
 use crate::resource::ResourceId;
+use crate::secret::{mask_addresses, mask_variables};
 use crate::shell::{Procedure, TITLE, words};
 
 /// How many bytes of output a host keeps: the last ones.
@@ -53,7 +54,7 @@ impl CommandState {
             status: head.lines().find_map(|line| line.strip_prefix("status ")?.parse().ok()),
             has_rebooted: has("rebooted"),
             is_shutting_down: has("shutting-down"),
-            output: whole_lines.filter(|_| is_truncated).unwrap_or(output).to_owned(),
+            output: mask_addresses(&mask_variables(whole_lines.filter(|_| is_truncated).unwrap_or(output))),
             is_truncated,
         })
     }
@@ -101,5 +102,11 @@ mod tests {
         let output = |text: &str| CommandState::read(&format!("truncated\noutput\n{text}")).unwrap().output;
         assert_eq!(output("ne\nline\n"), "line\n");
         assert_eq!(output("one long line\n"), "one long line\n");
+    }
+
+    #[test]
+    fn secrets_that_the_host_does_not_store_are_masked() {
+        let state = CommandState::read("output\nMY_TOKEN=abc\nproxy http://ops:pw@proxy\nMODE=a\n").unwrap();
+        assert_eq!(state.output, "MY_TOKEN=***\nproxy http://***@proxy\nMODE=a\n");
     }
 }

@@ -28,7 +28,8 @@ environment() {
 			name = substr($0, 2)
 			sub(/=.*/, "", name)
 			if (name == "KUBOARD_QUEST_DB_URI") { sub(/.*@/, ""); sub(/["\/].*/, ""); print "questdb " $0 }
-			else print (name ~ secret_names ? "secret " name : "env " $0)
+			else if (name ~ secret_names || toupper($0) ~ ("://[^ ]*(@|[?][^ ]*(" secret_names "))")) print "secret " name
+			else print "env " $0
 		}'
 }
 # data_in_container : sets $folder for a container without a volume. containerd's image store does not name the directory of a container's
