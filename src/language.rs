@@ -1,7 +1,7 @@
 //! Text in English and Chinese, formatted from the same values. The command line chooses the language; it is English for programs.
 
 use std::cell::Cell;
-use std::fmt::{self, Display};
+use std::fmt::{self, Display, Write as _};
 
 thread_local! {
     static IS_CHINESE: Cell<bool> = const { Cell::new(false) };
@@ -101,4 +101,22 @@ fn in_language<T>(is_chinese: bool, write: impl FnOnce() -> T) -> T {
 
     let _earlier = Earlier(IS_CHINESE.replace(is_chinese));
     write()
+}
+
+/// Makes text from hosts and files safe for a terminal: control characters except line ends become `\xNN`, tabs become spaces, and
+/// marks that change the direction of writing are removed.
+pub fn clean(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '\n' => safe.push('\n'),
+            '\t' => safe.push_str("    "),
+            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {}
+            c if c.is_control() => {
+                let _ = write!(safe, "\\x{:02x}", u32::from(c));
+            }
+            c => safe.push(c),
+        }
+    }
+    safe
 }

@@ -1,20 +1,107 @@
 //! Masks secrets before the inventory is shown: a line with any problem may also contain a password.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::problem::Problem;
 use super::scalar;
-use crate::secret::{SECRET_WORDS, secrets_in_addresses};
+use crate::language::clean;
+use crate::secret::{SECRET_WORDS, mask_addresses, secrets_in_addresses};
 
 /// What separates a key from its value. Chinese input methods write the full-width colon.
 const SIGNS: [&str; 3] = [":", "=", "："];
 
-/// Replaces secrets in the text with `*`: those that a problem marks, everything after a word that sounds like a
-/// secret, and logins and queries in addresses. Lengths and line breaks stay the same. Runs in linear time.
+/// The start of a private key of age.
+const AGE_KEY: &[u8] = b"AGE-SECRET-KEY-";
+/// Base64 of this length is a key or a whole file. A digest is shorter.
+const LONG_BASE64: usize = 100;
+/// Shorter words of a message may occur in a secret by chance.
+const SHORTEST_QUOTE: usize = 6;
+
+/// Replaces secrets in the text with `*`: those that a problem marks, the value of a key that has a problem, everything after a word that
+/// sounds like a secret, keys, and logins and queries in addresses. Lengths and line breaks stay the same. Runs in linear time.
 pub fn masked(text: &str, problems: &[Problem]) -> String {
     let mut spans = secrets_in_text(text.as_bytes());
+    spans.extend(keys_in_text(text.as_bytes()));
     spans.extend(problems.iter().filter(|problem| problem.secret).map(|problem| problem.span.clone()));
+
+    let mut value_end = 0;
+    for problem in problems {
+        // A line with many unknown keys is searched once.
+        if problem.span.end >= value_end
+            && let Some(value) = value_after(text, problem.span.end)
+        {
+            value_end = value.end;
+            spans.push(value);
+        }
+    }
     hide(text, spans)
+}
+
+/// Makes the messages and hints safe to print. They may quote a value that [`masked`] hides, or one with control characters.
+pub(super) fn mask_messages(text: &str, problems: &mut [Problem]) {
+    let shown = masked(text, problems);
+    for problem in problems {
+        let hidden = hidden_part(text, &shown, problem);
+        problem.message = printable(&without_quotes_of(&problem.message, &hidden));
+        problem.hint = problem.hint.as_deref().map(|hint| printable(&without_quotes_of(hint, &hidden)));
+    }
+}
+
+/// The message without control characters, and without logins and queries in addresses.
+pub(super) fn printable(message: &str) -> String {
+    clean(&mask_addresses(message))
+}
+
+/// The characters of a problem's value that `shown` hides.
+fn hidden_part(text: &str, shown: &str, problem: &Problem) -> String {
+    let written = text.as_bytes().get(problem.span.clone()).unwrap_or_default();
+    let visible = shown.as_bytes().get(problem.span.clone()).unwrap_or_default();
+    let is_key = text.get(problem.span.end..).is_some_and(|rest| rest.starts_with(':'));
+    if is_key {
+        return String::new();
+    }
+
+    let hidden = written.iter().zip(visible).filter(|(written, visible)| written != visible);
+    String::from_utf8_lossy(&hidden.map(|(byte, _)| *byte).collect::<Vec<_>>()).into_owned()
+}
+
+/// The message with `***` for each word that is a part of `hidden`.
+fn without_quotes_of(message: &str, hidden: &str) -> String {
+    let words = message.split(|c: char| c.is_whitespace() || "`:,()…（），：。".contains(c));
+    let mut quotes: Vec<&str> =
+        words.filter(|word| word.len() >= SHORTEST_QUOTE && hidden.contains(word)).collect();
+    quotes.sort_by_key(|quote| Reverse(quote.len()));
+
+    quotes.into_iter().fold(message.to_owned(), |message, quote| message.replace(quote, "***"))
+}
+
+/// The rest of the line after the key that ends at `key_end`, unless that is a list or a mapping.
+fn value_after(text: &str, key_end: usize) -> Option<Range<usize>> {
+    let value = text.get(key_end..)?.strip_prefix(": ")?.trim_start_matches(' ');
+    if value.starts_with(['[', '{', '#']) {
+        return None;
+    }
+
+    let start = text.len() - value.len();
+    Some(start..start + value.find(['\r', '\n']).unwrap_or(value.len()))
+}
+
+/// Private keys of age and long runs of Base64, wherever they stand.
+fn keys_in_text(text: &[u8]) -> Vec<Range<usize>> {
+    let mut spans = Vec::new();
+    let mut start = 0;
+    for word in text.split(|byte| !byte.is_ascii_alphanumeric() && !b"+/=-".contains(byte)) {
+        let is_base64 = word.len() >= LONG_BASE64
+            && !word.contains(&b'-')
+            && word.iter().any(u8::is_ascii_uppercase)
+            && word.iter().any(u8::is_ascii_digit);
+        if word.starts_with(AGE_KEY) || is_base64 {
+            spans.push(start..start + word.len());
+        }
+        start += word.len() + 1;
+    }
+    spans
 }
 
 /// Replaces these spans, and logins and queries in addresses, with `*`.

@@ -84,6 +84,13 @@ pub(crate) fn load_without_files(text: &str) -> Option<Inventory> {
 }
 
 fn load_text(text: &str, context: &Context, requires_files: bool) -> Result<Loaded, Vec<Problem>> {
+    read_and_validate(text, context, requires_files).map_err(|mut problems| {
+        mask::mask_messages(text, &mut problems);
+        problems
+    })
+}
+
+fn read_and_validate(text: &str, context: &Context, requires_files: bool) -> Result<Loaded, Vec<Problem>> {
     let tree = tree::parse(text).map_err(|problem| lookalike::explain_syntax(text, problem))?;
     let report = Report::default();
     // An unreadable value is replaced by its default, so that the rules can check the other values.

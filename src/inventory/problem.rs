@@ -6,6 +6,8 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use super::mask::printable;
+
 /// A mistake that makes the inventory invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
@@ -129,7 +131,8 @@ impl Report {
         hint: impl Into<String>,
     ) {
         let line = self.place(path.as_ref()).line;
-        let advice = Advice { line, code, message: message.into(), hint: Some(hint.into()) };
+        let advice =
+            Advice { line, code, message: printable(&message.into()), hint: Some(printable(&hint.into())) };
         self.0.borrow_mut().advice.push(advice);
     }
 

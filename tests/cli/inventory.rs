@@ -436,3 +436,59 @@ proptest! {
         check_problems(&lines.join("\n"));
     }
 }
+
+/// All that the user sees of an inventory's problems, if `value` stands in each place.
+fn errors_with(value: &str, places: &[&str]) -> Vec<String> {
+    let kubeconfig = format!(
+        "contexts: [{{ name: c, context: {{ cluster: c, user: u }} }}]\nclusters: [{{ name: c, cluster: {{ server: {value} }} }}]\n\
+         users: [{{ name: u, user: {{ tokenFile: {value} }} }}]\n"
+    );
+    let read = |path: &Path| {
+        if path.ends_with("k") { Ok(kubeconfig.clone()) } else { Err("no such file".to_owned()) }
+    };
+
+    let error = |place: &&str| {
+        let text = format!("cluster: c\nhosts:\n  a: 10.0.0.1\n{}\n", place.replace("VALUE", value));
+        let problems = load(&text, &Context { folder: Path::new("/"), home: None, read: &read }).unwrap_err();
+        let messages = problems.iter().flat_map(|problem| problem.hint.iter().chain([&problem.message]));
+        messages.fold(masked(&text, &problems), |all, message| all + message + "\n")
+    };
+    places.iter().map(error).collect()
+}
+
+#[test]
+fn no_error_repeats_a_misplaced_secret() {
+    let unknown_keys = ["ssh:\n  pass: VALUE", "ansible_ssh_pass: VALUE", "ssh: { pwd: VALUE }"];
+    let wrong_values = [
+        "ssh:\n  proxy_jump: VALUE,",
+        "ssh:\n  port: VALUE",
+        "mirror: VALUE/ /",
+        "etcd:\n  external:\n    endpoints: [\"VALUE\"]",
+        "backup:\n  encrypt_to: [\"VALUE\"]",
+        "clusters:\n  prod:\n    kubeconfig: { file: \"VALUE\" }",
+    ];
+    let keys = [
+        "AGE-SECRET-KEY-1QQPOISON7QQQQQQQQQQQQQQQQ".to_owned(),
+        "YXBpVmVyc2lvbj/POISON7".repeat(8),
+        "https://ops:POISON7@10.0.0.9:2379".to_owned(),
+    ];
+
+    let mut errors = errors_with("POISON7", &unknown_keys);
+    errors.extend(keys.iter().flat_map(|key| errors_with(key, &wrong_values)));
+    errors.retain(|error| error.contains("POISON"));
+    assert!(errors.is_empty(), "{errors:#?}");
+}
+
+#[test]
+fn no_error_has_an_escape_sequence() {
+    let places = [
+        "  VALUE: 10.0.0.2",
+        "kuboard: { hosts: [a], env: { VALUE: b } }",
+        "etcd: { hosts: [a], settings: { VALUE: b } }",
+        "clusters: { VALUE: { kubeconfig: { file: k } } }",
+        "clusters: { prod: { kubeconfig: { file: k } } }",
+    ];
+    for error in errors_with(r#""a\e[2Jb""#, &places) {
+        assert!(!error.contains('\x1b'), "{error:?}");
+    }
+}

@@ -8,6 +8,7 @@ use console::{Style, measure_text_width};
 use crate::cli::language::{is_chinese, tr};
 use crate::event::Cause;
 pub use crate::event::count;
+pub use crate::language::clean;
 use crate::services::Service;
 
 /// The output stream that a view is made for.
@@ -66,24 +67,6 @@ impl Canvas {
     pub fn wrapped(&self, text: &str) -> String {
         format!("{}\n", wrap(text, self.width).join("\n"))
     }
-}
-
-/// Makes text from hosts safe for a terminal: control characters except line ends become `\xNN`, tabs become spaces, and
-/// marks that change the direction of writing are removed.
-pub fn clean(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '\n' => safe.push('\n'),
-            '\t' => safe.push_str("    "),
-            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {}
-            c if c.is_control() => {
-                let _ = write!(safe, "\\x{:02x}", u32::from(c));
-            }
-            c => safe.push(c),
-        }
-    }
-    safe
 }
 
 /// Like [`clean`], on one line.
