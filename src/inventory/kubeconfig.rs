@@ -11,6 +11,7 @@ use super::context::Context;
 use super::encoding::decode;
 use super::lookalike::first_in_layout;
 use super::problem::{Problem, ValueError};
+use super::text::quoted;
 use super::tree::{Node, ParseError, Shape, parse_up_to};
 use crate::secret::Secret;
 
@@ -44,6 +45,7 @@ pub(super) struct Access {
 impl Access {
     /// A kubeconfig for the apiserver at `server`.
     pub fn kubeconfig(&self, name: &str, server: &str) -> Secret<String> {
+        let name = yaml_text(name);
         let mut text = format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: {name}\ncontexts:\n- name: {name}\n  context:\n    cluster: {name}\n    user: \
              {name}\nclusters:\n- name: {name}\n  cluster:\n    server: {server}\n"
@@ -57,6 +59,12 @@ impl Access {
         }
         Secret::new(text)
     }
+}
+
+/// A text that YAML must not read as a number or as syntax. Single quotes stay unchanged in Kuboard's JSON, which `probe.sh` reads.
+fn yaml_text(text: &str) -> String {
+    let is_plain = quoted(text) == text;
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', "''")) }
 }
 
 /// The most keys and values: a context with its cluster and user has about 30.
@@ -179,7 +187,7 @@ fn credentials(
     }
     // Kuboard needs the certificate. The token is enough to log in, so an unusable certificate only leads to advice.
     let (certificate, mut lines) = key_pair.unwrap_or_default();
-    lines.push(("token", Secret::new(token.to_owned())));
+    lines.push(("token", Secret::new(yaml_text(token))));
     Ok((certificate, lines))
 }
 
@@ -324,5 +332,24 @@ mod tests {
             assert!(message.contains(expected) && !message.contains("poi"), "{message}");
         }
         assert!(access("clusters: []").err().unwrap().message.contains("no current context"));
+    }
+
+    #[test]
+    fn names_and_tokens_stay_text() {
+        for text in ["2024", "01", "1e3", "no", "on", "true", "null", "*a'b", "prod"] {
+            let access = access(&kubeconfig("", &format!("token: \"{text}\""))).unwrap();
+            let written = access.kubeconfig(text, "https://10.0.0.9:6443");
+
+            let read: serde_json::Value = serde_saphyr::from_str(written.reveal()).unwrap();
+            let (context, user) = (&read["contexts"][0], &read["users"][0]);
+            for value in [
+                &read["current-context"],
+                &context["context"]["cluster"],
+                &user["name"],
+                &user["user"]["token"],
+            ] {
+                assert_eq!(value.as_str(), Some(text));
+            }
+        }
     }
 }

@@ -11,7 +11,7 @@ use super::mistake;
 use super::setting::CHANGE;
 use crate::inventory::problem::Problem;
 use crate::inventory::scalar;
-use crate::inventory::text::{numbered, row};
+use crate::inventory::text::{numbered, quoted, row};
 
 /// The name of the cluster if the file has none.
 const CLUSTER: &str = "kubernetes";
@@ -34,7 +34,7 @@ pub(super) fn inventory(
     let used = balancing.forwards.iter().filter(|forward| !forward.is_optional);
     let title = used.map(|forward| forward.title).collect::<Vec<_>>().join(" and ");
     let cluster = installation.cluster.as_deref().filter(|name| scalar::cluster(name).is_ok());
-    let mut text = format!("cluster: {}\n\n", cluster.unwrap_or(CLUSTER));
+    let mut text = format!("cluster: {}\n\n", quoted(cluster.unwrap_or(CLUSTER)));
     text.push_str(&ssh(file, &logins, hosts.len()));
     text.push_str(&left_out(&balancing.left_out));
     text.push_str("hosts:\n");
@@ -47,7 +47,7 @@ pub(super) fn inventory(
     text.push_str(&row(&format!("  address: {address}"), &balancing.endpoint.comment));
     let names: Vec<&str> = hosts.iter().map(|host| host.name.as_str()).collect();
     text.push_str(&row(
-        &format!("  hosts: [{}]", names.join(", ")),
+        &format!("  hosts: [{}]", names.iter().copied().map(quoted).collect::<Vec<_>>().join(", ")),
         &(balancing.reason.clone() + &guess(installation)),
     ));
     text.push_str(&match installation.unread_from {
@@ -140,6 +140,7 @@ fn host_lines(machine: &ListedMachine, host: &BalancerHost, logins: &Logins) -> 
     };
     let address = host.address.text();
     let own = logins.single.get(name).map_or(&[][..], Vec::as_slice);
+    let name = quoted(name);
     let ssh = rows("      ", ssh_host(machine, *ip)?.as_slice()) + &rows("      ", own);
     if ssh.is_empty() {
         return Ok(row(&format!("  {name}: {address}"), &comment));
@@ -181,7 +182,7 @@ fn forward_line(forward: &Forwarding<'_>, names: &BTreeMap<String, &str>) -> Res
         targets.push(match (name, port, address.ip) {
             (None, Some(port), Some(IpAddr::V6(ip))) => format!("\"[{ip}]:{port}\""),
             (name, Some(port), _) => format!("{}:{port}", name.unwrap_or_else(|| address.text())),
-            (name, None, _) => name.unwrap_or_else(|| address.text()),
+            (name, None, _) => name.map_or_else(|| address.text(), |name| quoted(&name)),
         });
     }
     if !unknown.is_empty() {

@@ -18,4 +18,7 @@ access() {
 }
 
 # access_value KEY : prints a value of the kubeconfig, which has each value on a line of its own.
-access_value() { sed -n "s/^ *$1: *//p" "$access/kubeconfig"; }
+access_value() { sed -n "s/^ *$1: *//p" "$access/kubeconfig" | unquoted; }
+
+# unquoted : removes the single quotes of YAML from each value.
+unquoted() { sed "/^\([a-z-]*: \)\{0,1\}'.*'\$/{s/'//; s/'\$//; s/''/'/g;}"; }

@@ -51,10 +51,10 @@ cat >"$document" <<-YAML
 	---
 	kind: KubernetesCluster
 	metadata:
-	  name: $name
-	  cluster: $name
+	  name: "$name"
+	  cluster: "$name"
 	  annotations:
-	    description: $name
+	    description: "$name"
 	spec:
 	  type: EXISTING
 	  connectionType: kubeconfig
@@ -62,8 +62,8 @@ cat >"$document" <<-YAML
 	  kubeconfig: |-
 	$(indented)
 	  kubeconfigObj:
-	    clustername: $name
-	    username: $name
+	    clustername: "$name"
+	    username: "$name"
 	    cluster:
 	$(sed -n '/^clusters:/,/^users:/s/^    /      /p' "$access/kubeconfig")
 	    user:

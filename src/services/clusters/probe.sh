@@ -26,7 +26,7 @@ stored_field() { sed -n "s/.*\"$1\": *\"\\([^\"]*\\)\".*/\\1/p" "$probes.access/
 # credentials : keeps the lines of a kubeconfig that decide about a login.
 credentials() {
 	sed -n 's/^ *//; /^\(certificate-authority-data\|client-certificate-data\|client-key-data\|insecure-skip-tls-verify\|token\): [!-~]*$/p' |
-		grep -v '["\\]' | sort
+		grep -v '["\\]' | unquoted | sort
 }
 
 # use_stored : sets $login and $urls to Kuboard's. A kubeconfig from the web page may have several users, and then neither is known.

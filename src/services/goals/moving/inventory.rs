@@ -54,6 +54,7 @@ pub fn inventory(machines: &[ObservedMachine<'_>], ssh: &[(&str, String)]) -> Op
 /// A cluster that was built by hand.
 #[derive(Default)]
 struct HandBuilt {
+    /// As YAML.
     names: BTreeMap<IpAddr, String>,
     members: Vec<IpAddr>,
     etcd_version: Option<String>,
@@ -107,9 +108,9 @@ impl HandBuilt {
             && name.bytes().all(is_valid)
             && !name.starts_with('-')
             && !name.ends_with('-')
-            && !self.names.values().any(|other| *other == name);
+            && !self.names.values().any(|other| *other == quoted(&name));
         let name = if is_usable { name } else { format!("host-{}", self.names.len() + 1) };
-        self.names.entry(address).or_insert(name);
+        self.names.entry(address).or_insert_with(|| quoted(&name));
     }
 
     /// The names of these hosts: `[etcd1, etcd2]`.
@@ -188,7 +189,7 @@ impl InventoryText {
         let line = if host == machine.address.to_string() {
             format!("  kuboard-1: {host}")
         } else {
-            format!("  kuboard-1: {{ address: {}, ssh: {{ host: {host} }} }}", machine.address)
+            format!("  kuboard-1: {{ address: {}, ssh: {{ host: {} }} }}", machine.address, quoted(host))
         };
         self.row(&line, &format!("{login}, which runs Kuboard now"));
         self.row("  kuboard-2: 192.0.2.12", "CHANGE to the IP address of your second host");
@@ -316,7 +317,7 @@ impl InventoryText {
         }
         self.row("  env:", &format!("the environment of {origin} on {login}"));
         for (name, value) in variables {
-            self.line(&format!("    {name}: {}", quoted(value)));
+            self.line(&format!("    {}: {}", quoted(name), quoted(value)));
         }
         for secret in secrets {
             let source = match &found.container {
@@ -324,7 +325,7 @@ impl InventoryText {
                 None => format!("read {origin}"),
             };
             self.row(
-                &format!("    {secret}: {{ file: {secret} }}"),
+                &format!("    {0}: {{ file: {0} }}", quoted(secret)),
                 &format!("CHANGE: write this file. To see the value, on {login}: {source}"),
             );
         }
