@@ -12,7 +12,7 @@ use super::super::{HostError, HostErrorKind};
 use super::client::SshClient;
 use super::master::{Connection, Login};
 use crate::language::tr;
-use crate::shell::quote;
+use crate::shell::{quote, words};
 
 /// Hosts that connect later share a refusal for this time, because a bastion may count failed logins.
 const REFUSAL_LASTS: Duration = Duration::from_secs(20);
@@ -46,10 +46,7 @@ impl Bastions {
         client: &SshClient,
         broken: Option<&Path>,
     ) -> Result<Route, HostError> {
-        let (before, last) = match jump.rsplit_once(',') {
-            Some((before, last)) => (Some(before), last),
-            None => (None, jump),
-        };
+        let (before, last) = split_last(jump);
         let login = login(last, before, host);
         let arguments = login.destination();
         let slot = Arc::clone(self.0.lock().await.entry((arguments.clone(), login.persist)).or_default());
@@ -130,6 +127,34 @@ fn command(socket: &str, arguments: &[OsString]) -> String {
         arguments.iter().map(|word| quote(&word.to_string_lossy()).replace('%', "%%")).collect();
     let socket = quote(socket).replace('%', "%%");
     format!("ssh -S {socket} -o ControlMaster=no -o BatchMode=yes -W '[%h]:%p' {}", words.join(" "))
+}
+
+/// The proxy command that does what `-J` does. With `-J`, ssh gives the path of the configuration file to a shell without quotes.
+pub(super) fn jump_command(jump: &str, config_file: Option<&Path>) -> String {
+    let (before, last) = split_last(jump);
+    let (user, host, port) = parse_jump(last);
+
+    let mut arguments = Vec::new();
+    if let Some(file) = config_file {
+        arguments.extend(["-F".to_owned(), file.to_string_lossy().into_owned()]);
+    }
+    if let Some(user) = user {
+        arguments.extend(["-l".to_owned(), user.to_owned()]);
+    }
+    if let Some(port) = port {
+        arguments.extend(["-p".to_owned(), port.to_string()]);
+    }
+    if let Some(before) = before {
+        arguments.extend(["-o".to_owned(), format!("ProxyCommand={}", jump_command(before, config_file))]);
+    }
+    arguments.extend(["--".to_owned(), host.to_owned()]);
+
+    format!("ssh -W '[%h]:%p'{}", words(&arguments).replace('%', "%%"))
+}
+
+/// The bastions before the last one, and the last one.
+pub(super) fn split_last(jump: &str) -> (Option<&str>, &str) {
+    jump.rsplit_once(',').map_or((None, jump), |(before, last)| (Some(before), last))
 }
 
 /// Splits `[ssh://][USER@]HOST[:PORT]`. An IPv6 address with a port is in brackets.

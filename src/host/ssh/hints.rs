@@ -217,13 +217,15 @@ impl LoginHints<'_> {
         self.connection(options) + " true"
     }
 
-    /// The option that leads through the bastions. ssh passes `-F` on to a jump host, but not `-i`.
+    /// The option that leads through the bastions. ssh does not pass `-i` on to a jump host, and `-F` only without quotes.
     fn through(&self, jump: &str, plain: &str) -> String {
-        if self.0.identity_file.is_none() {
+        let path = self.0.config_file.map(|file| file.to_string_lossy());
+        let needs_quotes = path.is_some_and(|path| word(&path) != path);
+        if self.0.identity_file.is_none() && !needs_quotes {
             return format!("{plain}{}", word(jump));
         }
-        let (before, last) =
-            jump.rsplit_once(',').map_or((None, jump), |(before, last)| (Some(before), last));
+
+        let (before, last) = bastion::split_last(jump);
         let proxy = LoginHints(&bastion::login(last, before, self.0)).connection("");
 
         format!(

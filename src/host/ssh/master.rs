@@ -17,6 +17,7 @@ use tokio::process::Command;
 
 use super::super::{Deadlines, HostError, HostErrorKind};
 use super::askpass::{self, Password, PromptAnswer};
+use super::bastion;
 use super::client::SshClient;
 use super::failure::{self, Log, LoginFailure};
 use super::folder::control_folder;
@@ -135,11 +136,9 @@ impl Login<'_> {
         if let Some(port) = self.port {
             arguments.extend(["-p".into(), port.to_string().into()]);
         }
-        if let Some(proxy) = &self.proxy {
+        let proxy = self.proxy.clone().or_else(|| Some(bastion::jump_command(self.jump?, self.config_file)));
+        if let Some(proxy) = proxy {
             arguments.extend(["-o".into(), format!("ProxyCommand={proxy}").into()]);
-        }
-        if let Some(jump) = self.jump.filter(|_| self.proxy.is_none()) {
-            arguments.extend(["-J".into(), jump.into()]);
         }
         arguments
     }
