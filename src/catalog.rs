@@ -290,6 +290,14 @@ pub fn image_repository(image: &str) -> &str {
     image_tag(name).map_or(name, |tag| &name[..name.len() - tag.len() - 1])
 }
 
+/// The server that Docker asks for the images of a registry. Its list for firewalls has no other one for Docker Hub.
+pub(crate) fn registry_server(registry: &str) -> &str {
+    match registry {
+        "docker.io" | "index.docker.io" => "registry-1.docker.io",
+        other => other,
+    }
+}
+
 /// The registry of an image reference, `docker.io` if it names none.
 pub(crate) fn image_registry(image: &str) -> &str {
     match image.split_once('/') {

@@ -17,6 +17,7 @@ use super::http::{Http, HttpResponse};
 use super::layout::{ImageManifest, ImagePlatform, LARGEST_DOCUMENT, PulledImage};
 use super::proxy;
 use crate::catalog::image_registry;
+use crate::catalog::registry_server;
 use crate::event::EventSink;
 use crate::inventory::sources::other_sources;
 use crate::language::{choose, tr};
@@ -40,7 +41,7 @@ impl RegistryAccess {
     pub(crate) fn url(&self, image: &str) -> String {
         let scheme = if self.plain_http { "http" } else { "https" };
         let reference = image.parse::<Reference>();
-        format!("{scheme}://{}", reference.as_ref().map_or("", Reference::resolve_registry))
+        format!("{scheme}://{}", registry_server(reference.as_ref().map_or("", Reference::registry)))
     }
 }
 
@@ -175,7 +176,7 @@ impl RemoteImage {
         let reference: Reference = name.parse().map_err(|error| PullError::Invalid(format!("{error}")))?;
         let mut image = Self {
             http,
-            base: format!("{scheme}://{}/v2/", reference.resolve_registry()),
+            base: format!("{scheme}://{}/v2/", registry_server(reference.registry())),
             repository: reference.repository().to_owned(),
             login: access.login.clone(),
             proof: Mutex::new(Proof::Nothing),
@@ -341,4 +342,16 @@ fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PullError> {
 fn is_loopback(registry: &str) -> bool {
     let host = registry.split(':').next().unwrap_or(registry);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn docker_hub_has_the_server_that_docker_asks() {
+        let url = |image| RegistryAccess::default().url(image);
+        assert_eq!(url("eipwork/kuboard:v3"), "https://registry-1.docker.io");
+        assert_eq!(url("mirror.example.com:5000/kuboard:v3"), "https://mirror.example.com:5000");
+    }
 }

@@ -8,6 +8,7 @@ use url::Url;
 use super::{Archives, Hosts, packages};
 use crate::artifact;
 use crate::catalog::image_registry;
+use crate::catalog::registry_server;
 use crate::codes::{DOCKER_RATE_LIMIT, DOCKER_REGISTRY_DENIED};
 use crate::diagnosis::plain;
 use crate::facts::Facts;
@@ -141,10 +142,7 @@ impl HostSource<'_> {
     fn script(&self, engine_runs: bool) -> Option<String> {
         let (url, image) = match *self {
             Self::Archive(artifact) => (artifact.source.clone(), ""),
-            Self::Image { name, .. } => match image_registry(name) {
-                "docker.io" => ("https://registry-1.docker.io".to_owned(), name),
-                registry => (format!("https://{registry}"), name),
-            },
+            Self::Image { name, .. } => (format!("https://{}", registry_server(image_registry(name))), name),
         };
         let second = second_source(&url);
         let parsed = Url::parse(&url).ok()?;

@@ -5,6 +5,7 @@
 
 use crate::artifact::saved_image;
 use crate::catalog::image_registry;
+use crate::catalog::registry_server;
 use crate::codes::{DOCKER_RATE_LIMIT, DOCKER_REGISTRY_DENIED};
 use crate::diagnosis::plain;
 use crate::event::Cause;
@@ -190,7 +191,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
 pub(crate) fn registry_unreachable(inventory: &Inventory, why: &str) -> Cause {
     let image = &pulled_image(inventory);
     let registry = image_registry(image);
-    let server = if registry == "docker.io" { "registry-1.docker.io" } else { registry };
+    let server = registry_server(registry);
     Cause::new(
         "docker.registry-unreachable",
         tr!("Docker cannot connect to {registry}: {}.", "Docker 无法连接 {registry}：{}。", plain(why)),
