@@ -71,3 +71,21 @@ async fn unusable_bastion_is_named() {
         assert!(error.message.starts_with("bastion root@127.0.0.1:1"), "{error}");
     }
 }
+
+#[tokio::test]
+#[ignore = "needs root and OpenSSH"]
+async fn path_of_the_configuration_stays_text_behind_three_bastions() {
+    let (bastion, inner) = (Sshd::start("").await, Sshd::start("").await);
+    let mut settings = through(&bastion, &inner);
+    settings.proxy_jump = settings.proxy_jump.map(|jump| [jump.as_str(); 3].join(","));
+
+    let folder = inner.path("my clusters' 100% $(exit 1)");
+    std::fs::create_dir(&folder).unwrap();
+    let key = format!("IdentityFile {}\n", inner.path("user").display());
+    std::fs::write(folder.join("config"), std::fs::read_to_string(inner.path("client")).unwrap() + &key)
+        .unwrap();
+    settings.config_file = Some(folder.join("config"));
+
+    assert_eq!(observe(&behind(&settings, &SshClient::default()), None).await.unwrap(), "root\nitself\n");
+    assert_eq!(bastion.logins(), 3);
+}
