@@ -59,7 +59,7 @@ pub trait Transport: Send + Sync {
         false
     }
 
-    /// Whether the last login failed because of the password or the keys of this machine, so that waiting cannot help.
+    /// Whether the last login failed because of the user, the password or the keys of this machine, so that waiting cannot help.
     fn has_wrong_credentials(&self) -> bool {
         false
     }

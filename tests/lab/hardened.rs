@@ -72,6 +72,10 @@ pub fn hints_cure(lab: &Lab) {
             refused.stdout.lines().chain(refused.stderr.lines()).map(|line| line.len().div_ceil(80)).sum();
         // Only the advice to wait may follow the command.
         let wait = "         if the machine is new or still boots, add `--wait 10m`\n";
+        assert!(
+            !(hardening.contains("PermitRootLogin") && refused.stdout.contains("--wait")),
+            "waiting leads to a ban"
+        );
         let hint = refused.stdout.strip_suffix(wait).unwrap_or(&refused.stdout);
         assert!(
             rows < 24 && hint.lines().last().unwrap().starts_with("           "),

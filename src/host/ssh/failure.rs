@@ -228,7 +228,11 @@ pub(super) fn classify(log: &str, bastion: Option<&str>, hints: &LoginHints<'_>)
             hint: Some(hints.refused(refusal, log)),
             has_wrong_credentials: matches!(
                 refusal,
-                Refusal::Password | Refusal::UnusableKey(_) | Refusal::Passphrase(_) | Refusal::NoKey
+                Refusal::Password
+                    | Refusal::UnusableKey(_)
+                    | Refusal::Passphrase(_)
+                    | Refusal::NoKey
+                    | Refusal::Root
             ),
         };
     }
