@@ -4,6 +4,7 @@ mod functions;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -181,6 +182,12 @@ pub(crate) fn word(text: &str) -> String {
     if !text.is_empty() && text.bytes().all(is_plain) { text.to_owned() } else { quote(text) }
 }
 
+/// Like [`word`], for a path. One that starts with a dash would be an option.
+pub(crate) fn path_word(path: impl AsRef<Path>) -> String {
+    let path = path.as_ref().to_string_lossy();
+    if path.starts_with('-') { word(&format!("./{path}")) } else { word(&path) }
+}
+
 /// Each value as a single-quoted word with a space before it.
 pub fn words<'a>(values: impl IntoIterator<Item = &'a String>) -> String {
     values.into_iter().map(|value| format!(" {}", quote(value))).collect()
@@ -212,5 +219,10 @@ mod tests {
     #[test]
     fn quote_escapes_single_quotes() {
         assert_eq!(quote("a'b $(c) `d`\n{{e}}"), "'a'\\''b $(c) `d`\n{{e}}'");
+    }
+
+    #[test]
+    fn a_path_is_never_an_option() {
+        assert_eq!(["-p.json", "-i n.yaml", "a-b"].map(path_word), ["./-p.json", "'./-i n.yaml'", "a-b"]);
     }
 }

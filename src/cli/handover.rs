@@ -15,7 +15,7 @@ use crate::inventory::whole_values;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
 use crate::run::stored_files::{INVENTORY, StoredFiles};
-use crate::shell::word;
+use crate::shell::path_word;
 
 pub(super) struct Handover<'a> {
     pub relocated: Relocated,
@@ -103,14 +103,13 @@ impl Handover<'_> {
     }
 
     fn next_command(&self, folder: &Path) -> String {
-        let shown = |path: &Path| word(&path.to_string_lossy());
-        let inventory = shown(&folder.join(INVENTORY));
+        let inventory = path_word(folder.join(INVENTORY));
         match self.backup {
             None => format!("kuboard-ha plan {inventory}"),
             Some((backup, identity)) => {
                 let identity =
-                    identity.map(|file| format!(" --identity {}", shown(file))).unwrap_or_default();
-                format!("kuboard-ha up {inventory} --restore {}{identity}", shown(backup))
+                    identity.map(|file| format!(" --identity {}", path_word(file))).unwrap_or_default();
+                format!("kuboard-ha up {inventory} --restore {}{identity}", path_word(backup))
             }
         }
     }

@@ -173,9 +173,9 @@ impl Site {
 
     /// A command for the user that works on the same inventory: `kuboard-ha up production.yaml`.
     pub fn command(&self, name: &str) -> String {
-        let inventory = self.argument.as_deref().map(|path| format!(" {}", word(path)));
+        let inventory = self.argument.as_deref().map(|path| format!(" {}", path_word(path)));
         let bundle = self.inventory.bundle.as_ref().filter(|_| matches!(name, "up" | "plan"));
-        let bundle = bundle.map(|bundle| format!(" --bundle {}", word(&bundle.path.to_string_lossy())));
+        let bundle = bundle.map(|bundle| format!(" --bundle {}", path_word(&bundle.path)));
         format!("kuboard-ha {name}{}{}", inventory.unwrap_or_default(), bundle.unwrap_or_default())
     }
 

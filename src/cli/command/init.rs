@@ -17,7 +17,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
 use crate::inventory::LARGEST;
 use crate::inventory::import::{READABLE, VariableFile, import_with};
-use crate::shell::word;
+use crate::shell::path_word;
 
 /// Print a new inventory, with comments
 ///
@@ -149,7 +149,7 @@ fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
         _ if path.is_dir() => {
             let files = entries(path).into_iter().filter(|file| file.is_file()).take(5);
             let commands: String =
-                files.map(|file| format!("\n  kuboard-ha init {}", word(&file.to_string_lossy()))).collect();
+                files.map(|file| format!("\n  kuboard-ha init {}", path_word(file))).collect();
             CliError::new(Exit::Usage, tr!("{} is a folder", "{} 是目录", path.display()))
                 .hint(tr!("name the file with the hosts{commands}", "请指定列出主机的那个文件{commands}"))
         }

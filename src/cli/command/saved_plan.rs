@@ -14,7 +14,7 @@ use crate::plan::model::Risk;
 use crate::run::files::read_text;
 use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
 use crate::services::common::earlier_plans;
-use crate::shell::word;
+use crate::shell::path_word;
 
 const LARGEST: usize = 16 << 20;
 
@@ -82,7 +82,7 @@ pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) 
         "\nTo apply this plan:\n  {} --plan {}{yes}\n",
         "\n执行这份计划：\n  {} --plan {}{yes}\n",
         site.command("up"),
-        word(&path.to_string_lossy())
+        path_word(path)
     ));
     Ok(())
 }
