@@ -119,6 +119,26 @@ fn damaged_and_other_files_are_refused() {
     }
 }
 
+#[test]
+fn endless_header_and_compression_are_named() {
+    let folder = Folder::new();
+    folder.write("cut.tar.age", &[&encrypted(b"backup")[..60], &[0; 1 << 20]].concat());
+    folder.write(
+        "long.tar.age",
+        format!("age-encryption.org/v1\n{}--- x\n", "-> a\n\n".repeat(200_000)).as_bytes(),
+    );
+    folder.write("backup.tar.gz", b"\x1f\x8b\x08");
+
+    for (name, cause) in [
+        ("cut.tar.age", "65536 bytes"),
+        ("long.tar.age", "65536 bytes"),
+        ("backup.tar.gz", "gunzip backup.tar.gz"),
+    ] {
+        let (_, error) = folder.run(&["backup", "--inventory", name, "--identity", "key.txt"], 2);
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
 /// The plan on the given hosts, from a file.
 fn plan(folder: &Folder, facts: &kuboard_ha::facts::Facts, file: &str) -> String {
     folder.write("facts.json", serde_json::to_string(facts).unwrap().as_bytes());

@@ -85,6 +85,19 @@ fn exploding_inventories_are_refused_with_position() {
 }
 
 #[test]
+fn many_ports_for_many_machines_are_refused() {
+    let ports: Vec<String> = (1000..6000).map(|port| port.to_string()).collect();
+    let machines: Vec<String> =
+        (0..4000).map(|number| format!("10.1.{}.{}", number / 200, number % 200 + 1)).collect();
+    let text = format!(
+        "cluster: c\nhosts: {{ a: 10.0.0.1 }}\nload_balancer:\n  address: 10.0.0.9\n  hosts: [a]\n  forward:\n    ? \"{}\"\n    : [{}]\n",
+        ports.join(","),
+        machines.join(", ")
+    );
+    assert!(refused(text.as_bytes()).contains("more than 5000 machines"));
+}
+
+#[test]
 fn endless_inventories_are_not_read_completely() {
     for piece in ["a: b\n", "passw"] {
         assert!(refused(repeated(piece, 100 << 20).as_bytes()).contains("more than 1048576 bytes"));

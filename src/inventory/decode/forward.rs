@@ -11,6 +11,9 @@ use crate::inventory::scalar;
 use crate::inventory::tree::{Node, Shape};
 use crate::resource::HostName;
 
+/// The most machines behind all ports together. A machine counts once for each of its ports.
+const MOST_TARGETS: usize = 5000;
+
 /// Reads the mapping. A key can name several ports: `80,443`.
 pub(super) fn forward(
     reading: Reading<'_>,
@@ -18,7 +21,19 @@ pub(super) fn forward(
     all: &BTreeMap<HostName, Host>,
 ) -> BTreeMap<u16, Vec<Machine>> {
     let mut forward = BTreeMap::new();
+    let mut targets = 0;
     for (entry, path) in section.all() {
+        targets += entry.key.split(',').count() * entry.value.items().len().max(1);
+        if targets > MOST_TARGETS {
+            let message = format!("the forwarded ports have more than {MOST_TARGETS} machines in total");
+            reading.report.problem(
+                &section.path,
+                message,
+                "forward fewer ports, or list fewer machines for each",
+            );
+            break;
+        }
+
         for text in entry.key.split(',').map(str::trim) {
             let port = match scalar::port(text) {
                 Ok(port) => port,

@@ -28,6 +28,7 @@ use crate::run::{BACKUP, files};
 use crate::secret::{Fingerprint, SecretId};
 use crate::services::backup::described;
 use crate::services::kuboard::agent_addresses;
+use crate::shell::path_word;
 
 /// Far more than etcd can store.
 pub(super) const LIMITS: Limits = Limits { entries: 1000, bytes: 64 << 30, ratio: u64::MAX };
@@ -35,6 +36,10 @@ pub(super) const LIMITS: Limits = Limits { entries: 1000, bytes: 64 << 30, ratio
 const LARGEST_CLUSTERS: usize = 64 << 20;
 /// The first line of an encrypted file.
 const ENCRYPTED: &str = "age-encryption.org/v1";
+/// The size limit of age's header, in bytes. A recipient needs about 100.
+const LARGEST_HEADER: u64 = 64 << 10;
+/// The first bytes of a compressed file.
+const GZIP: &[u8] = b"\x1f\x8b";
 
 /// A checked backup in an open file.
 pub(crate) struct BackupFile {
@@ -129,10 +134,27 @@ impl BackupFile {
 pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, OperationError> {
     let mut input = File::open(path).map_err(|error| unusable(path, &error))?;
     let mut start = Vec::new();
-    let read = (&mut input).take(ENCRYPTED.len() as u64).read_to_end(&mut start);
+    let read = (&mut input).take(LARGEST_HEADER).read_to_end(&mut start);
     read.and_then(|_| input.rewind()).map_err(|error| unusable(path, &error))?;
-    if start != ENCRYPTED.as_bytes() {
+
+    if start.starts_with(GZIP) {
+        let error = io::Error::other(choose("it is compressed with gzip", "它经过了 gzip 压缩"));
+        let hint = tr!("decompress it first:\n  gunzip {}", "请先解压：\n  gunzip {}", path_word(path));
+        return Err(unusable(path, &error).hint(hint));
+    }
+    if !start.starts_with(ENCRYPTED.as_bytes()) {
         return Ok(input);
+    }
+    // age keeps reading until the header ends, and parses it again after each line.
+    let has_whole_header = start
+        .split_inclusive(|byte| *byte == b'\n')
+        .any(|line| line.starts_with(b"--- ") && line.ends_with(b"\n"));
+    if !has_whole_header {
+        let error = io::Error::other(tr!(
+            "its header is damaged, or has more than {LARGEST_HEADER} bytes",
+            "它的文件头已损坏，或者超过了 {LARGEST_HEADER} 字节"
+        ));
+        return Err(unusable(path, &error));
     }
 
     let Some(identity) = identity else {
