@@ -13,7 +13,7 @@ use reqwest::{Certificate, Client, ClientBuilder, RequestBuilder, Response, Stat
 
 use super::cache::FetchLimits;
 use super::error::FetchFailure;
-use super::proxy::Proxy;
+use super::proxy::{self, Proxy};
 use crate::language::{choose, tr};
 
 const LARGEST_CA_FILE: u64 = 16 << 20;
@@ -84,6 +84,7 @@ impl Http {
         let (origin, headers) = (request.url().origin(), request.headers().clone());
 
         for _ in 0..=MOST_REDIRECTS {
+            proxy::check(request.url())?;
             let hop = request.url().origin().ascii_serialization();
             let mut result = self.client.execute(request).await.map_err(failure);
             if Proxy::of(&origin.ascii_serialization()).is_none() {

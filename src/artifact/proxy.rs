@@ -1,4 +1,4 @@
-//! Names the proxy of a request in its errors.
+//! Checks the proxy of a request, and names it in errors.
 
 use std::env;
 
@@ -21,6 +21,10 @@ pub(super) struct Proxy {
 impl Proxy {
     pub(super) fn of(url: &str) -> Option<Self> {
         let url = Url::parse(url).ok()?;
+        if matches!(unusable(&url), Some(Unusable::Login { .. })) {
+            return None;
+        }
+
         let target = url.origin().ascii_serialization().parse().ok()?;
         let address = Matcher::from_env().intercept(&target)?.uri().to_string();
 
@@ -45,12 +49,19 @@ impl Proxy {
 
     /// Puts the proxy before the hint for a `direct` request. `failure` is `None` if the answer had the wrong content.
     fn hint(&self, failure: Option<&FetchFailure>, direct: &str) -> String {
-        let Self { variable, host, .. } = self;
-        let own = tr!(
+        let Self { variable, host, address } = self;
+        let mut own = tr!(
             "the fault may be that of the proxy, so check {variable}. If {host} needs no proxy, exempt it. A pattern with `*` does not work:\n  {}",
             "问题可能出在代理上，请检查 {variable}。如果访问 {host} 不需要代理，请把它排除（带 `*` 的写法无效）：\n  {}",
             self.bypass()
         );
+        if address.starts_with("socks5://") {
+            own = tr!(
+                "with socks5://, this machine looks up {host}. Write socks5h:// to let the proxy do that\notherwise, {own}",
+                "使用 socks5:// 时，由本机解析 {host}。写成 socks5h:// 则由代理解析\n如果不是解析的问题：{own}"
+            );
+        }
+
         match failure {
             // Their hints advise a proxy.
             Some(
@@ -71,7 +82,56 @@ pub(crate) fn note(url: &str) -> String {
 
 /// The hint for a failed request to this address.
 pub(super) fn hint(url: &str, failure: Option<&FetchFailure>, direct: String) -> String {
-    Proxy::of(url).map(|proxy| proxy.hint(failure, &direct)).unwrap_or(direct)
+    match Url::parse(url).ok().as_ref().and_then(unusable) {
+        Some(Unusable::Login { variable }) => tr!(
+            "in the login in {variable}, write %23 for #, %2F for / and %3F for ?",
+            "在 {variable} 的账号和密码中，请把 # 写成 %23，把 / 写成 %2F，把 ? 写成 %3F"
+        ),
+        Some(Unusable::Scheme { variable }) => tr!(
+            "{variable} was ignored. Its value must start with http://, https://, socks5h:// or socks5://\notherwise, {direct}",
+            "{variable} 被忽略了：它的值必须以 http://、https://、socks5h:// 或 socks5:// 开头\n如果不是这个问题：{direct}"
+        ),
+        None => Proxy::of(url).map(|proxy| proxy.hint(failure, &direct)).unwrap_or(direct),
+    }
+}
+
+/// Refuses a request whose proxy would be misread: the name of its user would be looked up as a host.
+pub(super) fn check(url: &Url) -> Result<(), FetchFailure> {
+    let Some(Unusable::Login { variable }) = unusable(url) else { return Ok(()) };
+    let why = tr!("the login in {variable} contains #, / or ?", "{variable} 的账号或密码中含有 #、/ 或 ?");
+    Err(FetchFailure::Proxy { why })
+}
+
+/// What is wrong with the variable that names a proxy.
+enum Unusable {
+    /// A character of the login ends the address.
+    Login { variable: String },
+    /// reqwest connects without a proxy, and does not say so.
+    Scheme { variable: String },
+}
+
+/// The fault of the variable that applies to this address.
+fn unusable(url: &Url) -> Option<Unusable> {
+    let target = url.origin().ascii_serialization().parse().ok()?;
+    let exemptions = env::var(spelling("no_proxy")).unwrap_or_default();
+    Matcher::builder().all("http://proxy").no(exemptions).build().intercept(&target)?;
+
+    let mut ignored = None;
+    for variable in [spelling(&format!("{}_proxy", url.scheme())), spelling("all_proxy")] {
+        let value = env::var(&variable).unwrap_or_default();
+        let address = value.split_once("://").map_or(value.as_str(), |(_, address)| address);
+
+        if address.rsplit_once('@').is_some_and(|(login, _)| login.contains(['#', '/', '?'])) {
+            return Some(Unusable::Login { variable });
+        }
+        if Matcher::builder().all(value.as_str()).build().intercept(&target).is_some() {
+            return None;
+        }
+        if !value.is_empty() {
+            ignored.get_or_insert(Unusable::Scheme { variable });
+        }
+    }
+    ignored
 }
 
 /// reqwest ignores the variable in lower case if that in upper case is set.

@@ -97,6 +97,28 @@ async fn errors_name_the_proxy_and_the_entry_that_bypasses_it() {
 }
 
 #[tokio::test]
+async fn unusable_variables_are_named() {
+    let (direct, absent) = (server().await, Server::start(|_, _| Reply::status("404 Not Found")).await);
+    let source = format!("http://{}/a", direct.address);
+
+    // A misread login names loopback, so that no name is looked up.
+    let misread = ("http_proxy", "http://127.0.0.1:1#poi/son@127.0.0.1:2");
+    let output = outcome(&source, &[misread]).await;
+    assert!(
+        output.contains("%23") && !output.contains("127.0.0.1:1#") && !output.contains("through"),
+        "{output}"
+    );
+    assert_eq!(outcome(&source, &[misread, ("no_proxy", "127.0.0.1")]).await, "300000 bytes");
+
+    let unknown = [("all_proxy", "socks://127.0.0.1:1")];
+    assert_eq!(outcome(&source, &unknown).await, "300000 bytes");
+    let output = outcome(&format!("http://{}/a", absent.address), &unknown).await;
+    assert!(output.contains("all_proxy was ignored"), "{output}");
+
+    assert!(outcome(&source, &[("all_proxy", "socks5://127.0.0.1:1")]).await.contains("socks5h://"));
+}
+
+#[tokio::test]
 async fn socks_proxy_carries_a_download() {
     let server = server().await;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
