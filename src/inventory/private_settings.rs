@@ -53,6 +53,10 @@ impl Inventory {
         self.private().failover == Failover::Vrrp
     }
 
+    pub(crate) fn names_docker_archive(&self) -> bool {
+        self.private().names_docker
+    }
+
     pub(crate) fn hardens_replicas(&self) -> bool {
         self.private().hardening == Hardening::On
     }

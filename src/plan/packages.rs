@@ -1,5 +1,6 @@
 //! Packages of the distribution: a step if the host can install them, a finding with its commands if not.
 
+use crate::catalog::DOCKER_VERSION;
 use crate::event::Cause;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{HostFacts, System};
@@ -106,8 +107,8 @@ fn no_offer_of_docker(system: &System) -> Cause {
         "包管理器没有及时告知它提供哪个版本的 Docker。`up` 不会凭猜测安装。",
     );
     let hint = tr!(
-        "its sources may be slow. Load their lists on the host, then run the same command again:\n  {refresh}",
-        "软件源可能很慢。请先在主机上下载软件源的索引，再执行同一条命令：\n  {refresh}"
+        "its sources may be slow. Load their lists on the host, then run the same command again:\n  {refresh}\nor set kuboard.docker_archive.version to {DOCKER_VERSION}, and `up` installs Docker's static archive",
+        "软件源可能很慢。请先在主机上下载软件源的索引，再执行同一条命令：\n  {refresh}\n或者把 kuboard.docker_archive.version 设为 {DOCKER_VERSION}，由 `up` 安装 Docker 的静态二进制包"
     );
     Cause::new("docker.no-offer", message, hint).temporary()
 }

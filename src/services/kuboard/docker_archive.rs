@@ -69,7 +69,8 @@ fn directory(artifact: &Artifact) -> String {
 
 /// Whether `up` installs or maintains the archive on this host.
 pub(super) fn is_used(inventory: &Inventory, observed: &HostFacts) -> bool {
-    let is_needed = observed.docker == Observed::Known(None) && unusable_package(observed).is_some();
+    let is_needed =
+        observed.docker == Observed::Known(None) && unusable_package(inventory, observed).is_some();
     inventory.kuboard.docker == Packages::Install && (is_needed || is_installed(observed))
 }
 
@@ -80,7 +81,7 @@ fn is_installed(observed: &HostFacts) -> bool {
 }
 
 /// Why the distribution's Docker cannot be used.
-fn unusable_package(observed: &HostFacts) -> Option<String> {
+fn unusable_package(inventory: &Inventory, observed: &HostFacts) -> Option<String> {
     let old = |version: &str| {
         tr!("The distribution's Docker {version} is too old", "发行版的 Docker {version} 太旧")
     };
@@ -97,6 +98,10 @@ fn unusable_package(observed: &HostFacts) -> Option<String> {
         Offer::Version(text) => ProgramVersion::parse(&text)
             .filter(|version| *version < MIN_VERSION)
             .map(|_| old(text.split(['-', '+']).next().unwrap_or(&text))),
+        Offer::Unanswered if inventory.names_docker_archive() => Some(tr!(
+            "The package manager did not say in time which Docker it offers",
+            "包管理器没有及时告知它提供哪个版本的 Docker"
+        )),
         Offer::Unknown | Offer::Unanswered | Offer::BreaksSshd => {
             outdated_docker(&observed.system.os, &observed.system.os_version).map(old)
         }
@@ -150,7 +155,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     let Some(observed) = job.host() else { return };
     // The preflight reports an unknown architecture.
     let Some(arch) = observed.system.arch else { return };
-    let why = unusable_package(observed).filter(|_| !is_installed(observed));
+    let why = unusable_package(job.inventory(), observed).filter(|_| !is_installed(observed));
     let parent = containerd_parent(observed).to_owned();
     let has_new_root = !is_installed(observed)
         && observed.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
