@@ -24,6 +24,9 @@ pub(crate) struct Kuboard {
     /// Observed only on a host without `docker.service`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unpackaged_docker: Option<UnpackagedDocker>,
+    /// Set if the kernel has AppArmor on, and the host lacks `apparmor_parser`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_parser: Option<MissingParser>,
     /// The tables in QuestDB, if Kuboard's audit table is not among them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub other_tables: BTreeSet<String>,
@@ -45,6 +48,16 @@ pub(crate) struct StoredCluster {
     pub is_as_wanted: bool,
     /// When the client certificate expires, in seconds since 1970.
     pub expires: Option<u64>,
+}
+
+/// What the lack of `apparmor_parser` means for Docker. Debian's build asks only the kernel, and other builds also look for the parser.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum MissingParser {
+    /// No Docker runs, or it does not use AppArmor.
+    Unused,
+    /// The running Docker needs it to start a container.
+    Needed,
 }
 
 /// A `docker` command that no package of the distribution owns.

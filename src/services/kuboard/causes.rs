@@ -74,6 +74,9 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+    if evidence.printed(&["\"apparmor_parser\": executable file not found"]).is_some() {
+        return Some(docker::no_parser(&evidence.observed.system));
+    }
     // Docker's journal has the same text for rules that it cleans up at its start.
     let no_chain = "No chain/target/match by that name";
     let error = evidence.container.as_ref().and_then(|container| container.error.as_ref());

@@ -7,7 +7,7 @@ use crate::diagnosis::machine::other_architecture;
 use crate::event::Cause;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::{Active, Docker, HostFacts, Observed, System};
-use crate::facts::replica::UnpackagedDocker;
+use crate::facts::replica::{MissingParser, UnpackagedDocker};
 use crate::inventory::Service;
 use crate::inventory::model::{Kuboard, Packages};
 use crate::inventory::release::image_artifact;
@@ -25,6 +25,7 @@ use crate::shell::{Procedure, TITLE, word};
 
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
+const APPARMOR_PACKAGE: &str = "apparmor";
 pub(super) const IMAGE_JOB: &str = "kuboard.image";
 
 /// The cause for a Docker that is older than 20.10.10.
@@ -77,11 +78,15 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
         Observed::Known(Some(Docker { version: None, .. })) => {
             without_answer(host, observed, is_ours).or_else(|| missing_module(host, observed))
         }
-        Observed::Known(Some(Docker { version: Some(text), .. })) => outdated(host, &observed.system, text),
+        Observed::Known(Some(Docker { version: Some(text), .. })) => {
+            outdated(host, &observed.system, text).or_else(|| missing_parser(host, observed))
+        }
     };
     let Some(finding) = finding else { return true };
+
+    let is_usable = finding.severity == Severity::Warning;
     builder.find(finding);
-    false
+    is_usable
 }
 
 /// The problem of a host that has the client, but no engine that answers.
@@ -171,6 +176,39 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
     Some(Finding::on(host, Severity::Blocked, "docker.kernel-module", message).hint(hint))
 }
 
+/// A replica that runs has its profile in the kernel until the next boot.
+fn missing_parser(host: &HostName, observed: &HostFacts) -> Option<Finding> {
+    if observed.capabilities.kuboard.missing_parser != Some(MissingParser::Needed) {
+        return None;
+    }
+
+    let runs = observed.container(CONTAINER).is_some_and(|container| container.running);
+    let severity = if runs { Severity::Warning } else { Severity::Blocked };
+    Some(Finding::of(Some(host), severity, no_parser(&observed.system)))
+}
+
+/// The cause for a Docker that cannot load its AppArmor profile.
+pub(super) fn no_parser(system: &System) -> Cause {
+    let install = system.install_command(APPARMOR_PACKAGE);
+    Cause::new(
+        "docker.apparmor",
+        choose(
+            "Docker needs apparmor_parser to start containers, because the kernel has AppArmor on. This host lacks that program.",
+            "内核启用了 AppArmor，Docker 需要 apparmor_parser 才能启动容器，而这台主机没有这个程序。",
+        ),
+        tr!(
+            "install it on the host, then run `kuboard-ha up`:\n  {install}",
+            "在主机上安装它，再执行 `kuboard-ha up`：\n  {install}"
+        ),
+    )
+}
+
+/// Debian's Docker only recommends AppArmor's package, but may start no container without it.
+fn packages(observed: &HostFacts) -> &'static [&'static str] {
+    let lacks_parser = observed.capabilities.kuboard.missing_parser.is_some() && !observed.system.uses_rpm();
+    if lacks_parser { &[DOCKER_PACKAGE, APPARMOR_PACKAGE] } else { &[DOCKER_PACKAGE] }
+}
+
 /// Adds the job that installs, enables and starts Docker.
 pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -> JobId {
     let is_down = !builder.availability.serves(Service::Kuboard, host).is_in_use();
@@ -180,8 +218,8 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
     let uses_archive = job.host().is_some_and(|observed| docker_archive::is_used(job.inventory(), observed));
     if uses_archive {
         docker_archive::install(&mut job);
-    } else if job.host().is_some_and(|host| host.docker == Observed::Known(None)) {
-        job.packages(&[DOCKER_PACKAGE], choose("Kuboard runs in a container", "Kuboard 在容器中运行"));
+    } else if let Some(predicted) = job.host().filter(|host| host.docker == Observed::Known(None)) {
+        job.packages(packages(predicted), choose("Kuboard runs in a container", "Kuboard 在容器中运行"));
     }
     let running = job.host().and_then(|host| host.docker.known()?.as_ref()?.version.as_ref()).is_some();
     let unit = job.host().and_then(|host| host.units.get(DOCKER_UNIT)).and_then(Option::as_ref);

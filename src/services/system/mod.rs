@@ -6,7 +6,7 @@ use crate::facts::capabilities::ProgramVersion;
 use crate::facts::manifest::SELINUX_BOOLEAN;
 use crate::facts::model::{Facts, HostFacts};
 use crate::facts::probe::{immutable, node};
-use crate::facts::replica::UnpackagedDocker;
+use crate::facts::replica::{MissingParser, UnpackagedDocker};
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
@@ -50,6 +50,10 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         let procedure = Procedure::new("system.docker", include_str!("docker.sh"), [])
             .only_if(&format!("! is_active {}", units::DOCKER.name));
         requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
+
+        let procedure = Procedure::new("system.apparmor", include_str!("apparmor.sh"), [])
+            .only_if("[ -d /sys/kernel/security/apparmor ] && ! command -v apparmor_parser >/dev/null");
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
 }
 
@@ -66,6 +70,9 @@ fn read(output: &str, facts: &mut HostFacts) {
                 "snap" => UnpackagedDocker::Snap,
                 _ => UnpackagedDocker::Copied { path, unit: words.next() },
             });
+        } else if name == "apparmor" {
+            let parser = if text == "needed" { MissingParser::Needed } else { MissingParser::Unused };
+            capabilities.kuboard.missing_parser = Some(parser);
         } else if name == "missing-module" {
             capabilities.missing_module = Some(text.to_owned());
         } else if let Some(version) =
