@@ -16,6 +16,7 @@ use crate::services::network::allow_port;
 
 /// The code of the finding about ports that are open to everyone.
 pub const EXPOSED: &str = "etcd.exposed";
+const DIRECT_PORT: &str = "kuboard.direct-port";
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     if inventory.kuboard.hosts.len() > 1 {
@@ -30,12 +31,36 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         );
         findings.push(Finding::cluster(Severity::Note, "kuboard.licence", message).hint(hint));
     }
+    findings.extend(direct_port(inventory));
     for host in inventory.hosts.keys() {
         findings.extend(facts.host(host).and_then(|observed| exposed(inventory, host, observed)));
     }
     for host in &inventory.kuboard.hosts {
         findings.extend(facts.host(host).and_then(|observed| shared_bridge(inventory, host, observed)));
     }
+}
+
+/// The port of the replicas, if it offers a way around what the balancer enforces.
+fn direct_port(inventory: &Inventory) -> Option<Finding> {
+    let balancer = inventory.load_balancer.as_ref()?;
+    let has_https = balancer.tls.is_some() || inventory.kuboard.url.starts_with("https://");
+    let bypassed = match (has_https, inventory.strict_audit_log().is_some()) {
+        (true, true) => choose("HTTPS and the strict audit", " HTTPS 和严格审计"),
+        (true, false) => choose("HTTPS", " HTTPS"),
+        (false, true) => choose("the strict audit", "严格审计"),
+        (false, false) => return None,
+    };
+
+    let port = inventory.kuboard.http_port;
+    let message = tr!(
+        "A user who connects to port {port} of a Kuboard host bypasses {bypassed}.",
+        "直接连接 Kuboard 主机的 {port} 端口可以绕过{bypassed}。"
+    );
+    let hint = tr!(
+        "admit only the load balancers to this port: in the firewall of the network, or with the rules that this prints:\n  kuboard-ha explain {DIRECT_PORT}",
+        "请只允许负载均衡连接这个端口：可以在网络的防火墙中设置，也可以使用下面的命令给出的规则：\n  kuboard-ha explain {DIRECT_PORT}"
+    );
+    Some(Finding::cluster(Severity::Note, DIRECT_PORT, message).hint(hint))
 }
 
 /// A replica that cannot have its own network.
