@@ -153,7 +153,7 @@ pub fn frames(bytes: &[u8]) {
 
 /// An inventory with every service and with secrets.
 static SAMPLE: LazyLock<Inventory> = LazyLock::new(|| {
-    let text = include_str!("../../inventories/two-balancers.yaml");
+    let text = include_str!("../../tests/inventories/two-balancers.yaml");
     load_inventory(text).expect("the sample is valid")
 });
 

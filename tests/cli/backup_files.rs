@@ -142,7 +142,7 @@ fn endless_header_and_compression_are_named() {
 /// The plan on the given hosts, from a file.
 fn plan(folder: &Folder, facts: &kuboard_ha::facts::Facts, file: &str) -> String {
     folder.write("facts.json", serde_json::to_string(facts).unwrap().as_bytes());
-    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let inventory = std::path::absolute("tests/inventories/manual.yaml").unwrap();
     let inventory = inventory.to_str().unwrap();
     let arguments =
         ["up", "--dry-run", "--facts", "facts.json", "--restore", file, "--identity", "key.txt", inventory];
@@ -152,7 +152,7 @@ fn plan(folder: &Folder, facts: &kuboard_ha::facts::Facts, file: &str) -> String
 #[test]
 fn backup_is_restored_from_a_file() {
     let folder = Folder::new();
-    let facts = world::bare(&world::inventory(Path::new("inventories/manual.yaml")));
+    let facts = world::bare(&world::inventory(Path::new("tests/inventories/manual.yaml")));
     for file in ["backup.tar", "./backup.tar.age"] {
         let plan = plan(&folder, &facts, file);
         assert!(plan.contains(NAME) && plan.contains("3 users, 2 clusters"), "{plan}");
@@ -163,7 +163,7 @@ fn backup_is_restored_from_a_file() {
 #[ignore = "needs root, for a mount namespace"]
 fn encrypted_backup_is_opened_without_proc() {
     let folder = Folder::new();
-    let facts = world::bare(&world::inventory(Path::new("inventories/manual.yaml")));
+    let facts = world::bare(&world::inventory(Path::new("tests/inventories/manual.yaml")));
     folder.write("facts.json", serde_json::to_string(&facts).unwrap().as_bytes());
     let output = Command::new("unshare")
         .args([
@@ -184,7 +184,7 @@ fn encrypted_backup_is_opened_without_proc() {
             "--identity",
             "key.txt",
         ])
-        .arg(std::path::absolute("inventories/manual.yaml").unwrap())
+        .arg(std::path::absolute("tests/inventories/manual.yaml").unwrap())
         .current_dir(folder.0.path())
         .output()
         .unwrap();
@@ -204,7 +204,7 @@ fn source_that_fits_a_file_and_a_backup_is_refused() {
     let folder = Folder::new();
     let name = "20261217T055600Z-host.tar";
     folder.write(name, b"");
-    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let inventory = std::path::absolute("tests/inventories/manual.yaml").unwrap();
     let (_, error) = folder.run(&["up", "--restore", name, inventory.to_str().unwrap()], 2);
     assert!(error.contains("both a file in this folder and the name of a backup"), "{error}");
 }
@@ -212,7 +212,7 @@ fn source_that_fits_a_file_and_a_backup_is_refused() {
 #[test]
 fn copies_need_a_key_or_plain() {
     let folder = Folder::new();
-    let inventory = std::path::absolute("inventories/manual.yaml").unwrap();
+    let inventory = std::path::absolute("tests/inventories/manual.yaml").unwrap();
     let inventory = inventory.to_str().unwrap();
     let (_, error) = folder.run(&["backup", "--to", ".", inventory], 5);
     assert!(error.contains("encrypt_to") && error.contains("--plain"), "{error}");

@@ -108,7 +108,7 @@ fn endless_inventories_are_not_read_completely() {
 #[test]
 fn endless_secrets_and_certificates_are_not_read_completely() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let sample = std::fs::read_to_string(root.join("inventories/two-balancers.yaml")).unwrap();
+    let sample = std::fs::read_to_string(root.join("tests/inventories/two-balancers.yaml")).unwrap();
     let secret =
         sample.replace("kuboard:\n  hosts:", "kuboard:\n  admin_password: { file: /dev/zero }\n  hosts:");
     assert!(
@@ -126,7 +126,7 @@ fn exploding_saved_facts_are_refused() {
     {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(text.as_bytes()).unwrap();
-        run(&["plan", "--facts", file.path().to_str().unwrap(), "inventories/manual.yaml"], 2);
+        run(&["plan", "--facts", file.path().to_str().unwrap(), "tests/inventories/manual.yaml"], 2);
     }
 }
 

@@ -57,7 +57,7 @@ fn text(bytes: &[u8]) -> String {
 
 #[test]
 fn offline_check_needs_no_hosts_and_no_secrets() {
-    let sample = std::fs::read_to_string("inventories/manual.yaml").unwrap();
+    let sample = std::fs::read_to_string("tests/inventories/manual.yaml").unwrap();
     let proxied = sample.replace("ssh:", "ssh:\n  password: { env: NOT_SET_ANYWHERE }");
     let valid = with_input(&["check", "--offline", "-"], &proxied, 0);
     assert!(
@@ -73,7 +73,7 @@ fn offline_check_needs_no_hosts_and_no_secrets() {
 #[test]
 fn accepted_findings_are_only_in_json() {
     let code = "kuboard.http-in-the-clear";
-    let sample = std::fs::read_to_string("inventories/manual.yaml").unwrap();
+    let sample = std::fs::read_to_string("tests/inventories/manual.yaml").unwrap();
     let accepting = format!("{sample}\naccept: [{code}]\n");
     let printed = |inventory: &str| text(&with_input(&["check", "--offline", "-"], inventory, 0).stdout);
     assert!(printed(&sample).contains(code) && !printed(&accepting).contains(code));
@@ -112,7 +112,7 @@ impl Saved {
     fn run(&self, args: &[&str], code: i32) -> Output {
         let file = self.file();
         let mut all = args.to_vec();
-        all.extend(["inventories/manual.yaml", "--facts", file.to_str().unwrap()]);
+        all.extend(["tests/inventories/manual.yaml", "--facts", file.to_str().unwrap()]);
         run(&all, code)
     }
 }
@@ -140,10 +140,10 @@ fn help_lists_commands_examples_and_exit_codes() {
 
 #[test]
 fn exec_refuses_wrong_usage_before_it_connects() {
-    let missing = run(&["exec", "inventories/manual.yaml"], 2);
+    let missing = run(&["exec", "tests/inventories/manual.yaml"], 2);
     assert!(text(&missing.stderr).contains("-- <COMMAND>"), "{missing:?}");
-    run(&["exec", "inventories/manual.yaml", "--timeout", "0", "--", "true"], 2);
-    let unknown = run(&["exec", "inventories/manual.yaml", "-o", "json", "--on", "etcd9", "--", "true"], 2);
+    run(&["exec", "tests/inventories/manual.yaml", "--timeout", "0", "--", "true"], 2);
+    let unknown = run(&["exec", "tests/inventories/manual.yaml", "-o", "json", "--on", "etcd9", "--", "true"], 2);
     let event: Value = serde_json::from_slice(&unknown.stdout).unwrap();
     assert_eq!((&event["kind"], &event["exit"]), (&"outcome".into(), &2.into()));
 }
@@ -217,9 +217,9 @@ fn wrong_usage_exits_with_2() {
     run(&["plan", "-q", "-v"], 2);
     run(&["fly"], 2);
     run(&[], 2);
-    let error = text(&run(&["plan", "inventories/manual.yaml", "--script", "etcd11"], 2).stderr);
+    let error = text(&run(&["plan", "tests/inventories/manual.yaml", "--script", "etcd11"], 2).stderr);
     assert!(error.contains("has no host etcd11") && error.contains("did you mean etcd1?"), "{error}");
-    run(&["up", "inventories/manual.yaml", "--without", "no-such-host"], 2);
+    run(&["up", "tests/inventories/manual.yaml", "--without", "no-such-host"], 2);
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn invalid_yaml_is_shown_with_its_position() {
 
 #[test]
 fn plain_text_secrets_are_rejected_and_not_printed() {
-    let sample = std::fs::read_to_string("inventories/manual.yaml").unwrap();
+    let sample = std::fs::read_to_string("tests/inventories/manual.yaml").unwrap();
     for wrong in [
         format!("{sample}\nssh: {{ password: hunter2poison }}\n"),
         sample.replacen("kuboard:\n", "kuboard:\n  admin_password: hunter2poison\n", 1),
@@ -283,7 +283,7 @@ fn missing_inventory_exits_with_3() {
 #[test]
 fn timings_file_that_cannot_be_written_is_reported_before_connecting() {
     let error =
-        text(&run(&["up", "inventories/manual.yaml", "--timings=/no/such/folder/trace.json"], 2).stderr);
+        text(&run(&["up", "tests/inventories/manual.yaml", "--timings=/no/such/folder/trace.json"], 2).stderr);
     assert!(error.contains("/no/such/folder/trace.json") && !error.contains("etcd1"), "{error}");
 }
 
@@ -292,10 +292,10 @@ fn inventory_path_comes_from_the_environment_or_the_current_folder() {
     let saved = Saved::unreachable();
     let facts = saved.file();
     let mut command = kuboard_ha();
-    command.env("KUBOARD_HA_INVENTORY", "inventories/manual.yaml").args(["plan", "--facts"]).arg(&facts);
+    command.env("KUBOARD_HA_INVENTORY", "tests/inventories/manual.yaml").args(["plan", "--facts"]).arg(&facts);
     check(command.output().unwrap(), 4);
 
-    std::fs::copy("inventories/manual.yaml", saved.folder.path().join("inventory.yaml")).unwrap();
+    std::fs::copy("tests/inventories/manual.yaml", saved.folder.path().join("inventory.yaml")).unwrap();
     for variable in [None, Some("")] {
         let mut command = kuboard_ha();
         command.current_dir(saved.folder.path()).args(["plan", "--facts", "facts.json"]);
@@ -308,7 +308,7 @@ fn inventory_path_comes_from_the_environment_or_the_current_folder() {
 
 #[test]
 fn missing_secret_exits_with_3_and_names_its_key() {
-    let sample = std::fs::read_to_string("inventories/manual.yaml").unwrap();
+    let sample = std::fs::read_to_string("tests/inventories/manual.yaml").unwrap();
     let asks = sample.replacen("kuboard:\n", "kuboard:\n  admin_password: { env: NO_SUCH_VARIABLE }\n", 1);
     assert_ne!(asks, sample, "the sample has no line `kuboard:`");
     let error = text(&with_input(&["plan", "-"], &asks, 3).stderr);
@@ -331,7 +331,7 @@ fn unreachable_hosts_exit_with_4_except_in_status() {
 
 #[test]
 fn dry_run_respects_without() {
-    let inventory = world::inventory(Path::new("inventories/manual.yaml"));
+    let inventory = world::inventory(Path::new("tests/inventories/manual.yaml"));
     let mut facts = world::bare(&inventory);
     facts.hosts.insert(HostName::new("kuboard-2"), HostState::unreachable("connection timed out"));
     let saved = Saved::of(&facts);
@@ -347,14 +347,14 @@ fn dry_run_respects_without() {
 
     let folder = with_ssh("touch \"$0.started\"; exit 255");
     let mut run = kuboard_ha();
-    run.args(["up", "inventories/one-machine.yaml", "--dry-run", "--without", "server"]);
+    run.args(["up", "tests/inventories/one-machine.yaml", "--dry-run", "--without", "server"]);
     check(run.env("PATH", on_path(&folder)).output().unwrap(), 5);
     assert!(!folder.path().join("ssh.started").exists(), "connected to a host that is left out");
 }
 
 #[test]
 fn secrets_are_only_rotated_if_requested() {
-    let saved = Saved::of(&world::running(&world::inventory(Path::new("inventories/manual.yaml"))));
+    let saved = Saved::of(&world::running(&world::inventory(Path::new("tests/inventories/manual.yaml"))));
     let plan = text(&saved.run(&["up", "--dry-run"], 0).stdout);
     assert!(plan.starts_with("kuboard: nothing to do"), "{plan}");
     let plan = text(&saved.run(&["up", "--dry-run", "--rotate-secrets"], 0).stdout);
@@ -382,7 +382,7 @@ fn json_documents_have_a_schema() {
 
 #[test]
 fn changes_of_other_people_are_listed_and_not_silently_undone() {
-    let inventory = world::inventory(Path::new("inventories/manual.yaml"));
+    let inventory = world::inventory(Path::new("tests/inventories/manual.yaml"));
     let mut facts = world::bare(&inventory);
     let record = serde_json::json!({
         "run": "5f2c9a01", "started": "2026-12-17T14:02:11Z", "started_by": "ana on laptop", "version": "0.1.0",
@@ -431,7 +431,7 @@ fn colours_are_off_without_a_terminal_unless_requested() {
 fn closed_stdout_is_no_error_and_a_full_disk_is() {
     let saved = Saved::new(|_| HostState::Reached(Box::default()));
     let mut command = kuboard_ha();
-    command.args(["status", "inventories/manual.yaml", "--facts"]).arg(saved.file());
+    command.args(["status", "tests/inventories/manual.yaml", "--facts"]).arg(saved.file());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
     let mut error = String::new();
@@ -439,7 +439,7 @@ fn closed_stdout_is_no_error_and_a_full_disk_is() {
     assert_eq!((child.wait().unwrap().code(), error.as_str()), (Some(0), ""));
 
     let mut command = kuboard_ha();
-    command.args(["status", "inventories/manual.yaml", "--facts"]).arg(saved.file());
+    command.args(["status", "tests/inventories/manual.yaml", "--facts"]).arg(saved.file());
     command.stdout(File::options().write(true).open("/dev/full").unwrap());
     check(command.output().unwrap(), 1);
 }
@@ -449,7 +449,7 @@ fn output_fits_the_terminal() {
     let saved = Saved::new(|_| HostState::Reached(Box::default()));
     for width in ["80", "140"] {
         let mut run = kuboard_ha();
-        run.env("COLUMNS", width).args(["status", "inventories/manual.yaml", "--facts"]).arg(saved.file());
+        run.env("COLUMNS", width).args(["status", "tests/inventories/manual.yaml", "--facts"]).arg(saved.file());
         let shown = text(&run.output().unwrap().stdout);
         let limit = width.parse().unwrap();
         assert!(shown.lines().all(|line| line.chars().count() <= limit), "{width}: {shown}");
@@ -480,7 +480,7 @@ fn signal_while_observing_exits_with_130() {
     for (command, signal) in [("check", "INT"), ("plan", "TERM"), ("up", "HUP"), ("status", "INT")] {
         let folder = with_ssh("touch \"$0.started\"; while [ -e \"$0\" ]; do sleep 0.1; done");
         let mut run = kuboard_ha();
-        run.args([command, "inventories/one-machine.yaml"]).env("PATH", on_path(&folder));
+        run.args([command, "tests/inventories/one-machine.yaml"]).env("PATH", on_path(&folder));
         let child = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         hang::until("ssh runs", || folder.path().join("ssh.started").exists());
         send_signal(signal, child.id());
@@ -495,7 +495,7 @@ fn signal_that_the_parent_process_ignores_stays_ignored() {
     let folder =
         with_ssh(&format!(r#"touch "$0.started"; until [ -e "$0.go" ]; do sleep 0.1; done; {DENIED}"#));
     let mut run = Command::new("nohup");
-    run.args([env!("CARGO_BIN_EXE_kuboard-ha"), "check", "inventories/one-machine.yaml"]);
+    run.args([env!("CARGO_BIN_EXE_kuboard-ha"), "check", "tests/inventories/one-machine.yaml"]);
     run.current_dir(env!("CARGO_MANIFEST_DIR")).env("PATH", on_path(&folder));
     let child = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     hang::until("ssh runs", || folder.path().join("ssh.started").exists());
@@ -520,7 +520,7 @@ echo "$patience" >>"$0.$last"
 exit 255"#,
     );
     let mut run = kuboard_ha();
-    run.args(["status", "inventories/manual.yaml", "-o", "json"]).env("PATH", on_path(&folder));
+    run.args(["status", "tests/inventories/manual.yaml", "-o", "json"]).env("PATH", on_path(&folder));
     let status = json(&check(run.output().unwrap(), 0));
     let why = |host: &str| status["hosts"][host]["why"].as_str().unwrap_or_default().to_owned();
     assert!(why("etcd1").contains("Permission denied"), "{}", why("etcd1"));
@@ -537,7 +537,7 @@ fn refused_connections_are_tried_three_times_in_every_command() {
     let folder = with_ssh("echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255");
     let runs = ["check", "plan", "up"].map(|command| {
         let mut run = kuboard_ha();
-        run.args([command, "inventories/manual.yaml", "-v", "-o", "plain"]).env("PATH", on_path(&folder));
+        run.args([command, "tests/inventories/manual.yaml", "-v", "-o", "plain"]).env("PATH", on_path(&folder));
         run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     });
     for run in runs {
@@ -583,7 +583,7 @@ echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255"#;
         let change = if command == "status" { only_etcd } else { serde_json::json!({}) };
         std::fs::write(
             &inventory,
-            world::changed_tree("inventories/manual.yaml".as_ref(), &change).to_string(),
+            world::changed_tree("tests/inventories/manual.yaml".as_ref(), &change).to_string(),
         )
         .unwrap();
 
@@ -600,7 +600,7 @@ echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255"#;
 fn json_output_of_up_is_one_event_per_line() {
     let folder = with_ssh(DENIED);
     let mut run = kuboard_ha();
-    run.args(["up", "inventories/one-machine.yaml", "-o", "json"]).env("PATH", on_path(&folder));
+    run.args(["up", "tests/inventories/one-machine.yaml", "-o", "json"]).env("PATH", on_path(&folder));
     let output = check(run.output().unwrap(), 4);
     let lines = text(&output.stdout);
     let events: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -619,7 +619,7 @@ fn closed_output_streams_do_not_stop_a_run() {
     let folder = with_ssh(DENIED);
     for form in ["auto", "json"] {
         let shell = format!(
-            "exec {} up inventories/one-machine.yaml -o {form} >&- 2>&-",
+            "exec {} up tests/inventories/one-machine.yaml -o {form} >&- 2>&-",
             env!("CARGO_BIN_EXE_kuboard-ha")
         );
         let mut run = Command::new("sh");
@@ -627,7 +627,7 @@ fn closed_output_streams_do_not_stop_a_run() {
         check(run.output().unwrap(), 4);
 
         let mut run = kuboard_ha();
-        run.args(["up", "inventories/one-machine.yaml", "-o", form]).env("PATH", on_path(&folder));
+        run.args(["up", "tests/inventories/one-machine.yaml", "-o", form]).env("PATH", on_path(&folder));
         let mut child = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         drop((child.stdout.take(), child.stderr.take()));
         assert_eq!(child.wait().unwrap().code(), Some(4), "closed pipes, {form}");

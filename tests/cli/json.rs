@@ -19,7 +19,7 @@ fn every_command_prints_json_for_every_ending() {
         "echo 'No user exists for uid 4711' >&2; exit 255\n",
     );
     let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
-    let valid = fs::read_to_string("inventories/three-machines.yaml").unwrap();
+    let valid = fs::read_to_string("tests/inventories/three-machines.yaml").unwrap();
     let no_secret = valid.replace("\nkuboard:\n", "\nkuboard:\n  admin_password: { file: missing }\n");
 
     let mut codes = BTreeSet::new();

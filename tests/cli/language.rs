@@ -72,7 +72,7 @@ fn explain_is_chinese_and_fits_the_window() {
 /// Reasons are put together from several parts, so only real states show whether the patterns match them.
 #[test]
 fn reasons_of_damaged_clusters_are_translated_but_not_in_json() {
-    const INVENTORY: &str = "inventories/manual.yaml";
+    const INVENTORY: &str = "tests/inventories/manual.yaml";
     let healthy = world::hosts::World::running(&world::inventory(Path::new(INVENTORY)));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("facts.json");

@@ -28,7 +28,7 @@ impl Watched {
     /// `change` is a merge patch on the inventory.
     fn new(change: &Value) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let text = fs::read_to_string("inventories/three-machines.yaml").unwrap();
+        let text = fs::read_to_string("tests/inventories/three-machines.yaml").unwrap();
         let mut inventory: Value = serde_saphyr::from_str(&text).unwrap();
         world::merge(&mut inventory, change);
         fs::write(folder.path().join("inventory.yaml"), inventory.to_string()).unwrap();

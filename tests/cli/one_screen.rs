@@ -46,7 +46,7 @@ const FAULTS: [&str; 20] = [
 
 #[test]
 fn status_of_three_hosts_with_one_fault_fits_and_ends_with_the_next_command() {
-    let healthy = World::running(&world::inventory(Path::new("inventories/three-machines.yaml")));
+    let healthy = World::running(&world::inventory(Path::new("tests/inventories/three-machines.yaml")));
 
     let mut failed = Vec::new();
     for fault in FAULTS {
@@ -68,7 +68,7 @@ fn status_of_three_hosts_with_one_fault_fits_and_ends_with_the_next_command() {
 
 #[test]
 fn status_with_a_dead_host_says_how_to_continue() {
-    let mut world = World::running(&world::inventory(Path::new("inventories/three-machines.yaml")));
+    let mut world = World::running(&world::inventory(Path::new("tests/inventories/three-machines.yaml")));
     world::events::apply_event(&mut world, "power-cut node-3");
 
     let text = screen(&world);
@@ -81,7 +81,7 @@ fn status_with_a_dead_host_says_how_to_continue() {
 
 #[test]
 fn status_before_the_first_up_is_one_line() {
-    const INVENTORY: &str = "inventories/three-machines.yaml";
+    const INVENTORY: &str = "tests/inventories/three-machines.yaml";
     let file = tempfile::NamedTempFile::new().expect("there is a temporary folder");
     serde_json::to_writer(&file, &world::bare(&world::inventory(Path::new(INVENTORY))))
         .expect("facts are JSON");

@@ -342,7 +342,7 @@ fn all_inventory_keys_are_documented() {
 #[test]
 fn documented_defaults_are_correct() {
     for (path, page) in in_both_languages("inventory") {
-        let inventory = loaded(&text("inventories/three-machines.yaml").replace("  version: 3.5.33\n", ""));
+        let inventory = loaded(&text("tests/inventories/three-machines.yaml").replace("  version: 3.5.33\n", ""));
         let model = serde_json::to_value(&inventory).unwrap();
         let defaults: BTreeMap<String, String> = page
             .tables
@@ -427,7 +427,7 @@ fn documented_json_has_the_right_keys() {
             for value in values {
                 let schema = value["schema"].as_str().unwrap().to_owned();
                 if schema == kuboard_ha::status::SCHEMA {
-                    let inventory = loaded(&text("inventories/two-balancers.yaml"));
+                    let inventory = loaded(&text("tests/inventories/two-balancers.yaml"));
                     let written = status(&inventory, &Facts::default(), &Planning::default());
                     same_keys("status", &value, &serde_json::to_value(written).unwrap());
                 }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use world::events::apply_event;
 use world::hosts::World;
 
-const SAMPLE: &str = "inventories/three-machines.yaml";
+const SAMPLE: &str = "tests/inventories/three-machines.yaml";
 
 fn running(change: &Value) -> World {
     World::running(&world::changed_inventory(Path::new(SAMPLE), change))

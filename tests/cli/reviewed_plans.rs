@@ -16,7 +16,7 @@ use world::events::apply_event;
 use world::hosts::World;
 use world::sampling::{in_parallel, seed_for, subset};
 
-const SAMPLE: &str = "inventories/three-machines.yaml";
+const SAMPLE: &str = "tests/inventories/three-machines.yaml";
 const SETTING: &str = "ETCD_SNAPSHOT_COUNT";
 
 /// A running cluster whose inventory has a new setting.

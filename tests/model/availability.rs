@@ -39,7 +39,7 @@ const LASTING: [&str; 3] = ["unused", "no forwarding", "left out"];
 const CHANGES: [&str; 6] = ["setting", "image", "tls", "secrets", "import", "exec"];
 
 fn inventory(change: &Value) -> Inventory {
-    world::changed_inventory(Path::new("inventories/three-machines.yaml"), change)
+    world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), change)
 }
 
 fn patched(facts: &Facts, host: &str, patch: &Value) -> Facts {

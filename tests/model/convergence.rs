@@ -26,7 +26,7 @@ use world::sampling::{by_tier, seed_for, subset};
 const ROUNDS: usize = 5;
 
 fn samples() -> Vec<PathBuf> {
-    let mut found: Vec<PathBuf> = std::fs::read_dir("inventories")
+    let mut found: Vec<PathBuf> = std::fs::read_dir("tests/inventories")
         .into_iter()
         .flatten()
         .filter_map(|entry| Some(entry.ok()?.path()))
@@ -38,7 +38,7 @@ fn samples() -> Vec<PathBuf> {
 }
 
 fn sample(name: &str) -> Inventory {
-    world::inventory(&Path::new("inventories").join(name))
+    world::inventory(&Path::new("tests/inventories").join(name))
 }
 
 /// Plans and applies until the plan is empty, in at most [`ROUNDS`] rounds.
@@ -328,7 +328,7 @@ fn rolling_update_recovers_from_power_cuts() {
     });
     for name in ["two-balancers.yaml", "three-machines.yaml", "one-machine.yaml"] {
         let mut world = World::running(&sample(name));
-        world.set_inventory(&world::changed_inventory(&Path::new("inventories").join(name), &patch));
+        world.set_inventory(&world::changed_inventory(&Path::new("tests/inventories").join(name), &patch));
         check(name, by_tier(1, 16), &world, must_converge);
     }
 }
@@ -337,7 +337,7 @@ fn rolling_update_recovers_from_power_cuts() {
 #[test]
 fn plan_made_during_an_election_does_not_restart_healthy_members() {
     let patch = serde_json::json!({ "etcd": { "settings": { "ETCD_SNAPSHOT_COUNT": "20000" } } });
-    let file = Path::new("inventories").join("three-machines.yaml");
+    let file = Path::new("tests/inventories").join("three-machines.yaml");
     let mut world = World::running(&world::inventory(&file));
     world.set_inventory(&world::changed_inventory(&file, &patch));
     let lose_quorum = |world: &mut World| {

@@ -25,7 +25,7 @@ const MAX_BYTES: usize = 90 * 1024;
 #[tokio::test]
 async fn observing_a_host_takes_one_command_and_few_bytes() {
     let samples: Vec<_> =
-        std::fs::read_dir("inventories").unwrap().map(|entry| entry.unwrap().path()).collect();
+        std::fs::read_dir("tests/inventories").unwrap().map(|entry| entry.unwrap().path()).collect();
     let samples: Vec<_> =
         samples.into_iter().filter(|path| path.extension().is_some_and(|e| e == "yaml")).collect();
     assert!(samples.len() > 5, "{samples:?}");

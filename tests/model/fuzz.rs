@@ -92,7 +92,7 @@ fn damaged_evidence_of_failing_services() {
 
 #[test]
 fn damaged_saved_facts() {
-    let inventory = world::inventory(Path::new("inventories/two-balancers.yaml"));
+    let inventory = world::inventory(Path::new("tests/inventories/two-balancers.yaml"));
     let seeds = [world::bare(&inventory), world::running(&inventory)];
     run("facts", &seeds.map(|facts| serde_json::to_vec(&facts).unwrap()));
 }

@@ -13,7 +13,7 @@ use kuboard_ha::planner::plan;
 use kuboard_ha::resource::{Content, HostName, Part, SecretForm};
 
 fn manual() -> Inventory {
-    world::inventory(Path::new("inventories/manual.yaml"))
+    world::inventory(Path::new("tests/inventories/manual.yaml"))
 }
 
 /// The file that the plan for bare hosts writes on `host`, with `<ID>` instead of each secret.
@@ -74,14 +74,14 @@ fn questdb_files_with_strict_audit() {
 
 #[test]
 fn etcd_access_list() {
-    let inventory = world::inventory(Path::new("inventories/three-machines.yaml"));
+    let inventory = world::inventory(Path::new("tests/inventories/three-machines.yaml"));
     let file = "/etc/systemd/system/etcd.service.d/kuboard-ha-access.conf";
     golden("access/etcd.conf", &written(&inventory, "node-1", file));
 }
 
 #[test]
 fn questdb_files_with_bundled_java() {
-    let mut inventory = world::inventory(Path::new("inventories/no-internet.yaml"));
+    let mut inventory = world::inventory(Path::new("tests/inventories/no-internet.yaml"));
     if let Some(questdb) = inventory.questdb.as_mut() {
         assert_eq!(questdb.flavour, QuestdbFlavour::Rt);
         questdb.heap = 3 << 30;
@@ -95,7 +95,7 @@ fn questdb_files_with_bundled_java() {
 
 #[test]
 fn proxy_may_change_its_selinux_domain() {
-    let inventory = world::inventory(Path::new("inventories/shared-etcd.yaml"));
+    let inventory = world::inventory(Path::new("tests/inventories/shared-etcd.yaml"));
     for mode in ["Enforcing", "Permissive"] {
         let mut facts = world::bare(&inventory);
         facts.host_mut(&HostName::new("node-1")).unwrap().system.selinux = Some(mode.to_owned());
@@ -117,7 +117,7 @@ fn proxy_may_change_its_selinux_domain() {
 
 #[test]
 fn files_for_an_external_etcd() {
-    let mut inventory = world::inventory(Path::new("inventories/shared-etcd.yaml"));
+    let mut inventory = world::inventory(Path::new("tests/inventories/shared-etcd.yaml"));
     let folder = "/etc/kuboard-etcd-proxy";
     golden("etcd-proxy/haproxy.cfg", &written(&inventory, "node-1", &format!("{folder}/haproxy.cfg")));
     let unit = "kuboard-etcd-proxy.service";

@@ -15,8 +15,8 @@ fn golden(name: &str) -> PathBuf {
 
 fn manual() -> Inventory {
     let read = |path: &Path| std::fs::read_to_string(path).map_err(|why| why.to_string());
-    let text = std::fs::read_to_string("inventories/manual.yaml").expect("the sample inventory exists");
-    let context = Context { folder: Path::new("inventories"), home: None, read: &read };
+    let text = std::fs::read_to_string("tests/inventories/manual.yaml").expect("the sample inventory exists");
+    let context = Context { folder: Path::new("tests/inventories"), home: None, read: &read };
     let mut inventory = load(&text, &context).unwrap_or_else(|problems| panic!("{problems:#?}")).inventory;
     "3.5.6".clone_into(&mut inventory.etcd.version);
     inventory

@@ -19,7 +19,7 @@ const BALANCER: &str = "/etc/haproxy/haproxy.cfg";
 fn files(change: &Value, host: &Value) -> BTreeMap<String, String> {
     let mut with = change.clone();
     with["monitoring"] = json!({ "from": ["10.99.16.9", "10.99.18.0/24", "fd00:1::/64"] });
-    let inventory = world::changed_inventory(Path::new("inventories/three-machines.yaml"), &with);
+    let inventory = world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), &with);
     let mut facts = serde_json::to_value(world::bare(&inventory)).unwrap();
     world::merge(&mut facts["hosts"]["node-1"]["reached"], host);
     let planning =

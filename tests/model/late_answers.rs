@@ -21,7 +21,7 @@ const HEALTH: &[&str] = &["etcd.health"];
 const ALL: &[&str] = &["etcd.health", "etcd.status", "etcd.members", "etcd.peers"];
 
 fn inventory(name: &str, etcd: &Value) -> Inventory {
-    world::changed_inventory(Path::new(&format!("inventories/{name}.yaml")), &json!({ "etcd": etcd }))
+    world::changed_inventory(Path::new(&format!("tests/inventories/{name}.yaml")), &json!({ "etcd": etcd }))
 }
 
 /// The facts of a running cluster, in which these requests to the first `count` members have timed out.

@@ -88,9 +88,9 @@ impl Layout {
             patch["hosts"][SPARE] = "10.99.16.35".into();
         }
 
-        let mut tree = world::changed_tree(Path::new("inventories/three-machines.yaml"), &patch);
+        let mut tree = world::changed_tree(Path::new("tests/inventories/three-machines.yaml"), &patch);
         world::merge(&mut tree, &self.settings);
-        world::load(&tree.to_string(), Path::new("inventories"))
+        world::load(&tree.to_string(), Path::new("tests/inventories"))
             .unwrap_or_else(|why| panic!("{self:?}: {why}"))
     }
 }

@@ -140,7 +140,7 @@ fn roles(tree: &Value) -> Vec<Value> {
 fn cluster(name: &str) -> Value {
     let spare =
         json!({ "hosts": { SPARE[0]: "10.99.16.91", SPARE[1]: "10.99.16.92", SPARE[2]: "10.99.16.93" } });
-    let text = world::changed_tree(Path::new(&format!("inventories/{name}.yaml")), &spare).to_string();
+    let text = world::changed_tree(Path::new(&format!("tests/inventories/{name}.yaml")), &spare).to_string();
     serde_json::from_str(&text.replace("example-certificate", "../../inventories/example-certificate"))
         .unwrap()
 }

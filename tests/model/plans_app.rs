@@ -15,7 +15,7 @@ use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::{Fingerprint, SecretId};
 
 fn manual() -> Inventory {
-    world::inventory(Path::new("inventories/manual.yaml"))
+    world::inventory(Path::new("tests/inventories/manual.yaml"))
 }
 
 fn on<'f>(facts: &'f mut Facts, host: &str) -> &'f mut HostFacts {
@@ -85,7 +85,7 @@ fn running_systemd_learns_that_docker_starts_the_boot_unit() {
 }
 
 fn three_machines() -> Inventory {
-    world::inventory(Path::new("inventories/three-machines.yaml"))
+    world::inventory(Path::new("tests/inventories/three-machines.yaml"))
 }
 
 /// The hosts of the replicas that must write the first keys.
@@ -431,7 +431,7 @@ fn image_archive_does_not_wait_for_docker() {
     let archive =
         serde_json::json!({ "url": "http://mirror/image.tar", "sha256": { "amd64": "a".repeat(64) } });
     let change = serde_json::json!({ "kuboard": { "image_archive": archive } });
-    let inventory = world::changed_inventory(Path::new("inventories/manual.yaml"), &change);
+    let inventory = world::changed_inventory(Path::new("tests/inventories/manual.yaml"), &change);
     let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
 
     let transfer = job(&planning, "kuboard.stage@kuboard-1");

@@ -8,7 +8,7 @@ use kuboard_ha::planner::plan;
 use serde_json::{Value, json};
 use world::hosts::World;
 
-const SAMPLE: &str = "inventories/three-machines.yaml";
+const SAMPLE: &str = "tests/inventories/three-machines.yaml";
 
 /// Whether the inventory is invalid with this patch, or the plan for a running cluster is blocked.
 fn is_refused(running: &World, patch: &Value) -> bool {

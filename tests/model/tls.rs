@@ -14,7 +14,7 @@ use world::sampling::subset;
 fn inventory(tls: &str) -> Inventory {
     let kuboard = json!({ "audit": "disabled", "hosts": ["node-1"] });
     let patch = json!({ "etcd": { "tls": tls }, "kuboard": kuboard, "questdb": null, "load_balancer": null });
-    world::changed_inventory(Path::new("inventories/three-machines.yaml"), &patch)
+    world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), &patch)
 }
 
 /// One `up` reaches this value, and no connection was cut on the way.

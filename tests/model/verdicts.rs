@@ -18,7 +18,7 @@ const INVENTORIES: [&str; 5] =
     ["one-machine", "three-machines", "two-balancers", "five-members", "shared-etcd"];
 
 fn running(name: &str) -> (Inventory, Facts) {
-    let inventory = world::inventory(Path::new(&format!("inventories/{name}.yaml")));
+    let inventory = world::inventory(Path::new(&format!("tests/inventories/{name}.yaml")));
     let facts = World::running(&inventory).observe();
     (inventory, facts)
 }

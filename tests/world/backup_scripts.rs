@@ -28,7 +28,7 @@ fn written(sample: &str, file: &str) -> String {
         "encrypt_to": "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe",
         "copy_to": { "rclone": "s3:bucket/kuboard", "config": { "file": "rclone.conf" } },
     } });
-    let inventory = super::changed_inventory(&Path::new("inventories").join(sample), &patch);
+    let inventory = super::changed_inventory(&Path::new("tests/inventories").join(sample), &patch);
     let planning = plan(&inventory, &super::bare(&inventory), &Goal::Converge);
 
     let content = planning.plan.steps().find_map(|(_, step)| match &step.action {

@@ -55,7 +55,7 @@ pub fn world(path: &Path) -> World {
 
 fn inventory_file(case: &Path, name: &str) -> PathBuf {
     let own = case.with_file_name(name);
-    if own.exists() { own } else { Path::new("inventories").join(name) }
+    if own.exists() { own } else { Path::new("tests/inventories").join(name) }
 }
 
 /// Writes the last inventory of a case to `target`, with absolute paths of the files that it names.

@@ -245,7 +245,7 @@ pub fn apply_event(world: &mut World, event: &str) {
         "inventory" => {
             let (file, patch) = rest.split_once(' ').expect("a file and a merge patch");
             let patch = serde_json::from_str(patch).unwrap_or_else(|why| panic!("{event}: {why}"));
-            let inventory = super::changed_inventory(&Path::new("inventories").join(file), &patch);
+            let inventory = super::changed_inventory(&Path::new("tests/inventories").join(file), &patch);
             world.set_inventory(&inventory);
         }
         other => panic!("unknown event {other}"),

@@ -11,7 +11,7 @@ use super::hosts::World;
 
 /// Every kind of damage or membership change, with the inventory that asks for the repair.
 pub fn repair_scenarios() -> Vec<(&'static str, World)> {
-    let file = Path::new("inventories").join("three-machines.yaml");
+    let file = Path::new("tests/inventories").join("three-machines.yaml");
     let with_members = |hosts: &[&str]| {
         let mut patch = serde_json::json!({
             "hosts": { "node-3": null },

@@ -77,7 +77,7 @@ impl ArtifactSource for Folder {
 
 /// An inventory with `transfer: push`. The jobs in these tests do not belong to a service.
 fn inventory() -> Inventory {
-    let text = include_str!("../../../inventories/one-machine.yaml");
+    let text = include_str!("../../inventories/one-machine.yaml");
     let nothing = |_: &Path| Err("there are no files".to_owned());
     let context = Context { folder: Path::new("/"), home: None, read: &nothing };
     kuboard_ha::inventory::load(text, &context).unwrap().inventory

@@ -40,7 +40,7 @@ fn server() -> u16 {
 }
 
 fn probe(host: &str, name: &str, patch: &Value) -> Probe {
-    let inventory = world::changed_inventory(Path::new("inventories/two-balancers.yaml"), patch);
+    let inventory = world::changed_inventory(Path::new("tests/inventories/two-balancers.yaml"), patch);
     let mut probes = requests(&inventory, &HostName::new(host)).probes.into_iter();
     probes.find(|probe| probe.procedure.name == name).unwrap()
 }

@@ -66,9 +66,9 @@ fn other_members_are_found_in_any_json_format() {
 
 #[test]
 fn credentials_of_clusters_are_not_printed() {
-    let text = fs::read_to_string("inventories/two-balancers.yaml").unwrap();
+    let text = fs::read_to_string("tests/inventories/two-balancers.yaml").unwrap();
     let read = |_: &std::path::Path| Err("not read".to_owned());
-    let folder = std::path::Path::new("inventories");
+    let folder = std::path::Path::new("tests/inventories");
     let inventory = load(&text, &Context { folder, home: None, read: &read }).unwrap().inventory;
     let http = requests(&inventory, &HostName::new("etcd1")).http;
     let (procedure, parse) =

@@ -399,9 +399,9 @@ fn replica(answer: Arc<Mutex<&'static str>>) -> u16 {
 
 /// Observes a replica on this machine.
 fn replica_requests(http_port: u16, agent_port: u16, processes: &str) -> FactRequests {
-    let text = fs::read_to_string("inventories/two-balancers.yaml").unwrap();
+    let text = fs::read_to_string("tests/inventories/two-balancers.yaml").unwrap();
     let read = |_: &std::path::Path| Err("not read".to_owned());
-    let folder = std::path::Path::new("inventories");
+    let folder = std::path::Path::new("tests/inventories");
     let inventory = load(&text, &Context { folder, home: None, read: &read }).unwrap().inventory;
     let probes = services::requests(&inventory, &HostName::new("kuboard-1")).probes;
     let mut probe = probes.into_iter().find(|probe| probe.procedure.name == "kuboard.probe").unwrap();

@@ -94,7 +94,7 @@ impl Texts {
         let plans: Vec<Vec<Job>> = plans.collect();
         all.directories = plans.iter().flat_map(|jobs| writable_directories(jobs)).collect();
         plans.iter().flatten().for_each(|job| all.add_job(job));
-        let inventory = world::inventory(Path::new("inventories/manual.yaml"));
+        let inventory = world::inventory(Path::new("tests/inventories/manual.yaml"));
         for host in inventory.hosts.keys() {
             let requests = requests(&inventory, host);
             requests.named().iter().chain(&requests.paths).for_each(|path| all.assert_outside(path));

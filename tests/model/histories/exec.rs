@@ -282,7 +282,7 @@ fn built(sample: &str) -> History {
     static SITES: Cache<Site> = Cache::empty();
     let site = SITES.get(sample, || {
         let inventory =
-            world::changed_inventory(Path::new(&format!("inventories/{sample}.yaml")), &json!({}));
+            world::changed_inventory(Path::new(&format!("tests/inventories/{sample}.yaml")), &json!({}));
         let mut history = History::of(Site::bare(&inventory));
         history.succeeds(&Command::Up);
         history.succeeds(&Command::Backup);

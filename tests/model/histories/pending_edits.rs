@@ -68,7 +68,7 @@ fn inventory(tls: &str, edit: &Value) -> Inventory {
         "load_balancer": { "hosts": ["node-1", "node-2"] },
     });
     world::merge(&mut change, edit);
-    world::changed_inventory(Path::new("inventories/three-machines.yaml"), &change)
+    world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), &change)
 }
 
 fn backed_up(inventory: &Inventory) -> Site {

@@ -41,7 +41,7 @@ impl Setup {
                 ("three-machines", json!({ "questdb": null, "kuboard": null, "load_balancer": null }))
             }
         };
-        Site::bare(&world::changed_inventory(Path::new(&format!("inventories/{file}.yaml")), &patch))
+        Site::bare(&world::changed_inventory(Path::new(&format!("tests/inventories/{file}.yaml")), &patch))
     }
 }
 

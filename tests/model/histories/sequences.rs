@@ -394,7 +394,7 @@ fn a_change_to_an_empty_etcd_needs_a_confirmation() {
     history
         .site
         .world
-        .set_inventory(&world::changed_inventory(Path::new("inventories/three-machines.yaml"), &patch));
+        .set_inventory(&world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), &patch));
     history.site.yes = false;
     assert_eq!(history.run(&Up).result, RunResult::Declined);
     history.site.yes = true;

@@ -114,7 +114,7 @@ fn backed_up() -> Site {
         "load_balancer": { "hosts": ["node-1", "lb"] },
         "monitoring": { "from": ["10.99.16.9"], "port": 9380 },
     });
-    let inventory = world::changed_inventory(Path::new("inventories/three-machines.yaml"), &change);
+    let inventory = world::changed_inventory(Path::new("tests/inventories/three-machines.yaml"), &change);
     let mut history = History::of(Site::bare(&inventory));
     history.succeeds(&Command::Up);
     history.write();

@@ -210,7 +210,7 @@ fn check(name: &str, cases: u32, start: &Model) {
 }
 
 fn sample(name: &str) -> Inventory {
-    world::inventory(&Path::new("inventories").join(name))
+    world::inventory(&Path::new("tests/inventories").join(name))
 }
 
 #[test]
@@ -227,7 +227,7 @@ fn two_concurrent_rolling_updates_keep_the_cluster_healthy() {
     });
     for name in ["three-machines.yaml", "two-balancers.yaml"] {
         let mut world = World::running(&sample(name));
-        world.set_inventory(&world::changed_inventory(&Path::new("inventories").join(name), &patch));
+        world.set_inventory(&world::changed_inventory(&Path::new("tests/inventories").join(name), &patch));
         check(name, by_tier(2, 150), &Model::new(world));
     }
 }

@@ -14,7 +14,7 @@ pub fn first(layout: Layout) -> Value {
         Layout::Apart => ("two-balancers", json!({ "spare": "10.99.16.14" })),
     };
     let mut first =
-        world::changed_tree(Path::new(&format!("inventories/{file}.yaml")), &json!({ "hosts": spares }));
+        world::changed_tree(Path::new(&format!("tests/inventories/{file}.yaml")), &json!({ "hosts": spares }));
 
     // Edits add keys to a host.
     for host in first["hosts"].as_object_mut().unwrap().values_mut().filter(|host| host.is_string()) {
@@ -25,5 +25,5 @@ pub fn first(layout: Layout) -> Value {
 
 /// Loads an inventory with the hosts that have a role in it or in `earlier`.
 pub fn load(tree: &Value, earlier: &Value) -> Result<Inventory, String> {
-    world::load(&tree::text(tree, earlier), Path::new("inventories"))
+    world::load(&tree::text(tree, earlier), Path::new("tests/inventories"))
 }

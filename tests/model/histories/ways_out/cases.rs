@@ -27,7 +27,7 @@ pub fn inventory(cluster: &str) -> Value {
         }
         _ => json!({ "etcd": external("10.99.16.11"), "backup": backup }),
     };
-    world::changed_tree(Path::new("inventories/three-machines.yaml"), &patch)
+    world::changed_tree(Path::new("tests/inventories/three-machines.yaml"), &patch)
 }
 
 fn external(address: &str) -> Value {
