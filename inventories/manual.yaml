@@ -1,8 +1,8 @@
 # The six hosts of Kuboard's manual for a highly available installation, behind your own load balancer.
 #
 # kuboard-ha does not manage the balancer at 10.99.16.20: `kuboard-ha plan` prints the configuration it needs.
-# The defaults are those of the manual: etcd 3.5.6, QuestDB 6.6.1, ports and directories. Passwords, tokens
-# and keys are generated on the hosts, so this file contains none.
+# The defaults are those of the manual: etcd 3.5.6, QuestDB 6.6.1, ports and directories. Only TLS for etcd
+# is added. Passwords, tokens and keys are generated on the hosts, so this file contains none.
 
 cluster: kuboard
 
@@ -19,6 +19,7 @@ hosts:
 
 etcd:
   hosts: [etcd1, etcd2, etcd3]        # with three members, any one can fail
+  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: questdb                       # the audit log

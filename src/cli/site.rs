@@ -29,7 +29,7 @@ use crate::resource::HostName;
 use crate::run::operations::Phase;
 use crate::run::{Outcome, Secrets, Target, started_by};
 use crate::services::backup::has_begun;
-use crate::shell::{quote, word};
+use crate::shell::{path_word, quote};
 
 /// The path of the inventory.
 #[derive(Clone, Debug, clap::Args)]

@@ -122,6 +122,16 @@ fn samples_load_and_their_releases_are_known() {
 }
 
 #[test]
+fn samples_are_safe_and_converge() {
+    for file in yaml_files(&root().join("inventories")) {
+        let Loaded { inventory, advice } = sample(file.file_name().unwrap().to_str().unwrap());
+        assert!(advice.iter().all(|advice| advice.code != "etcd.no-tls"), "{}", file.display());
+        // It panics unless `up` builds the cluster.
+        world::running(&inventory);
+    }
+}
+
+#[test]
 fn defaults_are_those_of_the_manual() {
     let inventory = sample("manual.yaml").inventory;
     assert_eq!(inventory.etcd.version, "3.5.6");

@@ -47,6 +47,7 @@ kuboard:
 etcd:
   hosts: [host-1, host-2, host-3]
   version: {newest_etcd}                   # the newest tested release
+  tls: all                          # keeps the users of these hosts from the kubeconfigs
   # data_dir: /var/lib/etcd         # a fast disk of its own is best
 
 questdb:                            # stores the audit log

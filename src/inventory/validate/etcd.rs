@@ -30,6 +30,25 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
     }
 }
 
+/// Advises TLS for the etcd of a Kuboard, which holds the tokens of all imported clusters.
+pub(super) fn advise_tls(etcd: &Etcd, report: &Report) {
+    if etcd.tls == EtcdTls::All {
+        return;
+    }
+    report.advise(
+        "etcd/tls",
+        "etcd.no-tls",
+        choose(
+            "every user of the etcd and Kuboard hosts can read the admin tokens of all imported clusters",
+            "etcd 主机和 Kuboard 主机上的任何用户都能读取所有已导入集群的管理员令牌",
+        ),
+        choose(
+            "set `etcd.tls: all`. `up` applies it while the cluster serves its users",
+            "请设置 `etcd.tls: all`。`up` 应用这项设置时，集群照常提供服务",
+        ),
+    );
+}
+
 fn members(count: usize, report: &Report) {
     let path = "etcd/hosts";
     let majority = count / 2 + 1;

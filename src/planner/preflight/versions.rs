@@ -48,8 +48,15 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
     let version = observed.version_of("haproxy").filter(|_| runs_haproxy(inventory, host))?;
     let has = |service: Service| service.hosts(inventory).contains(host);
     let tls_key = match &inventory.external_etcd {
-        Some(etcd) => etcd.tls.as_ref().map(|_| "etcd.external.tls"),
-        None => Some("etcd.tls: all"),
+        Some(etcd) if etcd.tls.is_none() => None,
+        Some(_) => Some(("etcd.external.tls", choose("run the replica on another host", "把副本放到其他主机"))),
+        None => Some((
+            "etcd.tls: all",
+            choose(
+                "write `tls: peers` instead, which leaves etcd open to the users of the hosts",
+                "改写为 `tls: peers`（主机上的用户将能访问 etcd）",
+            ),
+        )),
     };
     let (needed, user, otherwise) = if has(Service::LoadBalancer) && inventory.strict_audit_log().is_some() {
         (
@@ -57,9 +64,9 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
             "kuboard.audit: strict",
             choose("set kuboard.audit: enabled", "设置 kuboard.audit: enabled"),
         )
-    } else if let Some(key) = tls_key.filter(|_| has(Service::EtcdProxy)) {
+    } else if let Some((key, otherwise)) = tls_key.filter(|_| has(Service::EtcdProxy)) {
         // etcd accepts gRPC only after ALPN, which HAProxy 1.8 does not send to servers.
-        (ProgramVersion(2, 0, 0), key, choose("run the replica on another host", "把副本放到其他主机"))
+        (ProgramVersion(2, 0, 0), key, otherwise)
     } else {
         (ProgramVersion(1, 8, 0), "kuboard-ha", choose("use another host", "换一台主机"))
     };

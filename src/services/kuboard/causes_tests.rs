@@ -40,6 +40,14 @@ fn deleted_files_of_docker_have_a_cause() {
 }
 
 #[test]
+fn missing_parser_of_apparmor_has_a_cause() {
+    let output = "docker: Error response from daemon: AppArmor enabled on system but the docker-default profile could not be loaded: \
+                  running `apparmor_parser apparmor_parser --version` failed with output: \n\
+                  error: exec: \"apparmor_parser\": executable file not found in $PATH.";
+    assert_eq!(of(output).as_deref(), Some("docker.apparmor"));
+}
+
+#[test]
 fn failed_pulls_have_causes() {
     for (output, code) in [
         ("Error response from daemon: manifest unknown", "docker.image-missing"),

@@ -220,7 +220,7 @@ impl InventoryText {
         }
         self.kuboard(login, found);
         self.line(&format!(
-            "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n\nquestdb:\n  host: kuboard-1",
+            "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n  tls: all\n\nquestdb:\n  host: kuboard-1",
             catalog::newest_etcd()
         ));
     }
@@ -269,6 +269,7 @@ impl InventoryText {
         if let Some(version) = &cluster.etcd_version {
             self.row(&format!("  version: {version}"), "the version that runs");
         }
+        self.row("  # tls: all", "set it after the adoption: it keeps other users from the kubeconfigs");
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");
             self.row(&format!("  host: {host}"), "KUBOARD_QUEST_DB_URI");
