@@ -227,7 +227,17 @@ impl HostFacts {
 
     /// Whether a requested unit is active.
     pub(crate) fn runs(&self, unit: &str) -> bool {
-        self.units.get(unit).and_then(Option::as_ref).is_some_and(|state| state.active == Active::Active)
+        self.unit(unit).is_some_and(|state| state.active == Active::Active)
+    }
+
+    /// A unit, if it was observed and exists.
+    pub(crate) fn unit(&self, name: &str) -> Option<&UnitState> {
+        self.units.get(name)?.as_ref()
+    }
+
+    /// A container, if Docker was observed and has it.
+    pub(crate) fn container(&self, name: &str) -> Option<&ContainerFact> {
+        self.docker.known()?.as_ref()?.containers.get(name)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Text for people: without control characters, wrapped, coloured.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use console::{Style, measure_text_width};

@@ -49,7 +49,9 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
     let has = |service: Service| service.hosts(inventory).contains(host);
     let tls_key = match &inventory.external_etcd {
         Some(etcd) if etcd.tls.is_none() => None,
-        Some(_) => Some(("etcd.external.tls", choose("run the replica on another host", "把副本放到其他主机"))),
+        Some(_) => {
+            Some(("etcd.external.tls", choose("run the replica on another host", "把副本放到其他主机")))
+        }
         None => Some((
             "etcd.tls: all",
             choose(

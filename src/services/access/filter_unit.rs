@@ -41,7 +41,7 @@ impl FilterUnit {
         let may_use_edit = files.iter().any(|path| predicted.may_use_edit(path));
         let runs_earlier_unit = is_rewritten && predicted.runs(name);
         // Before 1.4, the unit for the ports loaded its rules once and exited.
-        let has_exited = matches!(predicted.units.get(name), Some(Some(state)) if state.sub == "exited");
+        let has_exited = predicted.unit(name).is_some_and(|state| state.sub == "exited");
         let lacks_loop = has_exited && !predicted.keeps(file);
 
         if runs_earlier_unit || may_use_edit || lacks_loop {
