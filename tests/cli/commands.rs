@@ -143,7 +143,8 @@ fn exec_refuses_wrong_usage_before_it_connects() {
     let missing = run(&["exec", "tests/inventories/manual.yaml"], 2);
     assert!(text(&missing.stderr).contains("-- <COMMAND>"), "{missing:?}");
     run(&["exec", "tests/inventories/manual.yaml", "--timeout", "0", "--", "true"], 2);
-    let unknown = run(&["exec", "tests/inventories/manual.yaml", "-o", "json", "--on", "etcd9", "--", "true"], 2);
+    let unknown =
+        run(&["exec", "tests/inventories/manual.yaml", "-o", "json", "--on", "etcd9", "--", "true"], 2);
     let event: Value = serde_json::from_slice(&unknown.stdout).unwrap();
     assert_eq!((&event["kind"], &event["exit"]), (&"outcome".into(), &2.into()));
 }
@@ -282,8 +283,9 @@ fn missing_inventory_exits_with_3() {
 
 #[test]
 fn timings_file_that_cannot_be_written_is_reported_before_connecting() {
-    let error =
-        text(&run(&["up", "tests/inventories/manual.yaml", "--timings=/no/such/folder/trace.json"], 2).stderr);
+    let error = text(
+        &run(&["up", "tests/inventories/manual.yaml", "--timings=/no/such/folder/trace.json"], 2).stderr,
+    );
     assert!(error.contains("/no/such/folder/trace.json") && !error.contains("etcd1"), "{error}");
 }
 
@@ -292,7 +294,10 @@ fn inventory_path_comes_from_the_environment_or_the_current_folder() {
     let saved = Saved::unreachable();
     let facts = saved.file();
     let mut command = kuboard_ha();
-    command.env("KUBOARD_HA_INVENTORY", "tests/inventories/manual.yaml").args(["plan", "--facts"]).arg(&facts);
+    command
+        .env("KUBOARD_HA_INVENTORY", "tests/inventories/manual.yaml")
+        .args(["plan", "--facts"])
+        .arg(&facts);
     check(command.output().unwrap(), 4);
 
     std::fs::copy("tests/inventories/manual.yaml", saved.folder.path().join("inventory.yaml")).unwrap();
@@ -449,7 +454,9 @@ fn output_fits_the_terminal() {
     let saved = Saved::new(|_| HostState::Reached(Box::default()));
     for width in ["80", "140"] {
         let mut run = kuboard_ha();
-        run.env("COLUMNS", width).args(["status", "tests/inventories/manual.yaml", "--facts"]).arg(saved.file());
+        run.env("COLUMNS", width)
+            .args(["status", "tests/inventories/manual.yaml", "--facts"])
+            .arg(saved.file());
         let shown = text(&run.output().unwrap().stdout);
         let limit = width.parse().unwrap();
         assert!(shown.lines().all(|line| line.chars().count() <= limit), "{width}: {shown}");
@@ -537,7 +544,8 @@ fn refused_connections_are_tried_three_times_in_every_command() {
     let folder = with_ssh("echo 'ssh: connect to host x port 22: Connection refused' >&2; exit 255");
     let runs = ["check", "plan", "up"].map(|command| {
         let mut run = kuboard_ha();
-        run.args([command, "tests/inventories/manual.yaml", "-v", "-o", "plain"]).env("PATH", on_path(&folder));
+        run.args([command, "tests/inventories/manual.yaml", "-v", "-o", "plain"])
+            .env("PATH", on_path(&folder));
         run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     });
     for run in runs {

@@ -40,7 +40,9 @@ fn no_command_reports_on_hosts_that_did_not_answer() {
 #[test]
 fn quoted_command_with_an_equals_sign_is_refused() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
-    command.args(["exec", "tests/inventories/three-machines.yaml", "--yes", "--", "sysctl -w a=1"]).env("PATH", "");
+    command
+        .args(["exec", "tests/inventories/three-machines.yaml", "--yes", "--", "sysctl -w a=1"])
+        .env("PATH", "");
     let output = command.output().unwrap();
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8(output.stderr).unwrap().contains("sh -c"));

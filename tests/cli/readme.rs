@@ -342,7 +342,8 @@ fn all_inventory_keys_are_documented() {
 #[test]
 fn documented_defaults_are_correct() {
     for (path, page) in in_both_languages("inventory") {
-        let inventory = loaded(&text("tests/inventories/three-machines.yaml").replace("  version: 3.5.33\n", ""));
+        let inventory =
+            loaded(&text("tests/inventories/three-machines.yaml").replace("  version: 3.5.33\n", ""));
         let model = serde_json::to_value(&inventory).unwrap();
         let defaults: BTreeMap<String, String> = page
             .tables

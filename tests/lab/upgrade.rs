@@ -10,6 +10,7 @@ use crate::docker_archive::ARCH;
 use crate::failover::holder::closed_public_port;
 use crate::lab::{Image, Lab};
 use crate::load::{kill_up, up_while_users_log_in};
+use crate::neighbours::acceptance::imitate_cgroup_v1;
 use crate::neighbours::{files, follow_hints, reach};
 use crate::poll::{LIMIT, until};
 use crate::writer::{Watch, Writer};
@@ -18,6 +19,7 @@ use crate::{client_certificate, cold, failover};
 pub const RELEASE_1_0: &str = "e818a058";
 const RELEASE_1_1: &str = "cafae383";
 const RELEASE_1_2: &str = "03641444";
+const RELEASE_1_3: &str = "1c1e60fa";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -58,6 +60,30 @@ fn cluster_of_format_5_keeps_working() {
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_6_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_2);
+}
+
+/// Version 1.3 has a filter for the ports that loads its rules only once.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_7_loses_no_login_and_no_client() {
+    let lab = boot();
+    imitate_cgroup_v1(&lab, "node-1");
+    lab.run_binary(&build_released(RELEASE_1_3), &["up"]).exits(0);
+
+    let writer = Writer::start(&lab.etcd(&NODES), "client");
+    up_while_users_log_in(&lab).exits(0).says("etcd.no-tls");
+    writer.finish();
+    converged(&lab);
+
+    lab.exec(
+        "node-1",
+        "systemctl stop nftables; nft list table inet kuboard_ha; nft delete table inet kuboard_ha",
+    );
+    until("the rules return", || lab.try_exec("node-1", "nft list table inet kuboard_ha"));
+
+    lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
+    up_while_users_log_in(&lab).exits(0);
+    converged(&lab);
 }
 
 /// Debian 13 has a Keepalived that creates no tracked files at a reload. So the way through both releases leaves its judge off.
@@ -103,6 +129,12 @@ fn plan_and_stopped_cluster_of_format_5_are_continued() {
 #[ignore = "needs root, Docker and the git history"]
 fn plan_and_stopped_cluster_of_format_6_are_continued() {
     continue_plan_and_stopped_cluster(RELEASE_1_2);
+}
+
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn plan_and_stopped_cluster_of_format_7_are_continued() {
+    continue_plan_and_stopped_cluster(RELEASE_1_3);
 }
 
 /// Version 1.2 gives a new member an access list without the leader that it replaces, and then waits for its data.

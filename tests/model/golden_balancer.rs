@@ -201,8 +201,11 @@ fn files_for_forwarded_ports() {
 #[test]
 fn plain_vrrp_runs_nothing_as_root() {
     let change = serde_json::json!({ "load_balancer": { "failover": "vrrp" } });
-    let plain =
-        files(&world::changed_inventory("tests/inventories/two-balancers.yaml".as_ref(), &change), 24, "lb-1");
+    let plain = files(
+        &world::changed_inventory("tests/inventories/two-balancers.yaml".as_ref(), &change),
+        24,
+        "lb-1",
+    );
     golden("keepalived/plain.conf", &plain[CONF].masked());
     golden("keepalived/plain-check", &plain[SCRIPT].masked());
     assert!(!plain[CONF].masked().contains("user root"));

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::checks::{built, converged, is_healthy, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
+use crate::poll::until;
 use crate::sequences::{kill_at, replica_start};
 use crate::{backups, docker_archive, down};
 
@@ -173,6 +174,9 @@ fn filtered(lab: &Lab) {
     assert_eq!([2379, 2380, 8812].map(is_open), [false; 3]);
     lab.exec(KUBERNETES, "firewall-cmd --reload && nft list table inet kuboard_ha_outgoing");
     lab.exec(RHEL, "nft delete table inet kuboard_ha");
+    until("the rules return", || lab.try_exec(RHEL, "nft list table inet kuboard_ha"));
+
+    lab.exec(RHEL, "systemctl disable --now kuboard-ha-ports");
     assert_eq!([2379, 8812].map(is_open), [true; 2]);
     lab.run(&["status"]).says("anyone can connect to the services on node-1");
     built(lab);

@@ -1,5 +1,6 @@
 //! Hosts that do other work: their files stay, their containers reach neither etcd nor QuestDB, and their administrator stays in.
 
+pub mod acceptance;
 pub mod files;
 pub mod reach;
 mod way_in;
@@ -35,6 +36,11 @@ fn others_are_neither_harmed_nor_admitted() {
     course.step("a container is named before it loses access", reach::admitted_container);
     course.step("a public password of admin gets a warning", reach::public_password);
     course.step("with TLS, only root needs no certificate", reach::loopback);
+    course.step(
+        "etcd stays closed with both versions of cgroups, whatever the firewall does",
+        acceptance::etcd_stays_closed,
+    );
+    course.step("the printed rules close the port of a replica", acceptance::direct_port_closes);
     files::scenarios(&mut course);
     course.end();
 }

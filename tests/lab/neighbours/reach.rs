@@ -5,9 +5,10 @@ use crate::lab::Lab;
 use crate::load::kill_up;
 use crate::poll::until;
 
-const CONTAINER: &str = "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' shop)";
+pub const CONTAINER: &str = "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' shop)";
+pub const OUTSIDE: &str = "nsenter --net=/run/netns/99";
 const POD: &str = "nsenter --net=/run/netns/pod";
-const USER: &str = "setpriv --reuid=65534";
+pub const USER: &str = "setpriv --reuid=65534";
 /// The host of all services, and another one.
 const BOTH: [&str; 2] = ["node-1", "node-2"];
 
@@ -20,7 +21,7 @@ const CLIENTS: [(&str, &[&str], &str); 8] = [
     ("a pod behind a host's NAT", &BOTH, POD),
     ("a machine in `clients`", &["node-3"], "nsenter --net=/run/netns/97"),
     ("a machine in `monitoring.from`", &["node-3"], "nsenter --net=/run/netns/98"),
-    ("any other machine", &["node-3"], "nsenter --net=/run/netns/99"),
+    ("any other machine", &["node-3"], OUTSIDE),
 ];
 
 pub fn start_neighbours(lab: &Lab, host: &str) {
@@ -38,7 +39,7 @@ pub fn start_neighbours(lab: &Lab, host: &str) {
 }
 
 /// Whether a client reaches each of these `ADDRESS/PORT`. HAProxy accepts a connection before it rejects it, so there an answer counts.
-fn reaches(lab: &Lab, host: &str, client: &str, targets: &[String]) -> Vec<bool> {
+pub fn reaches(lab: &Lab, host: &str, client: &str, targets: &[String]) -> Vec<bool> {
     let ask = r#"exec 3<>/dev/tcp/$1 && case $1 in */9381 | */12379) printf "GET /live HTTP/1.0\r\n\r\n" >&3; read -u 3 ;; esac"#;
     let script = format!(
         "{client} true || exit; for to in {}; do {client} timeout 3 bash -c '{ask}' - $to && echo $to & done; wait",
@@ -101,7 +102,7 @@ pub fn table(lab: &Lab) {
     );
 }
 
-/// The unit looks for its rules every 3 s. Here, their removal takes longer than that, as it may on a busy host.
+/// The unit looks for its rules every 2 s. Here, their removal takes longer than that, as it may on a busy host.
 pub fn slow_stop(lab: &Lab) {
     let host = "node-2";
     let rules = lab.exec(
@@ -109,8 +110,9 @@ pub fn slow_stop(lab: &Lab) {
         r#"set -e; slow=/usr/local/sbin/iptables
         printf '%s\n' '#!/bin/sh' '/usr/sbin/iptables "$@" || exit' 'case $* in *" -X "*) sleep 6 ;; esac' >$slow; chmod +x $slow
         iptables -t mangle -C POSTROUTING -j KUBOARD-HA
-        systemctl stop kuboard-ha-outgoing; rm $slow
-        iptables-save -t mangle; systemctl start kuboard-ha-outgoing"#,
+        systemctl stop kuboard-ha-outgoing; iptables -t mangle -C POSTROUTING -j KUBOARD-HA; systemctl start kuboard-ha-outgoing
+        systemctl disable --now kuboard-ha-outgoing; rm $slow
+        iptables-save -t mangle; systemctl enable --now kuboard-ha-outgoing"#,
     );
     assert!(!rules.contains("KUBOARD-HA"), "{rules}");
     await_closed(lab, host);

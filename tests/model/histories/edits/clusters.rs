@@ -13,8 +13,10 @@ pub fn first(layout: Layout) -> Value {
         Layout::Together => ("three-machines", json!({ "node-4": "10.99.16.34", "node-5": "10.99.16.35" })),
         Layout::Apart => ("two-balancers", json!({ "spare": "10.99.16.14" })),
     };
-    let mut first =
-        world::changed_tree(Path::new(&format!("tests/inventories/{file}.yaml")), &json!({ "hosts": spares }));
+    let mut first = world::changed_tree(
+        Path::new(&format!("tests/inventories/{file}.yaml")),
+        &json!({ "hosts": spares }),
+    );
 
     // Edits add keys to a host.
     for host in first["hosts"].as_object_mut().unwrap().values_mut().filter(|host| host.is_string()) {
