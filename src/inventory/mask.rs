@@ -29,7 +29,7 @@ pub fn masked(text: &str, problems: &[Problem]) -> String {
     for problem in problems {
         // A line with many unknown keys is searched once.
         if problem.span.end >= value_end
-            && let Some(value) = value_after(text, problem.span.end)
+            && let Some(value) = value_after(text, &problem.span)
         {
             value_end = value.end;
             spans.push(value);
@@ -68,7 +68,7 @@ fn hidden_part(text: &str, shown: &str, problem: &Problem) -> String {
 
 /// The message with `***` for each word that is a part of `hidden`.
 fn without_quotes_of(message: &str, hidden: &str) -> String {
-    let words = message.split(|c: char| c.is_whitespace() || "`:,()…（），：。".contains(c));
+    let words = message.split(|c: char| c.is_whitespace() || "`:,@()…（），：。".contains(c));
     let mut quotes: Vec<&str> =
         words.filter(|word| word.len() >= SHORTEST_QUOTE && hidden.contains(word)).collect();
     quotes.sort_by_key(|quote| Reverse(quote.len()));
@@ -76,15 +76,23 @@ fn without_quotes_of(message: &str, hidden: &str) -> String {
     quotes.into_iter().fold(message.to_owned(), |message, quote| message.replace(quote, "***"))
 }
 
-/// The rest of the line after the key that ends at `key_end`, unless that is a list or a mapping.
-fn value_after(text: &str, key_end: usize) -> Option<Range<usize>> {
-    let value = text.get(key_end..)?.strip_prefix(": ")?.trim_start_matches(' ');
-    if value.starts_with(['[', '{', '#']) {
+/// The value after a key, unless it is a list or a mapping. A password may contain anything, so the value ends with its line, or else
+/// with the next entry of a mapping in braces.
+fn value_after(text: &str, key: &Range<usize>) -> Option<Range<usize>> {
+    let value = text.get(key.end..)?.strip_prefix(": ")?.trim_start_matches(' ');
+    if key.is_empty() || value.starts_with(['[', '{', '#']) {
         return None;
     }
 
+    let is_in_braces = text.get(..key.start)?.trim_end_matches(' ').ends_with(['{', ',']);
+    let is_end = |rest: &[u8]| {
+        matches!(rest, [b'\r' | b'\n', ..])
+            || (is_in_braces && matches!(rest, [b',', b' ', ..] | [b' ', b'}', ..]))
+    };
+    let length = (0..value.len()).find(|at| is_end(&value.as_bytes()[*at..])).unwrap_or(value.len());
+
     let start = text.len() - value.len();
-    Some(start..start + value.find(['\r', '\n']).unwrap_or(value.len()))
+    Some(start..start + length)
 }
 
 /// Private keys of age and long runs of Base64, wherever they stand.

@@ -1,5 +1,7 @@
 //! Lines of the inventories that `init` prints.
 
+use std::net::Ipv4Addr;
+
 /// A line with a comment, which starts in the same column where possible.
 pub fn row(line: &str, comment: &str) -> String {
     format!("{line:<38}  # {}\n", comment.replace(char::is_control, " "))
@@ -18,7 +20,11 @@ pub fn quoted(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
         && text.bytes().all(|b| b.is_ascii_alphanumeric() || b"/._-@".contains(&b))
         && !NO_TEXT.iter().any(|word| text.eq_ignore_ascii_case(word));
-    if is_plain { text.to_owned() } else { serde_json::Value::from(text).to_string() }
+    if is_plain || text.parse::<Ipv4Addr>().is_ok() {
+        text.to_owned()
+    } else {
+        serde_json::Value::from(text).to_string()
+    }
 }
 
 #[cfg(test)]

@@ -317,7 +317,7 @@ fn schema_describes_every_key() {
 
 #[test]
 fn schema_has_the_defaults_of_the_loader() {
-    let folder = root().join("inventories");
+    let folder = root().join("tests/inventories");
     let text = std::fs::read_to_string(folder.join("two-balancers.yaml")).unwrap();
     let mut inventory = document(&text).unwrap();
     inventory["etcd"].as_object_mut().unwrap().remove("version").unwrap();

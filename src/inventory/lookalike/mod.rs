@@ -109,7 +109,10 @@ fn problems(
     lines: &[MarkedLine],
     is_wrong: &dyn Fn(&MarkedLine, &Lookalike) -> bool,
 ) -> Vec<Problem> {
-    let shown = masked(text, known);
+    // A key is unknown if it has a wrong character, and its value is no secret for that reason.
+    let secrets: Vec<Problem> = known.iter().filter(|problem| problem.secret).cloned().collect();
+    let shown = masked(text, &secrets);
+
     let problem = |line: &MarkedLine| {
         let visible = line.marks.iter().filter(|mark| is_at(&shown, mark));
         let (wrong, rest): (Vec<_>, Vec<_>) = visible.partition(|mark| is_wrong(line, mark));
