@@ -321,7 +321,8 @@ fn only_the_table_of_units_spells_their_names() {
         for file in fs::read_dir(folder.unwrap().path()).unwrap() {
             let path = file.unwrap().path();
             let name = path.file_stem().unwrap().to_str().unwrap();
-            assert!(!is_unit(name) || names.contains(&name), "add {name} to {TABLE}");
+            let is_shared = name == "filter.service";
+            assert!(!is_unit(name) || is_shared || names.contains(&name), "add {name} to {TABLE}");
         }
     }
 

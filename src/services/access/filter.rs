@@ -27,7 +27,7 @@ const UNIT_FILE: &str = units::PORTS.file;
 const UNIT: FilterUnit = FilterUnit {
     unit: units::PORTS,
     description: "Packet filter for etcd and QuestDB",
-    before: "etcd.service questdb.service",
+    before: &[units::ETCD.name, units::QUESTDB.name],
     script: SCRIPT,
 };
 const PACKAGE: &str = "nftables";

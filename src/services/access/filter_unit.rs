@@ -16,7 +16,7 @@ pub(super) struct FilterUnit {
     pub unit: Unit,
     pub description: &'static str,
     /// The units that must not start before the rules are loaded.
-    pub before: &'static str,
+    pub before: &'static [&'static str],
     /// Takes `load`, `unload` or `check`.
     pub script: &'static str,
 }
@@ -25,7 +25,7 @@ impl FilterUnit {
     pub fn content(&self, observed: &HostFacts) -> Result<Content, RenderError> {
         let values = context! {
             description => self.description,
-            before => self.before,
+            before => self.before.join(" "),
             script => self.script,
             has_selinux => observed.system.has_selinux(),
         };

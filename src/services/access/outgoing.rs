@@ -24,7 +24,7 @@ use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, proxy_network};
 use crate::services::common::placement::Placement;
-use crate::services::common::units::OUTGOING;
+use crate::services::common::units::{DOCKER, ETCD, OUTGOING};
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
 use crate::template;
@@ -37,7 +37,7 @@ const FILES: [&str; 2] = [OUTGOING.file, SCRIPT];
 const UNIT: FilterUnit = FilterUnit {
     unit: OUTGOING,
     description: "Keeps other containers from etcd and QuestDB",
-    before: "docker.service containerd.service crio.service kubelet.service etcd.service",
+    before: &[DOCKER.name, "containerd.service", "crio.service", "kubelet.service", ETCD.name],
     script: SCRIPT,
 };
 const STAGE: &str = "system";
