@@ -22,6 +22,7 @@ use crate::secret::SecretId;
 use crate::services::backup::{
     FUNCTIONS, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
 };
+use crate::services::common::jobs::OFF_SITE_JOB;
 use crate::services::common::units;
 use crate::services::questdb;
 use crate::shell::{PGWIRE, quote};
@@ -103,7 +104,7 @@ pub(super) fn retry_failed(builder: &mut PlanBuilder<'_>) {
     let Some(failure) = failure.filter(|failure| !failure.is_temporary()) else { return };
 
     let mut job = builder.job("backup.retry-audit-log", STAGE, host);
-    job.after([&JobId::new(INSTALL, host), &JobId::new("backup.off-site", host)]);
+    job.after([&JobId::new(INSTALL, host), &JobId::new(OFF_SITE_JOB, host)]);
     let is_of_storage = causes::OF_STORAGE.iter().any(|start| failure.reason.starts_with(start));
     if !is_of_storage || job.inventory().backup.copy_to.is_none() {
         retry(&mut job, SCRIPT, "questdb");

@@ -22,6 +22,7 @@ use crate::secret::SecretId;
 use crate::services::backup::{
     FUNCTIONS, SERVICE, STAGE, audit_log, healthy_host, hosts, members, script_file,
 };
+use crate::services::common::jobs::OFF_SITE_JOB;
 use crate::services::common::jobs::{BASELINE_JOB, SCHEDULE_JOB};
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
@@ -82,7 +83,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         };
         let new_backup = planned_backup(builder, host);
 
-        let mut job = builder.job("backup.off-site", STAGE, host);
+        let mut job = builder.job(OFF_SITE_JOB, STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
         job.packages(&PACKAGES, choose("they copy backups to another place", "用于异地备份"));
         job.file(script);
@@ -211,7 +212,7 @@ fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         }
         let title = tr!("remove the configuration of rclone", "删除 rclone 的配置");
         let procedure = retire::removal(title, &[], &[SCRIPT.to_owned()], std::slice::from_ref(&id));
-        let mut job = builder.job("backup.off-site", STAGE, host);
+        let mut job = builder.job(OFF_SITE_JOB, STAGE, host);
         job.after([&JobId::new(SCHEDULE_JOB, host)]);
         let reason = Reason::Needed(tr!("this host copies no backups any more", "这台主机不再复制备份"));
         job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::QUICK);

@@ -17,6 +17,7 @@ pub(crate) const BALANCER_PACKAGES_JOB: &str = "balancer.packages";
 pub(crate) const HAPROXY_JOB: &str = "balancer.haproxy";
 pub(crate) const BASELINE_JOB: &str = "backup.baseline";
 pub(crate) const SCHEDULE_JOB: &str = "backup.schedule";
+pub(crate) const OFF_SITE_JOB: &str = "backup.off-site";
 pub(crate) const OUTGOING_JOB: &str = "access.outgoing";
 pub(crate) const RECOVERY_JOB: &str = "recovery.units";
 pub(crate) const ETCD_CONFIGURE_JOB: &str = "etcd.configure";
@@ -39,8 +40,9 @@ pub(crate) fn admit_job(service: Service) -> String {
 }
 
 /// Others wait for these, although they are planned later or not at all.
-const OPTIONAL: [&str; 13] = [
+const OPTIONAL: [&str; 14] = [
     "questdb.admit",
+    OFF_SITE_JOB,
     ETCD_INSTALL_JOB,
     AUTHORITY_JOB,
     FILES_JOB,
