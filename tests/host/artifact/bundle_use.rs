@@ -198,7 +198,7 @@ async fn mirror_selects_the_servers_and_failures_name_it() {
         (json!({ "kuboard": { "docker_archive": null } }), "download.docker.com", "mirrors.aliyun.com"),
         (
             json!({ "kuboard": { "image_archive": null } }),
-            "index.docker.io",
+            "registry-1.docker.io",
             "swr.cn-east-2.myhuaweicloud.com",
         ),
     ] {
