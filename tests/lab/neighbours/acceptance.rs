@@ -8,6 +8,8 @@ use crate::poll::until;
 const HOSTS: [&str; 2] = ["node-1", "node-2"];
 /// A container with the host's network, under the user number of many database images.
 const DATABASE: &str = "setpriv --reuid=999";
+const INSTALL_FIREWALLS: &str =
+    "apt-get install -y -qq --no-install-recommends -o Dir::Cache::archives=/root nftables ufw firewalld";
 const FIREWALL_COMMANDS: [&str; 8] = [
     "systemctl stop nftables",
     "systemctl start nftables",
@@ -58,6 +60,13 @@ pub fn imitate_cgroup_v1(lab: &Lab, host: &str) {
     );
 }
 
+/// A lab host resolves no names once a firewall has flushed its rules.
+pub fn download_firewalls(lab: &Lab) {
+    for host in HOSTS {
+        lab.exec(host, &format!("apt-get update -qq && {INSTALL_FIREWALLS} --download-only"));
+    }
+}
+
 pub fn etcd_stays_closed(lab: &Lab) {
     imitate_cgroup_v1(lab, "node-2");
     lab.exec("node-2", "systemctl restart etcd");
@@ -71,7 +80,7 @@ pub fn etcd_stays_closed(lab: &Lab) {
         start_neighbours(lab, host);
         only_root_reads(lab, host, "`up`");
 
-        lab.exec(host, "apt-get update -qq && apt-get install -y -qq --no-install-recommends nftables ufw firewalld >/dev/null");
+        lab.exec(host, INSTALL_FIREWALLS);
         lab.exec(
             host,
             "systemctl disable --now nftables ufw firewalld; systemctl reload kuboard-ha-outgoing",

@@ -17,6 +17,7 @@ fn others_are_neither_harmed_nor_admitted() {
             + "  forward: { 12379: [\"node-1:2379\"] }\nmonitoring: { from: [10.99.78.98] }\nbackup: { audit_log: true }\n"
     });
     files::plant(&lab, "before");
+    acceptance::download_firewalls(&lab);
 
     let mut course = Course::new(&lab);
     course.early("a data directory with files of others is refused", files::shared_directories);
