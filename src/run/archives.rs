@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -78,25 +78,15 @@ impl Archives {
         if artifact.product == BACKUP {
             return Ok(path); // checked when it was opened
         }
+
         let marker = (path == self.cache.path(&artifact.sha256)).then(|| path.with_extension("sound"));
         let checked_by = marker.as_ref().and_then(|marker| std::fs::read_to_string(marker).ok());
         if checked_by.as_deref() == Some(VERSION) {
             return Ok(path);
         }
-        let (archive, is_image) = (path.clone(), artifact.product == release::IMAGE);
-        let check = tokio::task::spawn_blocking(move || {
-            if is_image {
-                artifact::image_names(&archive).map(|_| ())
-            } else {
-                artifact::inspect(&archive, Limits::default()).map(|_| ())
-            }
-        });
-        let broken = |_| {
-            let problem =
-                artifact::ArchiveProblem::Corrupt { why: "its content cannot be checked".to_owned() };
-            Err(artifact::Error::Archive { path: path.clone(), problem })
-        };
-        check.await.unwrap_or_else(broken)?;
+
+        check_content(&path, artifact.product == release::IMAGE).await?;
+
         if let Some(marker) = marker {
             // If this fails, the next run checks the archive again.
             let _ = std::fs::write(marker, VERSION);
@@ -127,6 +117,23 @@ fn cache_folder() -> Option<PathBuf> {
     let configured = std::env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()).map(PathBuf::from);
     let folder = configured.or_else(|| std::env::home_dir().map(|home| home.join(".cache")))?;
     Some(folder.join("kuboard-ha").join("artifacts"))
+}
+
+/// Reads the whole archive, and fails unless a host can unpack or load it safely.
+async fn check_content(path: &Path, is_image: bool) -> Result<(), artifact::Error> {
+    let archive = path.to_owned();
+    let check = tokio::task::spawn_blocking(move || {
+        if is_image {
+            artifact::image_names(&archive).map(|_| ())
+        } else {
+            artifact::inspect(&archive, Limits::default()).map(|_| ())
+        }
+    });
+
+    check.await.unwrap_or_else(|_| {
+        let problem = artifact::ArchiveProblem::Corrupt { why: "its content cannot be checked".to_owned() };
+        Err(artifact::Error::Archive { path: path.to_owned(), problem })
+    })
 }
 
 #[cfg(test)]

@@ -31,21 +31,13 @@ pub(super) fn issue(
     host: &HostName,
     address: Option<IpAddr>,
 ) -> Result<Secret<String>, String> {
-    let damaged = || {
-        let hint = choose(
-            "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which names the next step",
-            "请在所有 etcd 主机上移开该文件，再执行 `kuboard-ha up`，它会给出下一步",
-        );
-        tr!(
-            "the secret {} is not a key followed by a certificate. {hint}",
-            "密钥 {} 不是私钥加证书的格式。{hint}",
-            SecretId::ETCD_CA
-        )
-    };
     let text = authority.reveal();
-    let (authority_key, trusted) = text.split_at(text.find(CERTIFICATE).ok_or_else(damaged)?);
-    let issuer =
-        Issuer::new(authority_parameters(), KeyPair::from_pem(authority_key).map_err(|_| damaged())?);
+    let (authority_key, trusted) = text.split_at(text.find(CERTIFICATE).ok_or_else(damaged_authority)?);
+    let issuer = Issuer::new(
+        authority_parameters(),
+        KeyPair::from_pem(authority_key).map_err(|_| damaged_authority())?,
+    );
+
     let mut parameters = parameters(&format!("kuboard-ha {host}"));
     parameters.not_after = parameters.not_before + Duration::from_secs(LIFETIME);
     parameters.is_ca = IsCa::ExplicitNoCa;
@@ -56,6 +48,7 @@ pub(super) fn issue(
         parameters.subject_alt_names = vec![SanType::IpAddress(address)];
         parameters.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
     }
+
     let print = Fingerprint::of(cluster, &SecretId::new(SecretId::ETCD_CA), authority);
     let signed = KeyPair::generate().and_then(|key| {
         let own = parameters.signed_by(&key, &issuer)?.pem();
@@ -64,6 +57,18 @@ pub(super) fn issue(
     signed.map_err(|error| {
         tr!("cannot sign the certificate of {host}: {error}", "无法为 {host} 签发证书：{error}")
     })
+}
+
+fn damaged_authority() -> String {
+    let hint = choose(
+        "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which names the next step",
+        "请在所有 etcd 主机上移开该文件，再执行 `kuboard-ha up`，它会给出下一步",
+    );
+    tr!(
+        "the secret {} is not a key followed by a certificate. {hint}",
+        "密钥 {} 不是私钥加证书的格式。{hint}",
+        SecretId::ETCD_CA
+    )
 }
 
 /// Certificates name their CA by these, so a release must never change them.

@@ -59,11 +59,8 @@ async fn ask(
 
 async fn read(mut session: Session, script: &str) -> Result<(Session, CommandState), String> {
     let answer = session.gather(script, limits::READ).await.map_err(|error| error.message)?;
-    let state = CommandState::read(&answer.text).filter(|_| answer.rc == 0);
-    Ok((
-        session,
-        state.ok_or_else(|| {
-            tr!("its answer ended early (status {})", "它的响应提前结束（退出码 {}）", answer.rc)
-        })?,
-    ))
+    match CommandState::read(&answer.text) {
+        Some(state) if answer.rc == 0 => Ok((session, state)),
+        _ => Err(tr!("its answer ended early (status {})", "它的响应提前结束（退出码 {}）", answer.rc)),
+    }
 }

@@ -39,7 +39,7 @@ pub trait Operator {
     fn turn_ended(&mut self, _host: &HostName, _result: &CommandResult) {}
 }
 
-/// Runs the loop.
+/// Observes, plans, asks and applies, until a plan is empty or the run cannot go on.
 pub async fn converge(
     cluster: &mut impl Cluster,
     operator: &mut impl Operator,
@@ -55,9 +55,10 @@ pub async fn converge(
         facts: Facts::default(),
     };
     let (mut confirmed, mut confirmed_losses) = (Risk::None, BTreeSet::new());
-    // Whether the last plan was complete, so that nothing should be left to do.
-    let (mut is_complete, mut rounds_without_changes) = (false, 0);
+    let mut expects_empty_plan = false;
+    let mut rounds_without_changes = 0;
     let mut urgent_jobs = Vec::new();
+
     loop {
         outcome.rounds += 1;
         outcome.facts = tokio::select! {
@@ -66,56 +67,57 @@ pub async fn converge(
         };
         outcome.planning = cluster.plan(&outcome.facts);
         operator.planned(outcome.rounds, &outcome.planning, &outcome.facts);
+
         let plan = &outcome.planning.plan;
-        let end = if cancel.is_cancelled() {
-            Some(RunResult::Interrupted)
+        let makes_no_progress = (expects_empty_plan && !plan.only_waits()) || outcome.rounds > ROUNDS;
+        if cancel.is_cancelled() {
+            return Ok(outcome.ended(RunResult::Interrupted));
         } else if outcome.planning.is_blocked() {
             outcome.planning.findings.extend(urgent::report(&urgent_jobs));
-            Some(RunResult::Blocked)
+            return Ok(outcome.ended(RunResult::Blocked));
         } else if plan.is_empty() {
-            Some(if outcome.changed == 0 { RunResult::Unchanged } else { RunResult::Converged })
-        } else if (is_complete && !plan.only_waits()) || outcome.rounds > ROUNDS {
-            Some(RunResult::NotConverged)
-        } else {
-            None
-        };
-        if let Some(result) = end {
-            return Ok(Outcome { result, ..outcome });
+            let result = if outcome.changed == 0 { RunResult::Unchanged } else { RunResult::Converged };
+            return Ok(outcome.ended(result));
+        } else if makes_no_progress {
+            return Ok(outcome.ended(RunResult::NotConverged));
         }
+
         let mut losses: BTreeSet<String> = losses(plan).into_iter().collect();
         losses.extend(doubts(&outcome.planning).map(|finding| finding.code.clone()));
         let is_confirmed = plan.risk() <= confirmed && losses.is_subset(&confirmed_losses);
         if !is_confirmed && !operator.confirm(&outcome.planning, &outcome.facts).await {
             let result = if cancel.is_cancelled() { RunResult::Interrupted } else { RunResult::Declined };
-            return Ok(Outcome { result, ..outcome });
+            return Ok(outcome.ended(result));
         }
         confirmed = confirmed.max(plan.risk());
         confirmed_losses.extend(losses);
+
         let changed = outcome.changed;
         let applied = cluster.apply(plan).await.map_err(|error| RunError { changed, ..error })?;
-        outcome.changed += applied.changed;
-        // A lost connection or another run can cause one round without changes. Two mean that there is no progress.
-        rounds_without_changes = if applied.changed == 0 { rounds_without_changes + 1 } else { 0 };
-        is_complete = applied.is_complete();
-        if is_complete && outcome.planning.only_repairs() {
+        let all_jobs_ran = applied.is_complete();
+        if all_jobs_ran && outcome.planning.only_repairs() {
             urgent_jobs.extend(plan.jobs.iter().cloned());
         }
-        let is_last_part = !outcome.planning.is_first_part;
+        expects_empty_plan = all_jobs_ran && !outcome.planning.is_first_part;
+        outcome.changed += applied.changed;
         outcome.replan_reasons = applied.replan_reasons();
         outcome.failed = applied.failed;
-        let end = if !outcome.failed.is_empty() {
-            Some(RunResult::Failed)
+
+        // A lost connection or another run can cause one round without changes. Two mean that there is no progress.
+        rounds_without_changes = if applied.changed == 0 { rounds_without_changes + 1 } else { 0 };
+        if !outcome.failed.is_empty() {
+            return Ok(outcome.ended(RunResult::Failed));
         } else if applied.interrupted {
-            Some(RunResult::Interrupted)
-        } else if !is_complete && rounds_without_changes > 1 {
-            Some(RunResult::NotConverged)
-        } else {
-            None
-        };
-        is_complete &= is_last_part;
-        if let Some(result) = end {
-            return Ok(Outcome { result, ..outcome });
+            return Ok(outcome.ended(RunResult::Interrupted));
+        } else if !all_jobs_ran && rounds_without_changes > 1 {
+            return Ok(outcome.ended(RunResult::NotConverged));
         }
+    }
+}
+
+impl Outcome {
+    fn ended(self, result: RunResult) -> Self {
+        Self { result, ..self }
     }
 }
 

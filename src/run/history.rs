@@ -135,28 +135,26 @@ async fn write(
     let step = StepScript { text: script(record, inventory), limit: limits::CHECK, waits: false };
     let job = &JobScript { id: "history".to_owned(), guards: Vec::new(), steps: vec![step] };
     let writing = sessions.iter_mut().map(|(host, session)| async move {
-        // The host may have been connected again since the changes.
-        if !session.is_leased() {
-            match session.lease().await {
-                Ok(Lease::Leased { .. }) => {}
-                Ok(Lease::Busy(_)) => {
-                    return Some((
-                        host.clone(),
-                        tr!("another run has locked the host", "另一次运行锁定了这台主机"),
-                    ));
-                }
-                Err(error) => return Some((host.clone(), error.message)),
-            }
-        }
-        let error = match session.job(job, &Cancel::new(), &mut |_| {}).await {
-            Ok(JobEnd::Done) => return None,
-            Ok(JobEnd::Failed { output, .. }) => {
-                output.lines().next().unwrap_or(choose("it timed out", "已超时")).to_owned()
-            }
-            Ok(_) => tr!("the shell there stops", "那里的 shell 停止了"),
-            Err(error) => error.message,
-        };
+        let error = write_on(session, job).await.err()?;
         Some((host.clone(), error))
     });
     join_all(writing).await.into_iter().flatten().collect()
+}
+
+async fn write_on(session: &mut Session, job: &JobScript) -> Result<(), String> {
+    // The host may have been connected again since the changes.
+    if !session.is_leased() {
+        let lease = session.lease().await.map_err(|error| error.message)?;
+        if matches!(lease, Lease::Busy(_)) {
+            return Err(tr!("another run has locked the host", "另一次运行锁定了这台主机"));
+        }
+    }
+
+    match session.job(job, &Cancel::new(), &mut |_| {}).await.map_err(|error| error.message)? {
+        JobEnd::Done => Ok(()),
+        JobEnd::Failed { output, .. } => {
+            Err(output.lines().next().unwrap_or(choose("it timed out", "已超时")).to_owned())
+        }
+        _ => Err(tr!("the shell there stops", "那里的 shell 停止了")),
+    }
 }

@@ -154,9 +154,11 @@ impl<'a> Hosts<'a> {
         if exit == 0 && self.is_new_inventory {
             self.start_record(false).await;
         }
+
         // The history is deleted with the data.
-        match self.record.take().filter(|_| self.target.goal.down() != Some(DownExtent::DeleteData)) {
-            Some(record) if !self.options.cancel.is_cancelled() => {
+        let has_history = self.target.goal.down() != Some(DownExtent::DeleteData);
+        match self.record.take() {
+            Some(record) if has_history && !self.options.cancel.is_cancelled() => {
                 record.end(&mut self.sessions, &self.target, exit, changed).await
             }
             _ => BTreeMap::new(),
@@ -246,6 +248,7 @@ impl Cluster for Hosts<'_> {
         let names = self.fleet.names().filter(|name| !self.given_up.hosts().contains_key(name));
         let observed =
             self.observe_hosts(names.map(|name| (name.clone(), open.remove(name))).collect()).await;
+
         let supplied = self.target.secrets.fingerprints(&self.target.inventory.cluster);
         let mut facts = Facts { supplied, ..Facts::default() };
         facts.leave_out(&self.options.without);
@@ -260,21 +263,23 @@ impl Cluster for Hosts<'_> {
         keep_unread(self.target.inventory, &mut facts);
         self.disk_speed.complete(&mut facts);
         self.remember_kept(&mut facts);
+
         self.is_first_run =
             facts.reached().all(|host| host.manifest.is_empty() && host.history.runs.is_empty());
         if self.installs && self.is_first_run {
             // These hosts will get archives. Their sessions open during the tests below.
             let receivers =
                 [Service::Etcd, Service::Questdb].map(|service| service.hosts(self.target.inventory));
-            self.fleet.open_spares(
-                receivers.into_iter().flatten().filter(|host| self.sessions.contains_key(*host)),
-            );
+            let connected = receivers.into_iter().flatten().filter(|host| self.sessions.contains_key(*host));
+            self.fleet.open_spares(connected);
         }
+
         let is_partial = facts.reached().any(HostFacts::is_partial);
         if self.options.test_network && !is_partial {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
             network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
         }
+
         if self.record.is_none() && self.target.goal.applies_inventory() {
             self.undone = self.target.undone_changes(&facts);
             self.is_new_inventory = !is_current(&facts);
@@ -326,6 +331,7 @@ impl Hosts<'_> {
     async fn lock_and_apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let options = self.options.clone();
         let events = options.events.as_ref();
+
         let is_idle = |host: &HostName| plan.jobs.iter().all(|job| job.host != *host);
         match lease_writable(&mut self.sessions, is_idle, events, &options.cancel).await {
             Ok(false) => {}
@@ -336,10 +342,12 @@ impl Hosts<'_> {
                 return not_leased(errors, events);
             }
         }
+
         if !plan.only_waits() {
             let only_heals = plan.jobs.iter().all(|job| job.stage.0 == health::STAGE);
             self.start_record(only_heals || self.is_urgent.load(Ordering::Relaxed)).await;
         }
+
         let context = ApplyContext {
             fleet: &self.fleet,
             inventory: self.target.inventory,
@@ -349,6 +357,7 @@ impl Hosts<'_> {
             sink: events,
             cancel: &options.cancel,
         };
+
         Ok(if self.target.goal.applies_inventory() {
             apply_and_log_in(plan, &mut self.sessions, &context).await
         } else {

@@ -107,26 +107,19 @@ async fn attempt(
     requests: &BTreeMap<HostName, ConnectionRequests>,
     start: ListenerStart,
 ) -> Results {
-    let run = async |scripts: BTreeMap<HostName, String>, sessions: &mut BTreeMap<HostName, Session>| {
-        let running = sessions.iter_mut().filter_map(|(host, session)| {
-            let script = scripts.get(host)?.clone();
-            Some(async move { Some((host.clone(), session.gather(&script, limits::CHECK).await.ok()?.text)) })
-        });
-        let outputs = join_all(running.collect::<Vec<_>>()).await;
-        outputs.into_iter().flatten().collect::<BTreeMap<HostName, String>>()
-    };
     let listening = requests.iter().filter(|(_, requests)| !requests.listen.is_empty());
     let listen: BTreeMap<_, _> =
         listening.map(|(host, requests)| (host.clone(), requests.listen_script())).collect();
     let listeners = requests.values().flat_map(|requests| &requests.listen).copied().collect();
     let tests =
         requests.iter().map(|(host, requests)| (host.clone(), requests.script_with_listeners(&listeners)));
+
     let (listening, outputs) = if start == ListenerStart::First {
-        (run(listen, sessions).await, run(tests.collect(), sessions).await)
+        (run_each(listen, sessions).await, run_each(tests.collect(), sessions).await)
     } else {
         let both =
             tests.map(|(host, test)| (host.clone(), listen.get(&host).cloned().unwrap_or_default() + &test));
-        let outputs = run(both.collect(), sessions).await;
+        let outputs = run_each(both.collect(), sessions).await;
         let mut listening = outputs.clone();
         listening.retain(|host, _| listen.contains_key(host));
         (listening, outputs)
@@ -138,6 +131,7 @@ async fn attempt(
         results.strangers.extend(strangers(output));
         results.narrow.extend(narrow_paths(output).map(|address| (host.clone(), address)));
     }
+
     let pace = sessions.values().map(Session::pace).max().unwrap_or_default();
     ask_entrances(inventory, requests, pace, &mut results).await;
 
@@ -152,7 +146,8 @@ async fn attempt(
         }
         return results;
     }
-    let stopped = run(stop, sessions).await;
+
+    let stopped = run_each(stop, sessions).await;
     // If this test did not listen on the other host until its end, a failed connection proves nothing. Another run may use the ports.
     let listened = |host: &HostName| {
         requests[host].listen.is_empty() || stopped.get(host).is_some_and(|output| output.trim() == LISTENED)
@@ -165,7 +160,21 @@ async fn attempt(
         Channel::Vrrp => has_sent(&test.from) && is_quick(&test.from) && is_quick(&test.to),
         Channel::Tcp(_) | Channel::Container(_) => listened(&test.to),
     };
+
     results.tests.retain(|test| test.works || is_proven(test));
     results.strangers.retain(|(host, _)| listened(host));
     results
+}
+
+/// Runs each script on its host, all at once, and returns the outputs of the hosts that answer.
+async fn run_each(
+    scripts: BTreeMap<HostName, String>,
+    sessions: &mut BTreeMap<HostName, Session>,
+) -> BTreeMap<HostName, String> {
+    let running = sessions.iter_mut().filter_map(|(host, session)| {
+        let script = scripts.get(host)?.clone();
+        Some(async move { Some((host.clone(), session.gather(&script, limits::CHECK).await.ok()?.text)) })
+    });
+    let outputs = join_all(running.collect::<Vec<_>>()).await;
+    outputs.into_iter().flatten().collect()
 }

@@ -168,7 +168,10 @@ impl Observation {
 
     /// Adds the requests about services that the host has lost; returns whether they need another attempt.
     pub(super) fn add_former_services(&mut self, inventory: &Inventory, host: &HostName) -> bool {
-        let Some(output) = self.outputs.first().filter(|_| self.has_ended()) else { return false };
+        if !self.has_ended() {
+            return false;
+        }
+        let Some(output) = self.outputs.first() else { return false };
         let section = sections(output).into_iter().find(|section| section.name == "manifest");
         let manifest = probe::files::manifest(&section.map(|section| section.lines).unwrap_or_default());
 

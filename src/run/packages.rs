@@ -36,12 +36,14 @@ pub(crate) fn possible(inventory: &Inventory) -> Vec<NeededPackage> {
     };
     let moves_address = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.is_local());
     let copies = inventory.backup.copy_to.is_some();
+
     let same = |name, hosts| NeededPackage { name, rpm_name: name, hosts };
     let java = NeededPackage {
         name: "default-jre-headless",
         rpm_name: "java-17-openjdk-headless",
         hosts: "the QuestDB host",
     };
+
     let all = [
         (has_archives, same("tar", "all hosts")),
         (has_archives, same("gzip", "all hosts")),
@@ -75,14 +77,15 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
             }
         }
     }
+
     // A host that downloads an archive installs curl first.
-    for (host, _) in
-        staged(plan).filter(|(_, artifact)| inventory.transfer == Transfer::Pull && !artifact.is_file())
-    {
-        if facts.host(host).is_some_and(|observed| !observed.has_package("curl")) {
+    for (host, artifact) in staged(plan) {
+        let downloads = inventory.transfer == Transfer::Pull && !artifact.is_file();
+        if downloads && facts.host(host).is_some_and(|observed| !observed.has_package("curl")) {
             by_host.entry(host).or_default().insert("curl");
         }
     }
+
     let mut groups: BTreeMap<BTreeSet<&str>, Vec<&str>> = BTreeMap::new();
     for (host, names) in by_host {
         groups.entry(names).or_default().push(host.as_str());
@@ -94,6 +97,7 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
         })
         .collect();
     lists.sort();
+
     let message = tr!(
         "`up` installs packages of the distribution {}.",
         "`up` 将使用发行版的软件包：{}。",

@@ -47,10 +47,31 @@ fn actions(plan: &Plan) -> impl Iterator<Item = (&HostName, &Action)> {
 pub(crate) async fn test(hosts: &mut Hosts<'_>, inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
     let mut plan = deployment(inventory, facts);
     plan.jobs.retain(|job| !is_assumed(job, facts));
+    // A bundle was verified when it was opened.
+    let (here, there) = match inventory.bundle {
+        Some(_) => Default::default(),
+        None => sources(inventory, &plan),
+    };
+
+    let on_hosts = hosts
+        .sessions
+        .iter_mut()
+        .filter_map(|(host, session)| Some(from_host(inventory, facts, host, session, there.get(host)?)));
+    let (mut findings, on_hosts) = tokio::join!(from_this_machine(here), join_all(on_hosts));
+
+    findings.extend(on_hosts.into_iter().flatten());
+    findings.extend(packages::note(inventory, facts, &plan));
+    findings
+}
+
+/// The archives that this machine downloads for a plan, and the sources that each host asks.
+fn sources<'p>(
+    inventory: &Inventory,
+    plan: &'p Plan,
+) -> (BTreeSet<&'p Artifact>, BTreeMap<&'p HostName, BTreeSet<HostSource<'p>>>) {
     let mut here = BTreeSet::new();
     let mut there: BTreeMap<&HostName, BTreeSet<HostSource<'_>>> = BTreeMap::new();
-    // A bundle was verified when it was opened.
-    for (host, action) in actions(&plan).filter(|_| inventory.bundle.is_none()) {
+    for (host, action) in actions(plan) {
         let source = match action {
             Action::Stage { artifact } if artifact.is_file() || inventory.transfer == Transfer::Push => {
                 here.insert(artifact);
@@ -67,14 +88,7 @@ pub(crate) async fn test(hosts: &mut Hosts<'_>, inventory: &Inventory, facts: &F
         };
         there.entry(host).or_default().insert(source);
     }
-    let on_hosts = hosts
-        .sessions
-        .iter_mut()
-        .filter_map(|(host, session)| Some(from_host(inventory, facts, host, session, there.get(host)?)));
-    let (mut findings, on_hosts) = tokio::join!(from_this_machine(here), join_all(on_hosts));
-    findings.extend(on_hosts.into_iter().flatten());
-    findings.extend(packages::note(inventory, facts, &plan));
-    findings
+    (here, there)
 }
 
 /// Whether a job gets the image only because a stopped Docker does not show it. `up` starts Docker and plans again.

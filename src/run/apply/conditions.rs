@@ -49,11 +49,13 @@ pub(super) async fn wait(
             change.args.extend(args.clone());
             condition = run_change(session, job, &change, reader, cancel).await?;
         }
+
         let output = match condition {
             Condition::Holds => return Ok(JobEnd::Done),
             Condition::Differs(observed) => observed,
             Condition::Needs(_) => String::new(),
         };
+
         if Instant::now() >= end || cancel.is_cancelled() {
             return Ok(JobEnd::Failed { step: 0, rc: NOT_YET, output });
         }

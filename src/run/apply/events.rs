@@ -91,16 +91,18 @@ pub(super) fn step_failed(
 ) -> Option<FailedStep> {
     let step = job.steps.get(index)?;
     let Explanation { mut evidence, cause } = explanation;
+
     evidence.retain(|line| !error.contains(line.trim()));
     if evidence.is_empty() {
         let lines: Vec<_> = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
-        evidence =
-            lines[lines.len().saturating_sub(OUTPUT_LINES)..].iter().map(|line| (*line).to_owned()).collect();
+        let last_lines = &lines[lines.len().saturating_sub(OUTPUT_LINES)..];
+        evidence = last_lines.iter().map(|line| (*line).to_owned()).collect();
     }
     if let FailureKind::Artifact(Some(error)) = &kind {
         // The first one is the error itself.
         evidence.extend(causes(error).into_iter().skip(1));
     }
+
     sink.emit(Event::StepFailed {
         job: job.id.to_string(),
         step: index,
@@ -109,6 +111,7 @@ pub(super) fn step_failed(
         evidence: evidence.clone(),
         cause: cause.clone().map(Box::new),
     });
+
     Some(FailedStep {
         host: job.host.clone(),
         job: job.id.clone(),

@@ -131,6 +131,7 @@ async fn lease_host(
 ) -> Result<bool, LeaseError> {
     let host = session.host().clone();
     let mut last: Option<(Holder, Instant)> = None;
+
     loop {
         let answer = match answer.take() {
             Some(answer) => answer,
@@ -140,6 +141,7 @@ async fn lease_host(
             Lease::Leased { stale } => return Ok(stale || last.is_some()),
             Lease::Busy(holder) => holder,
         };
+
         let since = match &last {
             Some((before, since)) if *before == holder => *since,
             Some((before, _)) if before.run != session.run() && is_alive(before, &holder) => {
@@ -151,22 +153,27 @@ async fn lease_host(
                 Instant::now()
             }
         };
-        let limit = if !is_between_jobs(&holder) {
-            Duration::from_secs(holder.limit) + SLACK
-        } else if holder.run == session.run() {
-            // An earlier shell of this run, which lost its connection. Its watchdog ends it.
-            session.watchdog() + SLACK
-        } else {
-            BETWEEN_JOBS
-        };
-        if since.elapsed() > limit {
+        if since.elapsed() > time_to_release(&holder, session) {
             return Err(LeaseError::Locked { host, holder: holder.describe(session.time()) });
         }
+
         last = Some((holder, since));
         tokio::select! {
             () = tokio::time::sleep(PAUSE) => {}
             () = cancel.cancelled() => return Err(LeaseError::Cancelled { host }),
         }
+    }
+}
+
+/// How long a holder may keep the lease without any progress.
+fn time_to_release(holder: &Holder, session: &Session) -> Duration {
+    if !is_between_jobs(holder) {
+        Duration::from_secs(holder.limit) + SLACK
+    } else if holder.run == session.run() {
+        // An earlier shell of this run, which lost its connection. Its watchdog ends it.
+        session.watchdog() + SLACK
+    } else {
+        BETWEEN_JOBS
     }
 }
 

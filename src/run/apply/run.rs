@@ -70,6 +70,7 @@ pub async fn apply(
         stuck_hosts: BTreeSet::new(),
         soon_idle: BTreeSet::new(),
     };
+
     let mut work = FuturesUnordered::new();
     loop {
         if run.outcome.failed_preconditions.is_empty() && !context.cancel.is_cancelled() {
@@ -82,6 +83,7 @@ pub async fn apply(
         }
     }
     drop(work);
+
     run.undo_jobs().await;
     run.end(sessions)
 }
@@ -156,6 +158,7 @@ impl<'a> Run<'a> {
                 self.start_transfer(index, step, work);
             }
         }
+
         let mut lacks_secrets = BTreeSet::new();
         for (index, batch) in self.scheduler.ready() {
             if let Batch::Shell(steps) = batch
@@ -164,10 +167,12 @@ impl<'a> Run<'a> {
                 lacks_secrets.insert(index);
             }
         }
+
         for (from, ids) in self.secrets.take_requests(&self.soon_idle) {
             let idle = self.idle.remove(&from);
             work.push(Box::pin(read_secrets(from, ids, idle, self.context)));
         }
+
         let hosts: Vec<_> = self.idle.keys().cloned().collect();
         for host in hosts {
             if let Some((index, batch)) =
@@ -190,17 +195,22 @@ impl<'a> Run<'a> {
     ) {
         self.start(next.index);
         let (job, context) = (self.scheduler.job(next.index), self.context);
+
         let (sent, rest) = match sent {
             Some(Chain { sent, rest }) => (Some(sent), rest),
             None => (None, chain::after(&next, &self.scheduler, &self.secrets, context.inventory.transfer)),
         };
-        let batches = || std::iter::once(&next).chain(&rest);
-        if batches().all(|batch| batch.is_quick(&self.scheduler)) {
+
+        let batches: Vec<&BatchScript> = std::iter::once(&next).chain(&rest).collect();
+        if batches.iter().all(|batch| batch.is_quick(&self.scheduler)) {
             self.soon_idle.insert(job.host.clone());
         }
-        let unsent = batches().filter(|_| sent.is_none());
-        let secrets: Vec<_> =
-            unsent.flat_map(|batch| self.secrets.values(batch.steps(&self.scheduler))).collect();
+        let mut secrets = Vec::new();
+        if sent.is_none() {
+            secrets
+                .extend(batches.iter().flat_map(|batch| self.secrets.values(batch.steps(&self.scheduler))));
+        }
+
         let BatchScript { index, batch, script } = next;
         let checks_preconditions = !self.scheduler.is_checked(index);
         let connected = self.connected;
@@ -209,6 +219,7 @@ impl<'a> Run<'a> {
         let (mut wait_ends, pace) = (wait_started, context.fleet.paces.slowest());
         let mut request = None;
         let first = batch.first_step();
+
         if let Batch::Wait(step) = batch {
             let (wait, is_new) = self.scheduler.wait(index);
             (diagnosis.detector, wait_started) = (wait.detector, wait.started);
@@ -219,11 +230,13 @@ impl<'a> Run<'a> {
             wait_ends = Instant::now() + pace.stretch(self.scheduler.remaining_wait(index));
             request = request_of(job, step).map(|(procedure, reader)| (procedure, reader, slice));
         }
+
         work.push(Box::pin(async move {
             let mut writer = EventWriter::new(job, context.sink, first);
             if matches!(batch, Batch::Wait(_)) {
                 writer = writer.waiting_since(wait_started);
             }
+
             let mut chain = None;
             let result = async {
                 if checks_preconditions
@@ -234,6 +247,7 @@ impl<'a> Run<'a> {
                 for (id, value) in &secrets {
                     session.put_secret_ahead(id, value).await?;
                 }
+
                 let mut on_frame = |frame: &_| writer.write(frame);
                 let end = if let Some((procedure, reader, slice)) = request {
                     conditions::wait(&mut session, job, procedure, reader, slice, context.cancel).await?
@@ -246,6 +260,7 @@ impl<'a> Run<'a> {
                     chain = (end == JobEnd::Done).then_some(Chain { sent, rest });
                     end
                 };
+
                 let JobEnd::Failed { step, rc, output } = end else { return Ok(end) };
                 let still_waits =
                     writer.is_waiting && Instant::now() < wait_ends && matches!(rc, NOT_YET | 124);
@@ -256,7 +271,8 @@ impl<'a> Run<'a> {
                     let step = first + step;
                     diagnose::collect(&mut session, context.inventory, job, step, run_started, &output).await
                 };
-                if let Some(evidence) = evidence.as_ref().filter(|_| still_waits) {
+
+                if still_waits && let Some(evidence) = &evidence {
                     let cause = diagnose::cause(context.inventory, job, evidence);
                     let (restarts, is_settled) = (evidence.attempts(), evidence.is_settled());
                     let is_hindered = is_hindered(cause.as_ref(), evidence, connected);
@@ -264,11 +280,13 @@ impl<'a> Run<'a> {
                         diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
                             || diagnosis.detector.loses_patience(is_hindered, Instant::now(), pace);
                 }
+
                 diagnosis.explanation =
                     diagnose::explain(context.inventory, job, first + step, evidence.as_ref());
                 Ok(JobEnd::Failed { step, rc, output })
             }
             .await;
+
             let batch = match batch {
                 Batch::Wait(step) if !writer.is_waiting => Batch::Shell(step..step + script.steps.len()),
                 batch => batch,

@@ -68,16 +68,20 @@ pub(super) struct Wait {
 
 impl<'a> Scheduler<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
-        let pending =
-            || JobRun { state: JobState::Pending, is_checked: false, step: 0, wait: None, last_batch: 0 };
         let indexes: BTreeMap<&JobId, usize> = plan.jobs.iter().map(|job| &job.id).zip(0..).collect();
-        let before = |job: &Job| job.after.iter().filter_map(|id| indexes.get(id).copied()).collect();
-        Self {
-            plan,
-            before: plan.jobs.iter().map(before).collect(),
-            jobs: plan.jobs.iter().map(|_| pending()).collect(),
-            started: 0,
+
+        let (mut before, mut jobs) = (Vec::new(), Vec::new());
+        for job in &plan.jobs {
+            before.push(job.after.iter().filter_map(|id| indexes.get(id).copied()).collect());
+            jobs.push(JobRun {
+                state: JobState::Pending,
+                is_checked: false,
+                step: 0,
+                wait: None,
+                last_batch: 0,
+            });
         }
+        Self { plan, before: before.into(), jobs, started: 0 }
     }
 
     pub(super) fn job(&self, index: usize) -> &'a Job {

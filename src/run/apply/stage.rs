@@ -47,18 +47,11 @@ pub(super) async fn stage(
 }
 
 async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) -> Result<(), StageFailure> {
-    let host_failure = |error: HostError| StageFailure {
-        error: error.message.clone(),
-        output: String::new(),
-        kind: match error.kind {
-            HostErrorKind::Damaged => FailureKind::Artifact(None),
-            _ => FailureKind::Host(error),
-        },
-    };
     let (mut file, size) = open(artifact, context).await?;
     // All uploads share the line of this machine: with fewer at a time, the first hosts can continue earlier.
     let _permit = context.uploads.acquire().await;
     let mut session = context.fleet.take_spare(host).await.map_err(host_failure)?;
+
     let mut throttle = Throttle::default();
     let mut progress = |done| {
         if throttle.is_due() || done == size {
@@ -66,8 +59,20 @@ async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) 
             context.sink.emit(Event::UploadProgressed { host, artifact, done, total: size });
         }
     };
+
     let target = staged_path(&session, &artifact.sha256);
     session.receive(&target, size, &artifact.sha256, &mut file, &mut progress).await.map_err(host_failure)
+}
+
+fn host_failure(error: HostError) -> StageFailure {
+    StageFailure {
+        error: error.message.clone(),
+        output: String::new(),
+        kind: match error.kind {
+            HostErrorKind::Damaged => FailureKind::Artifact(None),
+            _ => FailureKind::Host(error),
+        },
+    }
 }
 
 /// The archive from its start, and its size.

@@ -37,6 +37,7 @@ done
         script.steps[step].text,
         length.as_millis() / 10,
     );
+
     let probe = StepScript { text, limit: length + SLOWEST_PROBE, waits: true };
     JobScript {
         id: if step == 0 { script.id.clone() } else { format!("{}+{step}", script.id) },

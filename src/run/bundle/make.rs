@@ -46,6 +46,7 @@ pub(crate) async fn collect(
     let image = inventory.kuboard.is_present().then(|| inventory.kuboard.image.clone());
     let mut collected =
         CollectedArchives { architectures: architectures.to_vec(), image, ..CollectedArchives::default() };
+
     let wanted: Vec<_> = architectures
         .iter()
         .flat_map(|arch| archives(inventory, *arch).into_iter().map(|artifact| (*arch, artifact)))
@@ -57,6 +58,7 @@ pub(crate) async fn collect(
         }
         collected.left_out.push(refusal.to_string());
     }
+
     if inventory.kuboard.is_present() && inventory.kuboard.image_archive.is_none() {
         collected.pull(inventory, access, store, sink).await?;
     }
@@ -83,21 +85,19 @@ impl CollectedArchives {
         let source = inventory.mirrored_image().unwrap_or_else(|| name.clone());
         let url = access.url(&source);
         let message = tr!("cannot pull the image {source}{}", "无法拉取镜像 {source}{}", proxy::note(&url));
+
         let failed = |error: PullError| {
             BundleError::new(BundleErrorKind::Content, &message, error.hint(&source, &url)).because(&error)
         };
         let remote = RemoteImage::open(&source, access, &store.cache).await.map_err(failed)?;
         self.image_digest = Some(remote.digest());
+
         let version = image_tag(name).unwrap_or("unversioned");
         for arch in self.architectures.clone() {
             match remote.pull(arch, name, &store.cache, sink).await.map_err(failed)? {
                 Some(image) => {
-                    self.parts.push((
-                        IMAGE.to_owned(),
-                        version.to_owned(),
-                        arch,
-                        BundleContent::Image(image),
-                    ));
+                    let content = BundleContent::Image(image);
+                    self.parts.push((IMAGE.to_owned(), version.to_owned(), arch, content));
                 }
                 None => self.left_out.push(tr!(
                     "the registry has no image {source} for {arch}",
@@ -105,6 +105,7 @@ impl CollectedArchives {
                 )),
             }
         }
+
         if self.parts.is_empty() {
             let hint = choose(
                 "choose the architecture of the hosts with --arch, or another tag in kuboard.image",
@@ -172,29 +173,32 @@ pub(crate) struct BundleFile {
 impl BundleFile {
     /// Fails if the file cannot be written, or would replace something other than a bundle.
     pub(crate) fn create(path: &Path) -> Result<Self, BundleError> {
-        let usage = |message: String, hint: &str| BundleError::new(BundleErrorKind::Usage, message, hint);
         if !is_replaceable(path) {
             let message = tr!("{} exists and is not a bundle", "{} 已存在，并且不是离线包", path.display());
             let hint = choose(
                 "give --to the name of a new file, for example kuboard-bundle.tar",
                 "请为 --to 指定一个新的文件名，例如 kuboard-bundle.tar",
             );
-            return Err(usage(message, hint));
+            return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
         }
+
         let part = path.with_added_extension("part");
         let unwritable = |error: io::Error| {
             let hint = choose(
                 "give --to the name of a file in a folder that exists and that you may write to",
                 "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
             );
-            usage(tr!("cannot write {}", "无法写入 {}", path.display()), hint).because(&error)
+            let message = tr!("cannot write {}", "无法写入 {}", path.display());
+            BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
         };
         let file =
             File::options().write(true).create(true).truncate(false).open(&part).map_err(unwritable)?;
+
         // Some network file systems have no locks.
         let is_locked = matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock));
         let opened = file.metadata().map_err(unwritable)?;
-        if is_locked || !fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino()) {
+        let is_own_file = fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino());
+        if is_locked || !is_own_file {
             let message = tr!(
                 "{} is a link, or another run writes to it",
                 "{} 是一个链接，或者另一次运行正在写入它",
@@ -204,8 +208,9 @@ impl BundleFile {
                 "wait until that run ends, or give --to another name",
                 "请等那次运行结束，或者为 --to 换一个文件名",
             );
-            return Err(usage(message, hint));
+            return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
         }
+
         file.set_len(0).map_err(unwritable)?;
         Ok(Self { path: path.to_owned(), part, file, is_complete: false })
     }

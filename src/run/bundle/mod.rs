@@ -49,15 +49,20 @@ impl BundleError {
 fn archives(inventory: &Inventory, arch: Arch) -> Vec<Result<Artifact, NoDigest>> {
     let kuboard = &inventory.kuboard;
     let installs_docker = kuboard.is_present() && kuboard.docker == Packages::Install;
-    let all = [
-        inventory.etcd.is_present().then(|| etcd_artifact(&inventory.etcd, arch)),
+    let mut archives = Vec::new();
+    if inventory.etcd.is_present() {
+        archives.push(etcd_artifact(&inventory.etcd, arch));
         // A bundle is made without the hosts, which may still run an old 3.5.
-        intermediate_etcd(&inventory.etcd, arch).filter(|_| inventory.etcd.is_present()),
-        inventory.questdb.as_ref().map(|questdb| questdb_artifact(questdb, arch)),
-        installs_docker.then(|| docker_artifact(inventory, arch)),
-        image_artifact(kuboard, arch),
-    ];
-    all.into_iter().flatten().collect()
+        archives.extend(intermediate_etcd(&inventory.etcd, arch));
+    }
+    if let Some(questdb) = &inventory.questdb {
+        archives.push(questdb_artifact(questdb, arch));
+    }
+    if installs_docker {
+        archives.push(docker_artifact(inventory, arch));
+    }
+    archives.extend(image_artifact(kuboard, arch));
+    archives
 }
 
 /// The digest in `kuboard.image`.

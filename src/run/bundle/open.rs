@@ -6,7 +6,7 @@ use std::io::{self, Seek as _};
 use std::path::Path;
 
 use super::{BundleError, BundleErrorKind, archives, pin};
-use crate::artifact::bundle::{BundleEntry, BundleFault, BundleIndex, is_pinned_image};
+use crate::artifact::bundle::{BundleFault, BundleIndex, is_pinned_image};
 use crate::artifact::counted::ByteProgress;
 use crate::codes::KUBOARD_NO_DIGEST;
 use crate::facts::Facts;
@@ -33,12 +33,14 @@ pub(crate) fn open(
         let hint = format!("check the path. To make a bundle on a machine with internet access:\n  {MAKE}");
         BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
     };
+
     // Opening a pipe would wait for a writer.
     if !path.metadata().map_err(unreadable)?.is_file() {
         return Err(unreadable(io::Error::other("it is not a regular file")));
     }
     let mut file = File::open(path).map_err(unreadable)?;
     let index = BundleIndex::read(&file).map_err(|fault| unusable(path, &fault))?;
+
     if let Some(docker) = index.archives.iter().find(|entry| entry.product == DOCKER) {
         inventory.default_to_docker(&docker.version);
     }
@@ -46,16 +48,20 @@ pub(crate) fn open(
     if !differences.is_empty() {
         return Err(mismatch(path, differences.into_iter().collect()));
     }
+
     file.rewind().map_err(unreadable)?;
     index.verify(&file, progress).map_err(|fault| unusable(path, &fault))?;
+
     let images = || index.archives.iter().filter(|entry| entry.product == IMAGE);
     let image = &inventory.kuboard.image;
-    if let Some(pin) = pin(inventory).filter(|_| inventory.kuboard.image_archive.is_none())
+    if inventory.kuboard.image_archive.is_none()
+        && let Some(pin) = pin(inventory)
         && let Some(entry) = images().find(|entry| !is_pinned_image(path, entry, image, &pin))
     {
         let cause = format!("its image for {} does not have the digest in kuboard.image", entry.arch);
         return Err(mismatch(path, vec![cause]));
     }
+
     let images = match &inventory.kuboard.image_archive {
         Some(archive) => archive.sha256.clone(),
         None => images().map(|entry| (entry.arch, entry.sha256.clone())).collect(),
@@ -94,12 +100,15 @@ fn differences(index: &BundleIndex, inventory: &Inventory) -> BTreeSet<String> {
         let found = index.image.as_deref().unwrap_or("no image");
         differences.insert(format!("kuboard.image is {image}, but the bundle has {found}"));
     }
+
     for arch in &index.architectures {
         for wanted in archives(inventory, *arch).into_iter().flatten() {
-            let is_product = |entry: &&BundleEntry| entry.product == wanted.product && entry.arch == *arch;
-            let closeness =
-                |entry: &&BundleEntry| (entry.sha256 == wanted.sha256, entry.version == wanted.version);
-            let found = match index.archives.iter().filter(is_product).max_by_key(closeness) {
+            let of_product =
+                index.archives.iter().filter(|entry| entry.product == wanted.product && entry.arch == *arch);
+            let closest = of_product
+                .max_by_key(|entry| (entry.sha256 == wanted.sha256, entry.version == wanted.version));
+
+            let found = match closest {
                 Some(entry) if entry.sha256 == wanted.sha256 => continue,
                 Some(entry) if entry.version == wanted.version => {
                     format!("a build with another digest for {arch}")
@@ -121,6 +130,7 @@ pub(in crate::run) fn report_missing(
     planning: &mut Planning,
 ) {
     let Some(bundle) = &inventory.bundle else { return };
+
     // The first part of an operation must not start if a later one cannot end.
     let later = (*goal != Goal::MoveOut && !planning.only_repairs()).then(|| deployment(inventory, facts));
     let mut hosts: BTreeSet<_> = staged(&planning.plan)
@@ -130,10 +140,12 @@ pub(in crate::run) fn report_missing(
         })
         .map(|(host, _)| host.clone())
         .collect();
+
     // The digests of the image are those of the bundle, so the inventory cannot add one.
     let without_image =
         planning.findings.extract_if(.., |finding| finding.code == KUBOARD_NO_DIGEST && finding.blocks());
     hosts.extend(without_image.filter_map(|finding| finding.host));
+
     for host in hosts {
         let Some(arch) = facts.host(&host).and_then(|observed| observed.system.arch) else { continue };
         let message = tr!(
@@ -144,9 +156,8 @@ pub(in crate::run) fn report_missing(
             "make a bundle with this architecture, and read what it leaves out:\n  {MAKE} --arch amd64,arm64",
             "请制作包含这种架构的离线包，并留意它略过的内容：\n  {MAKE} --arch amd64,arm64"
         );
-        planning
-            .findings
-            .push(Finding::on(&host, Severity::Blocked, "bundle.architecture", message).hint(hint));
+        let finding = Finding::on(&host, Severity::Blocked, "bundle.architecture", message);
+        planning.findings.push(finding.hint(hint));
     }
 }
 

@@ -127,8 +127,7 @@ impl Hosts<'_> {
     /// A frozen host and an overloaded one both accept a connection and stay silent. Only the second still sends data to other hosts, and
     /// gets more time.
     async fn await_slow_sshd(&self, hosts: &mut [(HostName, Attempted)], started: Instant) {
-        let is_silent = |name: &HostName, host: &Attempted| host.is_lost() && self.fleet.has_accepted(name);
-        if !hosts.iter().any(|(name, host)| is_silent(name, host)) {
+        if !hosts.iter().any(|(name, host)| self.is_silent(name, host)) {
             return;
         }
 
@@ -139,13 +138,19 @@ impl Hosts<'_> {
         });
         let senders: Vec<IpAddr> = join_all(witnesses.collect::<Vec<_>>()).await.concat();
 
-        let is_alive = |name: &HostName| senders.contains(&self.target.inventory.address(name));
-        let slow = hosts.iter_mut().filter(|(name, host)| is_silent(name, host) && is_alive(name));
+        let slow = hosts.iter_mut().filter(|(name, host)| {
+            let is_alive = senders.contains(&self.target.inventory.address(name));
+            self.is_silent(name, host) && is_alive
+        });
         let attempts = slow.map(|(name, host)| async {
             let session = self.fleet.open_patiently(name, self.options.events.as_ref()).await;
             *host = self.begin_with(name, session).await.unwrap_or_else(Attempted::Done);
         });
         join_all(attempts.collect::<Vec<_>>()).await;
+    }
+
+    fn is_silent(&self, name: &HostName, host: &Attempted) -> bool {
+        host.is_lost() && self.fleet.has_accepted(name)
     }
 
     /// Makes the first attempt, over the open session or a new one.
@@ -246,9 +251,13 @@ impl Hosts<'_> {
 
     /// The pace for another attempt, if one may help.
     fn next_pace(&self, session: &Session, observation: &Observation, is_complete: bool) -> Option<Pace> {
+        if !observation.is_late() {
+            return None;
+        }
+
         let measured = if is_complete { self.fleet.paces.slowest() } else { session.pace() };
         let same = observation.was_starved().then_some(observation.pace);
-        let pace = observation.pace.raised_towards(measured).or(same).filter(|_| observation.is_late())?;
+        let pace = observation.pace.raised_towards(measured).or(same)?;
 
         // Connections to a missing host are late at any pace.
         let is_own_fault = || {

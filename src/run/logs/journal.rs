@@ -76,6 +76,7 @@ impl LogFormat for JournalLog {
             self.entry = Some(entry).filter(|entry| self.cursor.as_ref() != Some(&entry.cursor));
             return true;
         }
+
         let Some(entry) = &mut self.entry else { return true };
         if let Some(text) = line.strip_prefix(MESSAGE).or_else(|| line.strip_prefix(INDENT)) {
             entry.add(text);
@@ -83,7 +84,10 @@ impl LogFormat for JournalLog {
             let named = self.sources.iter().find(|source| source.unit == Some(unit));
             entry.source = entry.source.or(named.copied());
         }
-        if let Some(source) = entry.source.filter(|_| !entry.pending.is_empty()) {
+
+        if !entry.pending.is_empty()
+            && let Some(source) = entry.source
+        {
             let time = entry.time;
             records.extend(entry.pending.drain(..).map(|text| LogRecord { time, source, text }));
             self.cursor = Some(entry.cursor.clone());

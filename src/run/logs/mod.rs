@@ -137,6 +137,7 @@ impl LogRun<'_> {
         let mut is_down = false;
         // A host that shuts down or boots can refuse a login that has worked. Three refusals could lock the account.
         let mut spare_logins = 0_u8;
+
         loop {
             let result = match self.connect(host, readers.len()).await {
                 Ok(sessions) => {
@@ -152,15 +153,18 @@ impl LogRun<'_> {
                 Err(error) => Err(error),
             };
             let Err(error) = result else { return };
+
             let is_refused = !is_outage(error.kind);
             let is_awaited = self.request.follow && (!is_refused || spare_logins > 0);
             spare_logins = spare_logins.saturating_sub(is_refused.into());
+
             if !is_down || !is_awaited {
                 self.emit(LogEvent::Unreachable { host: host.clone(), error, is_awaited }).await;
             }
             if !is_awaited {
                 return;
             }
+
             if !std::mem::replace(&mut is_down, true) {
                 announce(&mut readers, || LogItem::CaughtUp).await;
             }

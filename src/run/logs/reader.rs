@@ -75,6 +75,7 @@ impl LogReader {
     ) -> Result<(), HostError> {
         session.start_stream(&self.format.script(offset.to_host(run.request.since), follow)).await?;
         let limit = if run.request.follow { Duration::MAX } else { SILENCE };
+
         let mut records = Vec::new();
         let mut error = tr!("its reader ended early", "读取程序提前结束");
         let mut end = None;
@@ -88,6 +89,7 @@ impl LogReader {
                 break;
             };
             let Some(line) = line? else { break };
+
             match line.as_str() {
                 "#stopped" => end = Some(ScriptEnd::DockerStopped),
                 "#exit 0" => end = end.or(Some(ScriptEnd::Complete)),
@@ -95,18 +97,15 @@ impl LogReader {
                 other if self.format.read(other, &mut records) => {}
                 other => error = run.mask.apply(other),
             }
+
             for record in records.drain(..) {
                 let time = offset.to_local(record.time);
                 let text = run.mask.apply(&record.text);
-                self.send(LogItem::Line(LogLine {
-                    time,
-                    host: self.host.clone(),
-                    source: record.source,
-                    text,
-                }))
-                .await;
+                let line = LogLine { time, host: self.host.clone(), source: record.source, text };
+                self.send(LogItem::Line(line)).await;
             }
         }
+
         self.failures = if end.is_some() { 0 } else { self.failures.saturating_add(1) };
         if end.is_some() || !follow || self.failures >= FAILURES {
             self.report(end.unwrap_or(ScriptEnd::Failed(error)), run).await;

@@ -303,11 +303,14 @@ fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
         }
         Ok(())
     })?;
+
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let backup = described(&listing.top.unwrap_or_default(), &info, now);
-    let Some(backup) = backup.filter(|_| has_data || has_only_objects) else {
-        return Err(ArchiveProblem::Missing { members: ["info", "etcd.db"].map(str::to_owned).into() });
+    let backup = match backup {
+        Some(backup) if has_data || has_only_objects => backup,
+        _ => return Err(ArchiveProblem::Missing { members: ["info", "etcd.db"].map(str::to_owned).into() }),
     };
+
     let format = Some(if has_only_objects { BackupFormat::Objects } else { BackupFormat::Snapshot });
     Ok(BackupContent { backup: Backup { format, ..backup }, inventory, agent_clusters, secrets })
 }
@@ -316,15 +319,22 @@ fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
 fn with_agents(content: &mut dyn Read) -> Vec<String> {
     let answer: Value =
         files::bounded(content, LARGEST_CLUSTERS).and_then(|text| files::json(&text)).unwrap_or_default();
-    let decoded = |text: &Value| STANDARD.decode(text.as_str().unwrap_or_default()).unwrap_or_default();
-    let entries = answer["kvs"].as_array().into_iter().flatten().filter_map(|entry| {
-        let cluster: Value = files::json(&decoded(&entry["value"])).unwrap_or_default();
-        let connection = cluster["spec"]["connectionType"].as_str();
-        let key = String::from_utf8(decoded(&entry["key"])).ok()?;
-        let name = key.rsplit('/').next().filter(|_| !matches!(connection, Some("kubeconfig" | "token")))?;
-        Some(name.to_owned())
-    });
-    entries.collect()
+    answer["kvs"].as_array().into_iter().flatten().filter_map(name_with_agent).collect()
+}
+
+/// The name of the cluster in an entry of etcd, if Kuboard reaches it through an agent.
+fn name_with_agent(entry: &Value) -> Option<String> {
+    let cluster: Value = files::json(&decoded(&entry["value"])).unwrap_or_default();
+    if matches!(cluster["spec"]["connectionType"].as_str(), Some("kubeconfig" | "token")) {
+        return None;
+    }
+
+    let key = String::from_utf8(decoded(&entry["key"])).ok()?;
+    key.rsplit('/').next().map(str::to_owned)
+}
+
+fn decoded(text: &Value) -> Vec<u8> {
+    STANDARD.decode(text.as_str().unwrap_or_default()).unwrap_or_default()
 }
 
 pub(super) fn text(content: &mut dyn Read) -> Result<String, ArchiveProblem> {

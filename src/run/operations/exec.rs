@@ -147,6 +147,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
     ) -> Result<(), RunError> {
         self.reach(ExecPart::Drain { host, waiting }, report).await?;
         let before = report.outcome.facts.clone();
+
         if report.outcome.is_success() {
             let shutdowns = self.shutdowns(&report.outcome.facts).await;
             if shutdowns.is_empty() {
@@ -162,18 +163,18 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
                 report.outcome.result = RunResult::Blocked;
             }
         }
+
         let result = report.hosts[host].clone();
         if result.has_not_run() {
             return self.reach(ExecPart::Release, report).await;
         }
+
         // Also after a command that failed, the host gets its requests back if its services work.
         report.hosts.insert(host.clone(), CommandResult { is_unverified: true, ..result.clone() });
         if !result.is_unverified && report.outcome.is_success() {
             self.resume(host, &before, report).await?;
-            report.hosts.insert(
-                host.clone(),
-                CommandResult { is_unverified: !report.outcome.is_success(), ..result },
-            );
+            let is_unverified = !report.outcome.is_success();
+            report.hosts.insert(host.clone(), CommandResult { is_unverified, ..result });
         }
         Ok(())
     }
@@ -231,6 +232,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
             facts: Facts::default(),
             has_waited: false,
         };
+
         let mut attempts = 1;
         let outcome = loop {
             let outcome = converge(&mut hosts, &mut Confirmed(&mut *self.operator), self.cancel).await?;
@@ -241,11 +243,13 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
             attempts += 1;
             hosts.hosts.pause(PAUSE).await;
         };
+
         if report.outcome.is_success() {
             let Outcome { changed, planning: earlier, .. } = &mut report.outcome;
             let mut findings = [std::mem::take(&mut earlier.findings), outcome.planning.findings].concat();
             findings.sort();
             findings.dedup();
+
             let result =
                 if outcome.result == RunResult::Unchanged { RunResult::Converged } else { outcome.result };
             let planning = Planning { findings, ..outcome.planning };

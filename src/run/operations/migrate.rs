@@ -108,7 +108,8 @@ async fn finish(
     moved: Option<Moved>,
 ) -> Result<Ending, OperationError> {
     let ending = phase.finish(platform).await?;
-    Ok(Ending { moved: moved.filter(|_| ending.outcome.is_success()), ..ending })
+    let moved = if ending.outcome.is_success() { moved } else { None };
+    Ok(Ending { moved, ..ending })
 }
 
 /// Decides about the migration, and plans each of its parts from the facts that the part before it leaves.
@@ -129,42 +130,35 @@ pub(super) async fn check(
     if let Some(error) = unknown_source(inventory, options.source, old) {
         return Err(error);
     }
+
     let mut preview = Preview::new(platform);
     let mut predicted = facts.clone();
     if decision != MigrationDecision::Resume {
-        preview.add(
-            "prepare",
-            choose("Prepare the new hosts", "准备新主机"),
-            &preparation(inventory, old),
-            &mut predicted,
-        );
+        let title = choose("Prepare the new hosts", "准备新主机");
+        preview.add("prepare", title, &preparation(inventory, old), &mut predicted);
     }
+
     let mut on_old_host = old.facts.clone();
     // Stopping it, copying its data out of a container without a volume, and saving the data each need new facts.
     for _ in 0..3 {
-        preview.add(
-            "moving",
-            choose("Stop the old Kuboard and save its data", "停止旧的 Kuboard 并保存它的数据"),
-            &old.phase,
-            &mut on_old_host,
-        );
+        let title = choose("Stop the old Kuboard and save its data", "停止旧的 Kuboard 并保存它的数据");
+        preview.add("moving", title, &old.phase, &mut on_old_host);
     }
+
     if let Some(archive) = expected_archive(inventory, old) {
         let restore =
             Phase::new(inventory, options.goal(RestoreSource::Kuboard { host: old.name.clone(), archive }));
-        preview.add(
-            "restore",
-            choose("Restore its data on the new hosts", "在新主机上恢复它的数据"),
-            &restore,
-            &mut predicted,
-        );
+        let title = choose("Restore its data on the new hosts", "在新主机上恢复它的数据");
+        preview.add("restore", title, &restore, &mut predicted);
         preview.add("deploy", choose("Start the new cluster", "启动新集群"), &deployment, &mut predicted);
     }
+
     let mut planning = preview.into_planning();
     planning.findings.retain(|finding| !is_conflict(finding, &old.name) && finding.code != MOVING_UNFINISHED);
     if let MigrationDecision::Refuse(finding) = &decision {
         planning.findings.insert(0, finding.clone());
     }
+
     for (host, state) in &old.facts.hosts {
         facts.hosts.entry(host.clone()).or_insert_with(|| state.clone());
     }

@@ -51,7 +51,11 @@ impl OldHost {
 
     /// The host of the inventory that has one of its addresses.
     fn other_name(&self, inventory: &Inventory) -> Option<String> {
-        let own = &self.observed().filter(|_| !inventory.hosts.contains_key(&self.name))?.addresses;
+        if inventory.hosts.contains_key(&self.name) {
+            return None;
+        }
+
+        let own = &self.observed()?.addresses;
         let same = inventory.hosts.iter().find(|(_, host)| own.iter().any(|own| own.ip == host.address));
         same.map(|(name, _)| name.to_string())
     }

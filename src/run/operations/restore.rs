@@ -170,6 +170,7 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
     let has_ending = path.extension().is_some_and(|ending| ending == "tar" || ending == "age");
     let is_path = text.contains('/') || has_ending;
     let host = HostName::new(text);
+
     let mut fitting = Vec::new();
     if is_path && (path.exists() || !is_name) {
         fitting.push((Source::File(path), choose("a file in this folder", "当前目录中的文件")));
@@ -180,6 +181,7 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
     if is_name {
         fitting.push((Source::Backup, choose("the name of a backup", "备份名")));
     }
+
     if let [(source, first), (_, second), ..] = &fitting[..] {
         let hint = match source {
             Source::File(_) => {
@@ -190,12 +192,10 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
             }
             _ => tr!("give the host another name in the inventory", "请在清单中给这台主机改名"),
         };
-        return Err(OperationError::new(
-            RefusalKind::Usage,
-            tr!("{text} is both {first} and {second}", "{text} 既是{first}，又是{second}"),
-        )
-        .hint(hint));
+        let error = tr!("{text} is both {first} and {second}", "{text} 既是{first}，又是{second}");
+        return Err(OperationError::new(RefusalKind::Usage, error).hint(hint));
     }
+
     if fitting.is_empty() && means_newest(text) {
         let error = tr!("there is no backup named {text}", "没有名为 {text} 的备份");
         return Err(OperationError::new(RefusalKind::Usage, error).hint(tr!(
@@ -203,8 +203,11 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
             "恢复最新的备份：\n  kuboard-ha up --restore {NEWEST}\n如果指的是叫这个名字的主机，请写 USER@{text}"
         )));
     }
-    let other = || NamedHost::parse(text).map_or(Source::Backup, Source::Machine);
-    Ok(fitting.pop().map_or_else(other, |(source, _)| source))
+
+    Ok(match fitting.pop() {
+        Some((source, _)) => source,
+        None => NamedHost::parse(text).map_or(Source::Backup, Source::Machine),
+    })
 }
 
 /// Such a word is not tried as the name of a host.
@@ -226,7 +229,9 @@ pub(super) fn unknown_source(inventory: &Inventory, source: &str, old: &OldHost)
     let meant =
         if Path::new(source).is_file() { Some(format!("./{source}")) } else { host.map(str::to_owned) };
     let mut hints = Vec::from_iter(meant.map(|meant| tr!("did you mean {meant}?", "是不是想写 {meant}？")));
-    hints.extend(hint.clone().filter(|_| *answered));
+    if *answered {
+        hints.extend(hint.clone());
+    }
     hints.push(tr!(
         "to list the backups:\n  kuboard-ha backup --list",
         "列出备份：\n  kuboard-ha backup --list"

@@ -182,8 +182,10 @@ impl SavedPlan {
     /// The file that a step writes, if this plan has it in an earlier form.
     fn revised_file(&self, job: &Job, step: &Step) -> Option<&'static str> {
         let Action::WriteFile { path, .. } = &step.action else { return None };
-        let revised = earlier_plans::revised_since(self.revision).find(|revised| revised == path);
-        revised.filter(|_| step.risk == Risk::None && self.writes(&job.host, path))
+        if step.risk != Risk::None || !self.writes(&job.host, path) {
+            return None;
+        }
+        earlier_plans::revised_since(self.revision).find(|revised| revised == path)
     }
 
     /// Blocks a plan that would do something else. One that does less passes, so that a killed run can be repeated.
@@ -199,11 +201,15 @@ impl SavedPlan {
         let mut lines: Vec<String> = edits.map(|edit| edit.to_string()).collect();
         let has_other_inventory =
             !lines.is_empty() || (self.values.is_none() && self.inventory != inventory_digest(target.text));
-        if let Some(start) = self.start.as_ref().filter(|_| changes(planning).next().is_some()) {
+
+        let has_changes = changes(planning).next().is_some();
+        if has_changes && let Some(start) = &self.start {
             let has_begun = has_begun || start.has_run(facts, &self.command());
             lines.extend(start.differences(target, facts, planning, has_begun));
         }
-        lines.extend(self.moved_tag(&target.inventory.kuboard.image).filter(|_| pulls_tag(planning)));
+        if pulls_tag(planning) {
+            lines.extend(self.moved_tag(&target.inventory.kuboard.image));
+        }
         lines.extend(self.more_records(planning));
         let has_other_start = !lines.is_empty();
         lines.extend(new_changes);
@@ -274,7 +280,11 @@ impl SavedPlan {
     }
 
     fn moved_tag(&self, image: &str) -> Option<String> {
-        let saved = self.tag.as_ref().filter(|_| self.tag != self.tag_now)?;
+        if self.tag == self.tag_now {
+            return None;
+        }
+
+        let saved = self.tag.as_ref()?;
         let now = self.tag_now.as_ref().map_or(
             choose("unknown, because it does not answer", "未知，因为仓库没有响应"),
             Sha256Digest::short,

@@ -23,8 +23,10 @@ pub(crate) fn pulls_tag(planning: &Planning) -> bool {
 pub(crate) async fn resolve_tag(target: &Target<'_>) -> Option<Sha256Digest> {
     let kuboard = &target.inventory.kuboard;
     let mirrored = target.inventory.mirrored_image();
-    let user =
-        kuboard.registry.as_ref().filter(|_| mirrored.is_none()).map(|registry| registry.username.clone());
+    let user = match &kuboard.registry {
+        Some(registry) if mirrored.is_none() => Some(registry.username.clone()),
+        _ => None,
+    };
     let password = target.secrets.supplied.get(&SecretId::new(SecretId::REGISTRY_PASSWORD)).cloned();
 
     let access = RegistryAccess { login: user.zip(password), plain_http: false };

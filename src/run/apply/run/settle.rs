@@ -7,6 +7,7 @@ use crate::host::session::JobEnd;
 use crate::language::tr;
 use crate::plan::model::Action;
 use crate::run::apply::batch::Batch;
+use crate::run::apply::stage::StageFailure;
 use crate::run::apply::wait::{self, NOT_YET};
 use crate::run::apply::{Explanation, FailedPrecondition, FailureKind, events};
 
@@ -18,6 +19,7 @@ impl<'a> Run<'a> {
                 self.outcome.changed += changed;
                 let host = self.scheduler.job(index).host.clone();
                 self.soon_idle.remove(&host);
+
                 match result {
                     Ok(end) => {
                         self.settle_batch(index, &batch, end, *diagnosis);
@@ -34,6 +36,7 @@ impl<'a> Run<'a> {
                     Err(error) => self.settle_error(index, &batch, error),
                 }
             }
+
             Finished::Transfer { index, step, started, result } => match result {
                 Some(Ok(())) => {
                     self.outcome.changed += 1;
@@ -41,31 +44,24 @@ impl<'a> Run<'a> {
                     events::step_finished(job, step, true, started.elapsed(), self.context.sink);
                     self.advance(index, step + 1);
                 }
-                Some(Err(failure)) => match failure.kind {
-                    FailureKind::Host(error) if error.kind.is_retryable() => self.disconnected(index, error),
-                    kind => {
-                        self.failed(
-                            index,
-                            step,
-                            failure.error,
-                            &failure.output,
-                            Explanation::default(),
-                            kind,
-                        );
-                    }
-                },
+                Some(Err(failure)) => self.settle_failed_transfer(index, step, failure),
                 None => self.scheduler.abandon(index),
             },
+
             Finished::Secrets { from, ids, session, result } => {
                 self.idle.extend(session.map(|session| (from.clone(), session)));
                 for (index, id) in ids.into_iter().enumerate() {
-                    self.secrets.add(
-                        from.clone(),
-                        id,
-                        result.clone().map(|mut values| values.swap_remove(index)),
-                    );
+                    let value = result.clone().map(|mut values| values.swap_remove(index));
+                    self.secrets.add(from.clone(), id, value);
                 }
             }
+        }
+    }
+
+    fn settle_failed_transfer(&mut self, index: usize, step: usize, failure: StageFailure) {
+        match failure.kind {
+            FailureKind::Host(error) if error.kind.is_retryable() => self.disconnected(index, error),
+            kind => self.failed(index, step, failure.error, &failure.output, Explanation::default(), kind),
         }
     }
 
@@ -80,10 +76,12 @@ impl<'a> Run<'a> {
                     host: host.clone(),
                     guard: guard.clone(),
                 });
+
                 let failed = FailedPrecondition { host, job: id, precondition: guard };
                 self.outcome.failed_preconditions.push(failed);
                 self.scheduler.abandon(index);
             }
+
             (Batch::Wait(step), JobEnd::Done) => {
                 let elapsed = self.scheduler.wait(index).0.started.elapsed();
                 events::step_finished(job, *step, false, elapsed, self.context.sink);
@@ -92,11 +90,13 @@ impl<'a> Run<'a> {
             (Batch::Wait(step), JobEnd::Failed { rc: NOT_YET | 124, output, .. }) => {
                 self.settle_wait(index, *step, &output, diagnosis);
             }
+
             (Batch::Shell(steps), JobEnd::Done) => {
                 self.secrets.add_copies(&job.host, &job.steps[steps.clone()]);
                 self.advance(index, steps.end);
             }
             (Batch::Preconditions | Batch::Stage(_), JobEnd::Done) => self.advance(index, 0),
+
             (Batch::Wait(step), JobEnd::Failed { rc, output, .. }) => {
                 self.settle_status(index, *step, rc, &output, diagnosis.explanation);
             }

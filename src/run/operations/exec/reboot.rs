@@ -15,6 +15,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         let job = format!("exec.reboot@{host}");
         let (started, mut paused) = (Instant::now(), Duration::ZERO);
         let (mut last, mut reported) = (CommandState::default(), String::new());
+
         loop {
             let answer = self.state(host).await;
             let observed = match &answer {
@@ -22,16 +23,9 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
                 Ok(state) if state.is_shutting_down && state.has_started => tr!("it shuts down", "正在关机"),
                 Ok(state) => {
                     if !paused.is_zero() {
-                        let (host, changed, elapsed) = (host.clone(), state.has_rebooted, started.elapsed());
-                        self.events.emit(Event::StepFinished {
-                            job: job.clone(),
-                            step: 0,
-                            host: host.clone(),
-                            changed,
-                            elapsed,
-                        });
-                        self.events.emit(Event::JobFinished { job, host });
+                        self.announce_end(job, host, state.has_rebooted, started.elapsed());
                     }
+
                     // A forced reboot loses what was not yet on the disk.
                     let known = if last.status.is_some() && state.status.is_none() { &last } else { state };
                     let ended = CommandState { is_running: false, is_shutting_down: false, ..known.clone() };
@@ -39,14 +33,16 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
                 }
                 Err(why) => why.clone(),
             };
-            let limit = self.request.limit;
-            if self.cancel.is_cancelled() || paused.max(started.elapsed()) >= limit {
+
+            let has_timed_out = paused.max(started.elapsed()) >= self.request.limit;
+            if self.cancel.is_cancelled() || has_timed_out {
                 let result = match answer {
                     Ok(state) => CommandResult::of(state),
                     Err(why) => CommandResult { end: CommandEnd::Lost(why), ..CommandResult::of(last) },
                 };
                 return CommandResult { is_unverified: true, ..result };
             }
+
             if paused.is_zero() {
                 self.announce_wait(&job, host);
             }
@@ -59,10 +55,22 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
                     observed,
                 });
             }
+
             last = answer.unwrap_or(last);
             self.hosts.pause(PAUSE).await;
             paused += PAUSE;
         }
+    }
+
+    fn announce_end(&self, job: String, host: &HostName, changed: bool, elapsed: Duration) {
+        self.events.emit(Event::StepFinished {
+            job: job.clone(),
+            step: 0,
+            host: host.clone(),
+            changed,
+            elapsed,
+        });
+        self.events.emit(Event::JobFinished { job, host: host.clone() });
     }
 
     async fn state(&mut self, host: &HostName) -> Result<CommandState, String> {
