@@ -180,7 +180,7 @@ impl std::fmt::Display for EtcdVersion {
 
 fn plain_number(text: &str) -> Option<u32> {
     let is_plain = (text == "0" || !text.starts_with('0')) && text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_plain)
+    if is_plain { text.parse().ok() } else { None }
 }
 
 /// Why a version should not be used.

@@ -137,17 +137,20 @@ impl System {
 
     /// The command that installs these packages on this host.
     pub(crate) fn install_command(&self, packages: &str) -> String {
-        let manager = self.package_manager.as_deref().filter(|_| self.uses_rpm());
-        format!("{} install {packages}", manager.unwrap_or("apt-get"))
+        format!("{} install {packages}", self.rpm_manager().unwrap_or("apt-get"))
     }
 
     /// The command that removes the package of a program from this host.
     pub(crate) fn remove_command(&self, program: &str) -> String {
         let path = format!("\"$(command -v {program})\"");
-        match self.package_manager.as_deref().filter(|_| self.uses_rpm()) {
+        match self.rpm_manager() {
             Some(manager) => format!("{manager} remove \"$(rpm -qf {path})\""),
             None => format!("apt-get remove \"$(dpkg -S {path} | cut -d: -f1)\""),
         }
+    }
+
+    fn rpm_manager(&self) -> Option<&str> {
+        if self.uses_rpm() { self.package_manager.as_deref() } else { None }
     }
 }
 

@@ -105,32 +105,33 @@ impl ConnectionRequests {
 
     /// Reads what the test on `host` printed. A test that printed nothing has no result.
     pub fn read(&self, host: &HostName, output: &str) -> Vec<ConnectionTest> {
-        let result = |line: &str| {
-            let (test, works) = line.rsplit_once(' ')?;
-            let works = match works {
-                "yes" => true,
-                "no" => false,
-                _ => return None,
-            };
-            let words: Vec<&str> = test.split(' ').collect();
-            let (from, to, channel) = match words.as_slice() {
-                ["tcp", to, port] => {
-                    let asked = |(name, _, number): &&(HostName, IpAddr, u16)| {
-                        name.as_str() == *to && number.to_string() == *port
-                    };
-                    let (to, _, number) = self.connect.iter().find(asked)?;
-                    (host.clone(), to.clone(), Channel::Tcp(*number))
-                }
-                ["container", port] => (host.clone(), host.clone(), Channel::Container(port.parse().ok()?)),
-                // The packets of the peer arrived here.
-                ["vrrp", peer] => {
-                    (self.vrrp.as_ref()?.1.get(&peer.parse().ok()?)?.clone(), host.clone(), Channel::Vrrp)
-                }
-                _ => return None,
-            };
-            Some(ConnectionTest { from, to, channel, works })
+        output.lines().filter_map(|line| self.read_line(host, line)).collect()
+    }
+
+    fn read_line(&self, host: &HostName, line: &str) -> Option<ConnectionTest> {
+        let (test, works) = line.rsplit_once(' ')?;
+        let works = match works {
+            "yes" => true,
+            "no" => false,
+            _ => return None,
         };
-        output.lines().filter_map(result).collect()
+
+        let words: Vec<&str> = test.split(' ').collect();
+        let (from, to, channel) = match words.as_slice() {
+            ["tcp", to, port] => {
+                let mut requested = self.connect.iter();
+                let (to, _, number) = requested
+                    .find(|(name, _, number)| name.as_str() == *to && number.to_string() == *port)?;
+                (host.clone(), to.clone(), Channel::Tcp(*number))
+            }
+            ["container", port] => (host.clone(), host.clone(), Channel::Container(port.parse().ok()?)),
+            // The packets of the peer arrived here.
+            ["vrrp", peer] => {
+                (self.vrrp.as_ref()?.1.get(&peer.parse().ok()?)?.clone(), host.clone(), Channel::Vrrp)
+            }
+            _ => return None,
+        };
+        Some(ConnectionTest { from, to, channel, works })
     }
 }
 

@@ -34,6 +34,7 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
     let lines = |name: &str| -> Vec<&str> {
         all.iter().filter(|section| section.name == name).flat_map(|section| section.lines.clone()).collect()
     };
+
     let (system, clock) = system::system(&lines("system"));
     let manifest = files::manifest(&lines("manifest"));
     let requested: BTreeSet<&String> = requests.files.keys().chain(&requests.links).collect();
@@ -42,6 +43,7 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
     let (mut found, changed) =
         files::files(&entries, &lines("sums"), &lines("defaults"), requested, &manifest);
     texts(all, &mut found);
+
     let trees: Vec<_> = all
         .iter()
         .filter(|section| section.name == "install")
@@ -51,6 +53,7 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
     let (secrets, malformed_secrets) = files::secrets(&entries, place, &lines("sums"));
     let keys = keys_on_disk(&found);
     let configured = Configured { files: &requests.units, keys: &keys, changed: &changed, clock };
+
     let mut facts = HostFacts {
         system,
         addresses: network::addresses(&lines("addresses")),
@@ -83,14 +86,17 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
         manifest,
         ..HostFacts::default()
     };
+
     for (path, target) in &facts.links {
         if target.as_ref().is_some_and(|target| files::is_own_link(path, target)) {
             facts.files.remove(path);
         }
     }
+
     let edited = changed.iter().filter(|(path, _)| keys.get(*path).is_some_and(|key| key == EDITED));
     facts.capabilities.files.edited = edited.map(|(path, time)| (path.clone(), time.to_string())).collect();
     facts.capabilities.files.written_back = lines("written-back").into_iter().map(str::to_owned).collect();
+
     probes(requests, all, &mut facts);
     units::compare_with_files(&mut facts);
     facts

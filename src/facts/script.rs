@@ -28,12 +28,14 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
     if !requests.units.is_empty() {
         let _ = writeln!(text, "read_units{}", words(requests.units.keys()));
     }
+
     let mut reading = String::new();
     for (index, probe) in requests.probes.iter().enumerate() {
         let (name, limit) = (probe.procedure.name, probe.limit.map(|limit| limit.as_secs().max(1)));
         if !is_wanted(if limit.is_some() { name } else { FILES }) {
             continue;
         }
+
         let script = without_comments(&probe.procedure.script());
         let limit_line = limit.map_or_else(String::new, |limit| format!("http_limit={limit}\n"));
         let _ = writeln!(text, "probe_{index}() {{\n{limit_line}{script}}}");
@@ -43,6 +45,7 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
             None => writeln!(reading, "section probe {name}\n{condition}probe_{index} 2>/dev/null"),
         };
     }
+
     if !requests.http.is_empty() && is_wanted(REQUESTS) {
         let _ = write!(text, "ask_all {}", HttpRequest::LIMIT.as_secs());
         for HttpRequest { name, host, port, path, body, next, .. } in &requests.http {
@@ -53,6 +56,7 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
         }
         text.push('\n');
     }
+
     if let Some(docker) = &requests.docker
         && is_wanted(DOCKER)
     {
@@ -63,6 +67,7 @@ pub(crate) fn script_of(requests: &FactRequests, is_wanted: impl Fn(&str) -> boo
             quote(&joined(&docker.images))
         );
     }
+
     let ports: String = requests.ports.iter().map(|port| format!(" {port}")).collect();
     if is_wanted(FILES) {
         let _ = writeln!(text, "read_files() {{\n{reading}{}}}\nbeside {FILES} read_files", files(requests));
@@ -94,9 +99,11 @@ fn files(requests: &FactRequests) -> String {
             let _ = writeln!(text, "{function}{}", words(names));
         }
     }
+
     if requests.disk_ids {
         text.push_str("read_disks\n");
     }
+
     for (path, request) in &requests.files {
         let (function, names) = match request {
             FileRequest::Shown => ("read_text", &[][..]),

@@ -154,9 +154,10 @@ impl JobBuilder<'_, '_> {
 
     /// A file. A file in its place that kuboard-ha did not write blocks.
     pub fn file(&mut self, wanted: FileWanted) -> bool {
-        let Some(host) = self.host() else { return false };
-        let key = wanted.content.key(&host.secrets);
-        let reason = match host.files.get(&wanted.path) {
+        let Some(predicted) = self.host() else { return false };
+        let key = wanted.content.key(&predicted.secrets);
+
+        let reason = match predicted.files.get(&wanted.path) {
             None | Some(Observed::Known(None)) => Reason::Missing,
             Some(Observed::Known(Some(observed))) => match &observed.state {
                 FileState::Foreign(_) => {
@@ -168,14 +169,14 @@ impl JobBuilder<'_, '_> {
                     "it is still the default configuration of the package",
                     "仍是软件包的默认配置"
                 )),
-                FileState::Ours { intact: true, .. } if host.keeps(&wanted.path) => {
+                FileState::Ours { intact: true, .. } if predicted.keeps(&wanted.path) => {
                     return false;
                 }
                 FileState::Ours { recorded, .. } if recorded.as_str() == UNKNOWN => {
                     Reason::Differs(tr!("its record was lost", "它的记录已丢失"))
                 }
                 FileState::Ours { recorded, intact } => {
-                    match difference(host, observed, recorded == &key, *intact, &wanted) {
+                    match difference(predicted, observed, recorded == &key, *intact, &wanted) {
                         Some(reason) => reason,
                         None => return false,
                     }
@@ -189,6 +190,7 @@ impl JobBuilder<'_, '_> {
                 return false;
             }
         };
+
         let resource = ResourceId::new("file", &wanted.path);
         let FileWanted { path, mode, owner, content, check } = wanted;
         let action = Action::WriteFile { path, mode, owner, content, check };
@@ -233,17 +235,19 @@ impl JobBuilder<'_, '_> {
     pub fn sysctl(&mut self, path: &str, settings: &[(&str, &str)]) -> bool {
         let settings: BTreeMap<String, String> =
             settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let Some(host) = self.host() else { return false };
+        let Some(predicted) = self.host() else { return false };
+
         let differing: Vec<String> = settings
             .iter()
-            .filter(|(name, value)| host.sysctls.get(*name) != Some(value))
+            .filter(|(name, value)| predicted.sysctls.get(*name) != Some(value))
             .map(|(name, value)| {
-                let observed = host.sysctls.get(name).map_or("unset", String::as_str);
+                let observed = predicted.sysctls.get(name).map_or("unset", String::as_str);
                 format!("{name} {observed} -> {value}")
             })
             .collect();
-        let key = sysctl_content(&settings).key(&host.secrets);
-        let written = match host.files.get(path).and_then(Observed::known).and_then(Option::as_ref) {
+
+        let key = sysctl_content(&settings).key(&predicted.secrets);
+        let is_written = match predicted.files.get(path).and_then(Observed::known).and_then(Option::as_ref) {
             Some(FileFact { state: FileState::Ours { recorded, intact: true }, .. }) => recorded == &key,
             Some(FileFact { state: FileState::Foreign(_), .. }) => {
                 self.foreign(path);
@@ -251,11 +255,12 @@ impl JobBuilder<'_, '_> {
             }
             _ => false,
         };
-        if written && differing.is_empty() {
+        if is_written && differing.is_empty() {
             return false;
         }
-        let there = matches!(host.files.get(path), Some(Observed::Known(Some(_))));
-        let reason = match (differing.is_empty(), there) {
+
+        let exists = matches!(predicted.files.get(path), Some(Observed::Known(Some(_))));
+        let reason = match (differing.is_empty(), exists) {
             (true, false) => Reason::Missing,
             (true, true) => Reason::Differs(tr!("the file has other settings", "文件中的设置不同")),
             (false, _) => Reason::Differs(differing.join(", ")),

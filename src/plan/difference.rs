@@ -66,25 +66,24 @@ fn changed_lines(old: &str, new: &str) -> String {
     let new = &mask_variables(new);
     let before = settings(old);
     let after = settings(new);
-    let mut changes: Vec<String> = after
-        .iter()
-        .filter_map(|(name, value)| match before.get(name) {
-            Some(observed) if observed == value => None,
+
+    let mut changes = Vec::new();
+    for (name, value) in &after {
+        match before.get(name) {
+            Some(observed) if observed == value => {}
             // The host masks the whole value, the wanted text only the secret in it.
-            Some(&"***") if value.contains("***") => None,
+            Some(&"***") if value.contains("***") => {}
             Some(observed) if observed.len() + value.len() > 120 => {
-                Some(tr!("{name} changed", "修改 {name}"))
+                changes.push(tr!("{name} changed", "修改 {name}"))
             }
-            Some(observed) => Some(format!("{name} {observed} -> {value}")),
-            None => Some(tr!("{name} added", "新增 {name}")),
-        })
-        .collect();
-    changes.extend(
-        before
-            .keys()
-            .filter(|name| !after.contains_key(*name))
-            .map(|name| tr!("{name} removed", "删除 {name}")),
-    );
+            Some(observed) => changes.push(format!("{name} {observed} -> {value}")),
+            None => changes.push(tr!("{name} added", "新增 {name}")),
+        }
+    }
+    for name in before.keys().filter(|name| !after.contains_key(*name)) {
+        changes.push(tr!("{name} removed", "删除 {name}"));
+    }
+
     match changes.len() {
         0 if old == new => tr!("a secret in it changed", "其中的密钥有变化"),
         0 => tr!("its text changed", "内容有变化"),

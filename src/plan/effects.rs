@@ -49,75 +49,79 @@ fn secret_after(step: &Step, facts: &Facts) -> Option<Fingerprint> {
     }
 }
 
-fn generic(step: &Step, observed: &mut HostFacts) {
+fn generic(step: &Step, predicted: &mut HostFacts) {
     match &step.action {
         Action::Stage { artifact } => {
-            observed.staged.insert(artifact.sha256.clone());
+            predicted.staged.insert(artifact.sha256.clone());
         }
         Action::Install { artifact, directory, .. } => {
-            observed.staged.remove(&artifact.sha256);
-            observed.installs.insert(directory.clone(), Some(InstallFact { intact: true }));
-            observed.manifest.insert(format!("install {directory}"), artifact.sha256.to_string());
+            predicted.staged.remove(&artifact.sha256);
+            predicted.installs.insert(directory.clone(), Some(InstallFact { intact: true }));
+            predicted.manifest.insert(format!("install {directory}"), artifact.sha256.to_string());
         }
+
         Action::MakeDir { path, mode, owner } => {
-            let empty = observed.directories.get(path).and_then(Option::as_ref).is_none_or(|old| old.empty);
+            let empty = predicted.directories.get(path).and_then(Option::as_ref).is_none_or(|old| old.empty);
             let fact = DirectoryFact { mode: *mode, owner: owner.clone(), empty };
-            observed.directories.insert(path.clone(), Some(fact));
+            predicted.directories.insert(path.clone(), Some(fact));
         }
-        Action::WriteFile { path, mode, owner, content, .. } => write(path, *mode, owner, content, observed),
+        Action::WriteFile { path, mode, owner, content, .. } => write(path, *mode, owner, content, predicted),
         Action::Adopt { path } => {
-            if let Some(Observed::Known(Some(file))) = observed.files.get_mut(path) {
+            if let Some(Observed::Known(Some(file))) = predicted.files.get_mut(path) {
                 let recorded = ContentKey::observed(ADOPTED);
-                observed.manifest.insert(format!("file {path}"), recorded.to_string());
+                predicted.manifest.insert(format!("file {path}"), recorded.to_string());
                 file.state = FileState::Ours { recorded, intact: true };
             }
         }
         Action::Link { path, target } => {
-            observed.links.insert(path.clone(), Some(target.clone()));
-            observed.files.remove(path);
-            observed.manifest.remove(&file_entry(path));
+            predicted.links.insert(path.clone(), Some(target.clone()));
+            predicted.files.remove(path);
+            predicted.manifest.remove(&file_entry(path));
         }
-        Action::Remove { path } => hand_edits::remove(path, observed),
+        Action::Remove { path } => hand_edits::remove(path, predicted),
         Action::SetAside { path } => {
-            if let Some(Some(directory)) = observed.directories.get_mut(path) {
+            if let Some(Some(directory)) = predicted.directories.get_mut(path) {
                 directory.empty = true;
             }
         }
+
         Action::User { name, .. } => {
-            observed.users.insert(name.clone(), true);
+            predicted.users.insert(name.clone(), true);
         }
         Action::Package { names } => {
             for name in names {
-                observed.packages.insert(name.clone(), Some("installed".to_owned()));
+                predicted.packages.insert(name.clone(), Some("installed".to_owned()));
             }
         }
         Action::Sysctl { path, settings } => {
-            write(path, 0o644, "root:root", &sysctl_content(settings), observed);
-            observed.sysctls.extend(settings.clone());
+            write(path, 0o644, "root:root", &sysctl_content(settings), predicted);
+            predicted.sysctls.extend(settings.clone());
         }
-        Action::Unit { unit, change, stamp } => change_unit(unit, *change, stamp, observed),
+        Action::Unit { unit, change, stamp } => change_unit(unit, *change, stamp, predicted),
+
         Action::Unstage { sha256 } => {
-            observed.staged.remove(sha256);
+            predicted.staged.remove(sha256);
         }
         Action::Image { image, source } => {
             if let ImageSource::Load { artifact } = source {
-                observed.staged.remove(&artifact.sha256);
+                predicted.staged.remove(&artifact.sha256);
             }
-            with_docker(observed, |docker| {
+            with_docker(predicted, |docker| {
                 docker.images.insert(image.clone(), "loaded".to_owned());
             });
         }
         Action::Container { spec, change } => {
-            hand_edits::mark_read(&spec.files(), observed);
-            put_container(spec, *change != ContainerChange::Create, observed);
+            hand_edits::mark_read(&spec.files(), predicted);
+            put_container(spec, *change != ContainerChange::Create, predicted);
         }
+
         Action::Record { entries } => {
-            observed.manifest.extend(entries.clone());
+            predicted.manifest.extend(entries.clone());
         }
         Action::Forget { entry } => {
-            observed.manifest.remove(entry);
+            predicted.manifest.remove(entry);
         }
-        Action::Call(call) => retire::effects(call, observed),
+        Action::Call(call) => retire::effects(call, predicted),
         Action::Secret { .. } | Action::Await(_) => {}
     }
 }

@@ -50,10 +50,12 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
     let name = local_name(&host.system, package);
     let install = host.system.install_command(name);
     let broken = host.capabilities.network.broken_sources.iter().cloned().collect::<Vec<_>>().join(", ");
+
     match host.offer(package) {
         // Its version decides between the package and the static archive.
         Offer::Unanswered if package == "docker.io" => Some(no_offer_of_docker(&host.system)),
         Offer::Version(_) | Offer::Unknown | Offer::Unanswered => None,
+
         Offer::Conflicts(others) => Some(Cause::new(
             "package.conflict",
             tr!(
@@ -77,6 +79,7 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
                 "在主机上同时升级两者，再执行 `kuboard-ha up`：\n  dnf -y --disableexcludes=all upgrade openssh-server openssl-libs",
             ),
         )),
+
         Offer::Missing if !broken.is_empty() => Some(Cause::new(
             "package.unavailable",
             tr!(

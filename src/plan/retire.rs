@@ -64,10 +64,12 @@ impl PlanBuilder<'_> {
         let missing: Vec<&str> =
             hosts.iter().filter(|host| self.observed.host(host).is_none()).map(HostName::as_str).collect();
         let before = self.job_ids();
+
         for host in self.inventory.hosts.keys().filter(|host| !hosts.contains(host)) {
-            let Some(secrets) = self.facts.host(host).and_then(|observed| left(host, observed)) else {
+            let Some(secrets) = self.facts.host(host).and_then(|predicted| left(host, predicted)) else {
                 continue;
             };
+
             if !missing.is_empty() {
                 let message = tr!(
                     "The inventory no longer lists {host} for {0}. kuboard-ha stops {0} there and removes its secrets only while all \
@@ -84,6 +86,7 @@ impl PlanBuilder<'_> {
                 )));
                 continue;
             }
+
             self.stage(role.stage, role.name);
             self.retire_host(role, host, &secrets, &before);
         }

@@ -77,6 +77,7 @@ fn action(action: &Action, transfer: Transfer) -> String {
             quote(&artifact.version),
             words(members)
         ),
+
         Action::MakeDir { path, mode, owner } => format!("make_dir {} {mode:04o} {owner}", quote(path)),
         Action::WriteFile { path, mode, owner, content, check } => {
             let check = check.as_ref().map_or("", |check| check.text);
@@ -87,6 +88,7 @@ fn action(action: &Action, transfer: Transfer) -> String {
         Action::Remove { path } => format!("remove_file {}", quote(path)),
         Action::Unstage { sha256 } => format!("rm -f \"$STATE/stage/{sha256}\""),
         Action::SetAside { path } => format!("set_aside {}", quote(path)),
+
         Action::User { name, home } => format!("add_user {} {}", quote(name), quote(home)),
         Action::Package { names } => format!("add_packages{}", words(names)),
         Action::Sysctl { path, settings } => {
@@ -100,6 +102,7 @@ fn action(action: &Action, transfer: Transfer) -> String {
             )
         }
         Action::Unit { unit, change, stamp } => change_unit(unit, *change, stamp),
+
         Action::Image { image, source: ImageSource::Pull { username, digest } } => {
             let pinned = digest.as_ref().map_or_else(
                 || image.clone(),
@@ -114,15 +117,18 @@ fn action(action: &Action, transfer: Transfer) -> String {
             let local = Some(local_image(image)).filter(|local| local != image);
             format!("{}image_load {} {}{}", intact(artifact), artifact.sha256, quote(image), words(&local))
         }
+
         Action::Container { spec, change: ContainerChange::Run } => container("container_run", spec),
         Action::Container { spec, change: ContainerChange::Create } => container("container_create", spec),
         Action::Container { spec, change: ContainerChange::Start } => {
             format!("container_start {}\nmark_read{}", quote(&spec.name), words(&spec.files()))
         }
+
         Action::Secret { id, change: SecretChange::Generate { length } } => {
             format!("secret_generate {} {length}", quote(id.as_str()))
         }
         Action::Secret { id, .. } => format!("secret_put {}", quote(id.as_str())),
+
         Action::Record { entries } => entries
             .iter()
             .map(|(entry, value)| format!("record {} {}", quote(entry), quote(value)))
@@ -168,6 +174,7 @@ fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {
         unit.starts_with("docker.") && matches!(change, UnitChange::Start | UnitChange::Restart);
     let is_keepalived = unit.starts_with("keepalived.");
     let unit = quote(unit);
+
     let mut text = match change {
         UnitChange::DaemonReload => format!("reload_for {unit}"),
         UnitChange::Enable => format!("systemctl enable --quiet {unit}"),
@@ -181,14 +188,17 @@ fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {
         UnitChange::Reload => format!("systemctl reload {unit}"),
         UnitChange::Stop => format!("systemctl stop {unit}"),
     };
+
     if starts_docker {
         text = format!("keeping_route {text}");
     }
+
     // systemd refuses to start a unit that was started 5 times within 10 s. This resets the counter.
-    if matches!(
+    let starts = matches!(
         change,
         UnitChange::Start | UnitChange::StartNoBlock | UnitChange::Restart | UnitChange::RestartNoBlock
-    ) {
+    );
+    if starts {
         text = format!("systemctl reset-failed {unit} 2>/dev/null || true\n{text}");
     }
     if !stamp.is_empty() {

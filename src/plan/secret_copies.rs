@@ -50,10 +50,11 @@ impl JobBuilder<'_, '_> {
             if self.builder.facts.supplied.contains_key(original) {
                 continue;
             }
+
             // The copy on `from` is that of the backup.
-            let copy = Some(original.copy()).filter(|_| self.host_name() != from);
+            let copy = (self.host_name() != from).then(|| original.copy());
             for id in copy.into_iter().chain([original.clone()]) {
-                let present = self.host().and_then(|observed| observed.secrets.get(&id));
+                let present = self.host().and_then(|predicted| predicted.secrets.get(&id));
                 if present.is_some_and(|present| present != print) {
                     let reason = Reason::Differs(tr!("the backup has another value", "备份中的值不同"));
                     self.secret(id, SecretChange::Restore { from: from.clone() }, reason, Risk::Replace);

@@ -39,18 +39,21 @@ impl<'a> PlanBuilder<'a> {
         self.stage("secrets", choose("Secrets", "密钥"));
         let hosts: Vec<HostName> =
             wanted.hosts.iter().filter(|host| self.facts.host(host).is_some()).cloned().collect();
+
         if let Some(supplied) = self.facts.supplied.get(&wanted.id).cloned() {
             return hosts
                 .iter()
                 .map(|host| (host.clone(), self.place(wanted, host, &supplied, SecretChange::Supply, None)))
                 .collect();
         }
+
         if self.is_malformed(wanted) {
             return BTreeMap::new();
         }
         if let Some(jobs) = self.rotate(wanted, &hosts) {
             return jobs;
         }
+
         let mut present = self.holders(&wanted.id, wanted.hosts, wanted.generated_before);
         // QuestDB accepts only its own password, so the replicas follow it. They differ after an interrupted change.
         let server = self.inventory.questdb.as_ref().map(|questdb| &questdb.host);
@@ -59,21 +62,24 @@ impl<'a> PlanBuilder<'a> {
         {
             present.retain(|(host, _)| Some(host) == server);
         }
+
         if present.is_empty()
             && wanted.generated_before
             && let Some((from, copy)) = self.secret_copy(&wanted.id)
         {
-            let restore = || SecretChange::Restore { from: from.clone() };
+            let change = SecretChange::Restore { from };
             return hosts
                 .iter()
-                .map(|host| (host.clone(), self.place(wanted, host, &copy, restore(), None)))
+                .map(|host| (host.clone(), self.place(wanted, host, &copy, change.clone(), None)))
                 .collect();
         }
+
         let conflict = present.iter().any(|(_, fingerprint)| *fingerprint != present[0].1);
         if conflict && wanted.consumed {
             self.conflict(wanted, &present);
             return BTreeMap::new();
         }
+
         let mut jobs = BTreeMap::new();
         let source = match present.first() {
             Some((host, _)) if !conflict => {
@@ -82,30 +88,28 @@ impl<'a> PlanBuilder<'a> {
                 }
                 host.clone()
             }
-            _ => match hosts.first() {
-                Some(_)
-                    if present.is_empty() && wanted.generated_before && self.may_be_on_unreachable_host() =>
-                {
+            _ => {
+                let Some(first) = hosts.first() else { return jobs };
+                if present.is_empty() && wanted.generated_before && self.may_be_on_unreachable_host() {
                     return jobs;
                 }
-                Some(first) => {
-                    let reason = if conflict {
-                        Reason::Differs(
-                            choose(
-                                "the hosts have different values, and none of them is in use yet",
-                                "各主机的值不同，而且都还没有使用",
-                            )
-                            .into(),
+
+                let reason = if conflict {
+                    Reason::Differs(
+                        choose(
+                            "the hosts have different values, and none of them is in use yet",
+                            "各主机的值不同，而且都还没有使用",
                         )
-                    } else {
-                        Reason::Missing
-                    };
-                    jobs.insert(first.clone(), self.generate(wanted, first, reason));
-                    first.clone()
-                }
-                None => return jobs,
-            },
+                        .into(),
+                    )
+                } else {
+                    Reason::Missing
+                };
+                jobs.insert(first.clone(), self.generate(wanted, first, reason));
+                first.clone()
+            }
         };
+
         let generated = jobs.get(&source).cloned();
         let Some(fingerprint) =
             self.facts.host(&source).and_then(|host| host.secrets.get(&wanted.id)).cloned()
@@ -259,21 +263,13 @@ impl<'a> PlanBuilder<'a> {
             "各主机上密钥 {id} 的值不同：一种在 {}。有进程正在使用它们，选错会使用户或副本无法接入。",
             groups.join(choose("; another on ", "；另一种在 "))
         );
+
         let used: Vec<&Fingerprint> =
             values.iter().copied().filter(|fingerprint| is_used(self.observed, fingerprint)).collect();
         let path = format!("{}/secrets/{id}", manual::state(self.inventory));
-        let keep = |chosen: &Fingerprint| {
-            let others = names(present, |fingerprint| fingerprint != chosen);
-            (
-                names(present, |fingerprint| fingerprint == chosen),
-                tr!(
-                    "on {others}:\n  mv {path} /root/{id}.aside",
-                    "在 {others} 上：\n  mv {path} /root/{id}.aside"
-                ),
-            )
-        };
+
         let hint = if let [chosen] = used[..] {
-            let (with, command) = keep(chosen);
+            let (with, command) = way_to_keep(chosen, present, id, &path);
             tr!(
                 "the files of kuboard-ha contain the value of {with}. Set aside the other one {command}\nthen run `kuboard-ha up`, \
                  which copies it",
@@ -282,7 +278,7 @@ impl<'a> PlanBuilder<'a> {
         } else {
             let ways: Vec<String> = values
                 .iter()
-                .map(|chosen| keep(chosen))
+                .map(|chosen| way_to_keep(chosen, present, id, &path))
                 .map(|(with, command)| {
                     tr!(
                         "to keep the value of {with}, set aside the other one {command}",
@@ -316,6 +312,19 @@ fn names(present: &[(HostName, Fingerprint)], fits: impl Fn(&Fingerprint) -> boo
     let hosts: Vec<&str> =
         present.iter().filter(|(_, fingerprint)| fits(fingerprint)).map(|(host, _)| host.as_str()).collect();
     hosts.join(choose(" and ", "、"))
+}
+
+/// The hosts that have the `chosen` value of a secret, and the command that sets the other values aside.
+fn way_to_keep(
+    chosen: &Fingerprint,
+    present: &[(HostName, Fingerprint)],
+    id: &SecretId,
+    path: &str,
+) -> (String, String) {
+    let others = names(present, |fingerprint| fingerprint != chosen);
+    let command =
+        tr!("on {others}:\n  mv {path} /root/{id}.aside", "在 {others} 上：\n  mv {path} /root/{id}.aside");
+    (names(present, |fingerprint| fingerprint == chosen), command)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ pub fn step_title(step: &Step) -> String {
         Action::Install { artifact, directory, .. } => {
             tr!("install {} into {directory}", "把 {} 安装到 {directory}", artifact.title())
         }
+
         Action::MakeDir { path, mode, owner } if step.reason == Reason::Missing => {
             tr!("create directory {path} ({owner} {mode:04o})", "创建目录 {path}（{owner} {mode:04o}）")
         }
@@ -39,6 +40,7 @@ pub fn step_title(step: &Step) -> String {
                 "把 {path} 中的数据移到其中的 aside-…（不删除）"
             )
         }
+
         Action::User { name, .. } => tr!("create the system user {name}", "创建系统用户 {name}"),
         Action::Package { names } if names.len() == 1 => {
             tr!("install the package {}", "安装软件包 {}", names[0])
@@ -49,17 +51,19 @@ pub fn step_title(step: &Step) -> String {
             tr!("set {}", "设置 {}", settings.join(", "))
         }
         Action::Unit { unit, change, .. } => unit_title(unit, *change),
+
         Action::Image { image, source: ImageSource::Pull { .. } } => {
             tr!("pull the image {image}", "拉取镜像 {image}")
         }
         Action::Image { image, source: ImageSource::Mirror { name } } => {
             // The digest of another replica appears during a run, and a saved plan has this title.
-            let unpinned = name.split('@').next().filter(|_| !image.contains('@'));
-            tr!("pull the image {}", "拉取镜像 {}", unpinned.unwrap_or(name))
+            let shown = if image.contains('@') { name } else { name.split('@').next().unwrap_or(name) };
+            tr!("pull the image {}", "拉取镜像 {}", shown)
         }
         Action::Image { image, source: ImageSource::Load { .. } } => {
             tr!("load the image {image} from its archive", "从镜像包加载 {image}")
         }
+
         Action::Container { spec, change: ContainerChange::Run } => {
             tr!(
                 "create and start the container {} from {}",
@@ -74,6 +78,7 @@ pub fn step_title(step: &Step) -> String {
         Action::Container { spec, change: ContainerChange::Start } => {
             tr!("start the container {}", "启动容器 {}", spec.name)
         }
+
         Action::Secret { id, change: SecretChange::Generate { .. } } => {
             tr!("generate the secret {id}", "生成密钥 {id}")
         }
@@ -90,6 +95,7 @@ pub fn step_title(step: &Step) -> String {
         Action::Secret { change: SecretChange::Issue { .. }, .. } => {
             choose("issue a certificate for etcd", "为 etcd 签发证书").to_owned()
         }
+
         Action::Record { entries } => match entries.iter().next() {
             Some((entry, value)) if entries.len() == 1 => record_title(entry, value),
             _ => tr!("record {} entries in the manifest", "在 manifest 中记录 {} 项", entries.len()),
@@ -118,6 +124,7 @@ fn record_title(entry: &str, value: &str) -> String {
             state.as_str()
         );
     }
+
     let known = match (entry, value) {
         ("etcd bootstrap", _) => {
             choose("record the members of the first etcd start", "记录 etcd 首次启动时的成员")

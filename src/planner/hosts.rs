@@ -20,23 +20,19 @@ pub(super) fn find(
     state: &HostState,
 ) -> Option<Finding> {
     match state {
-        HostState::Unreachable { .. } if facts.without.contains(host) => Some(
-            Finding::on(
-                host,
-                Severity::Warning,
-                "host.left-out",
-                choose("This run leaves this host out.", "本次运行跳过这台主机。"),
-            )
-            .hint(choose(
-                "run up without --without when it is back",
-                "主机恢复后，请不带 --without 再执行 up",
-            )),
-        ),
+        HostState::Unreachable { .. } if facts.without.contains(host) => {
+            let message = choose("This run leaves this host out.", "本次运行跳过这台主机。");
+            let hint =
+                choose("run up without --without when it is back", "主机恢复后，请不带 --without 再执行 up");
+            Some(Finding::on(host, Severity::Warning, "host.left-out", message).hint(hint))
+        }
+
         HostState::Unreachable { why, answered, hint } => {
             let message = tr!("This host is unreachable: {why}.", "无法连接这台主机：{why}。");
             let finding = Finding::on(host, Severity::Unknown, HOST_UNREACHABLE, message);
             Some(finding.hint(next_step(inventory, facts, *answered, hint.as_deref())))
         }
+
         HostState::Reached(observed) => observed.lease.as_ref().map(|holder| {
             let message = tr!(
                 "Another `kuboard-ha up` is running here: {holder}.",
@@ -50,7 +46,8 @@ pub(super) fn find(
 
 /// The advice from ssh, if it has any. For a host that does not answer at all, also the command that leaves it out.
 fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Option<&str>) -> String {
-    match (advice, leave_out(inventory, facts).filter(|_| !answered)) {
+    let command = if answered { None } else { leave_out(inventory, facts) };
+    match (advice, command) {
         (Some(advice), None) => advice.to_owned(),
         (None, None) => tr!("{CHECK}. Then run up again", "{CHECK}，然后再次执行 `up`"),
         (advice, Some(command)) => {

@@ -105,6 +105,7 @@ fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> 
             "在此期间无法安装软件包。请在主机上让它继续：\n  kill -CONT {pid}"
         ),
     };
+
     let message = tr!("The login works, but {}.", "可以登录，但{}。", late.summary(host));
     Some(Finding::on(host, severity, HOST_LATE, message).hint(hint))
 }
@@ -143,5 +144,6 @@ fn slow(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<
         ),
         None => return None,
     };
+
     Some(Finding::on(host, Severity::Warning, SLOW, message).hint(hint))
 }

@@ -33,27 +33,37 @@ pub fn lint(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<St
         violations
             .extend(wrappable.map(|command| format!("{}: command within prose: {command}", finding.code)));
     }
+
     if !planning.is_blocked() && !planning.is_first_part {
-        let mut after = facts.clone();
-        for job in &planning.plan.jobs {
-            for step in &job.steps {
-                effects(step, &job.host, inventory, &mut after);
-            }
+        violations.extend(left_undone(inventory, facts, planning));
+    }
+    violations
+}
+
+/// The steps that the next plan would still have.
+fn left_undone(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<String> {
+    let mut predicted = facts.clone();
+    for job in &planning.plan.jobs {
+        for step in &job.steps {
+            effects(step, &job.host, inventory, &mut predicted);
         }
-        let again = crate::planner::plan(inventory, &after, &crate::plan::goal::Goal::Converge);
+    }
+    let again = crate::planner::plan(inventory, &predicted, &crate::plan::goal::Goal::Converge);
+
+    let mut violations = Vec::new();
+    for job in &again.plan.jobs {
         // A fault is confirmed only after all changes, because one of them may end it.
-        let is_postponed = |job: &&Job| {
-            job.stage.0 == health::STAGE
-                && job.steps.iter().all(Step::is_minor)
-                && planning.plan.jobs.iter().all(|first| first.id != job.id)
-        };
-        for job in again.plan.jobs.iter().filter(|job| !is_postponed(job)) {
-            for step in &job.steps {
-                violations.push(format!(
-                    "after the plan, {} would still change {}: {}",
-                    job.id, step.resource, step.reason
-                ));
-            }
+        let only_confirms = job.stage.0 == health::STAGE && job.steps.iter().all(Step::is_minor);
+        let is_new = planning.plan.jobs.iter().all(|first| first.id != job.id);
+        if only_confirms && is_new {
+            continue;
+        }
+
+        for step in &job.steps {
+            violations.push(format!(
+                "after the plan, {} would still change {}: {}",
+                job.id, step.resource, step.reason
+            ));
         }
     }
     violations

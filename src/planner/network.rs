@@ -97,10 +97,11 @@ fn add_container_port(
     port: u16,
 ) {
     let own = inventory.address(host);
-    let Some(network) = container_networks(inventory, observed).into_iter().next().filter(|_| own.is_ipv4())
-    else {
+    if !own.is_ipv4() {
         return;
-    };
+    }
+    let Some(network) = container_networks(inventory, observed).into_iter().next() else { return };
+
     let bridge = bridge_on(inventory, observed);
     let container = requests.from_container.get_or_insert_with(|| ContainerRequests {
         own,
@@ -118,13 +119,16 @@ fn add_vrrp(
     facts: &Facts,
     [one, other]: [&HostName; 2],
 ) {
-    let runs =
-        |host: &HostName| facts.host(host).is_some_and(|observed| has_run(Service::LoadBalancer, observed));
-    if inventory.address(one).is_ipv4() && !(runs(one) && runs(other)) {
-        let own = || (inventory.address(one), BTreeMap::new());
-        let (_, peers) = all.entry(one.clone()).or_default().vrrp.get_or_insert_with(own);
-        peers.insert(inventory.address(other), other.clone());
+    let both_run = [one, other]
+        .into_iter()
+        .all(|host| facts.host(host).is_some_and(|observed| has_run(Service::LoadBalancer, observed)));
+    let own = inventory.address(one);
+    if both_run || !own.is_ipv4() {
+        return;
     }
+
+    let (_, peers) = all.entry(one.clone()).or_default().vrrp.get_or_insert_with(|| (own, BTreeMap::new()));
+    peers.insert(inventory.address(other), other.clone());
 }
 
 /// Reports what in the network would make `up` fail, and what only the user can judge.

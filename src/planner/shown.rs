@@ -134,14 +134,20 @@ fn entry(code: &str) -> String {
 /// The digest of the texts of all warnings and notes with the same code.
 fn digests(findings: &[Finding]) -> BTreeMap<&str, String> {
     let mut texts: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    let folds = |finding: &&Finding| finding.severity >= Severity::Warning && !is_always_shown(finding);
-    for finding in findings.iter().filter(folds) {
+    for finding in findings {
+        if finding.severity < Severity::Warning || is_always_shown(finding) {
+            continue;
+        }
         let host = finding.host.as_ref().map_or("", |host| host.as_str());
         let hint = without_position(finding.hint.as_deref().unwrap_or_default());
         texts.entry(&finding.code).or_default().insert(format!("{host}\n{}\n{hint}", finding.message));
     }
-    let digest = |texts: BTreeSet<String>| Sha256Digest::of(Vec::from_iter(texts).join("\n").as_bytes());
-    texts.into_iter().map(|(code, texts)| (code, digest(texts).short().to_owned())).collect()
+
+    let digests = texts.into_iter().map(|(code, texts)| {
+        let digest = Sha256Digest::of(Vec::from_iter(texts).join("\n").as_bytes());
+        (code, digest.short().to_owned())
+    });
+    digests.collect()
 }
 
 /// What a run in the other language can recognise of these findings: their hosts, and the numbers in their messages.

@@ -151,15 +151,14 @@ struct Failure {
 /// The status of the backups, from the facts.
 pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
     let dated = observed(facts).flat_map(|(_, host)| {
-        let own = host.backups.backups.iter().filter(|backup| {
-            !host.is_other_installation(
-                backup.identity.as_ref().and_then(|identity| identity.installation.as_deref()),
-            )
-        });
-        own.filter(|backup| !host.backups.future.contains(&backup.name))
+        host.backups.backups.iter().filter(|backup| {
+            let installation = backup.identity.as_ref().and_then(|identity| identity.installation.as_deref());
+            !host.is_other_installation(installation) && !host.backups.future.contains(&backup.name)
+        })
     });
     let newest = dated.min_by_key(|backup| backup.age);
     let seconds = newest.map(|backup| backup.age);
+
     let patience = if newest.is_some() { 2 * interval(inventory) } else { FIRST_RETRY };
     let members = members(inventory).iter().filter_map(|name| Some((name, facts.host(name)?)));
     let failure = worst(members.clone().filter_map(|(name, host)| {
@@ -169,8 +168,9 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
         .clone()
         .filter_map(|(_, host)| due(host, "kuboard-ha-backup", FIRST_BACKUP, interval(inventory)))
         .min();
+
     BackupStatus {
-        first_due: first_due.filter(|_| newest.is_none()),
+        first_due: if newest.is_none() { first_due } else { None },
         newest: newest.map(|backup| backup.name.clone()),
         age: seconds,
         hosts: members
@@ -268,15 +268,20 @@ fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
         backups.filter(|backup| !host.backups.future.contains(&format!("audit-log/{}", backup.name)))
     });
     let newest = dated.min_by_key(|backup| backup.age).map(|backup| (backup.name.clone(), backup.age));
+
     let patience = if newest.is_some() { 2 * DAY } else { FIRST_RETRY };
     let failure = inventory.questdb.as_ref().and_then(|questdb| {
         let host = facts.host(&questdb.host)?;
         let recorded = host.backups.audit_log_failure.as_ref();
         service_failure(&questdb.host, host, units::AUDIT_BACKUP.name, recorded, patience)
     });
-    let host =
-        inventory.questdb.as_ref().and_then(|questdb| facts.host(&questdb.host)).filter(|_| newest.is_none());
-    let first_due = host.and_then(|host| due(host, "kuboard-ha-audit-log", FIRST_AUDIT_LOG_BACKUP, DAY));
+
+    let first_due = match (&inventory.questdb, &newest) {
+        (Some(questdb), None) => facts
+            .host(&questdb.host)
+            .and_then(|host| due(host, "kuboard-ha-audit-log", FIRST_AUDIT_LOG_BACKUP, DAY)),
+        _ => None,
+    };
     FurtherBackups { first_due, ..further(tr!("audit log", "审计日志"), newest, failure, DAY) }
 }
 

@@ -41,12 +41,9 @@ pub fn clusters_status(inventory: &Inventory, facts: &Facts) -> Vec<KubernetesSt
     let members: Vec<_> = members.filter(|etcd| etcd.stored.known().is_some()).collect();
     let imported: BTreeSet<&String> = members.iter().flat_map(|etcd| &etcd.clusters).collect();
     let names: BTreeSet<&String> = inventory.clusters.keys().chain(imported.iter().copied()).collect();
-    let status = |name: &String| {
-        let hosts = inventory
-            .kuboard
-            .hosts
-            .iter()
-            .filter_map(|host| Some((host, answers_to_replica(inventory, facts.host(host)?, name)?)));
+
+    let mut statuses = Vec::new();
+    for name in names {
         let mut status = KubernetesStatus {
             name: name.clone(),
             imported: (!members.is_empty()).then(|| imported.contains(name)),
@@ -55,23 +52,31 @@ pub fn clusters_status(inventory: &Inventory, facts: &Facts) -> Vec<KubernetesSt
             version: None,
             apiservers: BTreeMap::new(),
         };
-        for (host, answers) in hosts {
-            for (url, answer) in &answers {
-                let why = match answer {
-                    ApiserverAnswer::Version(version) => {
-                        status.version = Some(version.clone());
-                        None
-                    }
-                    ApiserverAnswer::Unauthorized => Some(tr!("it rejects the credentials", "凭据被拒绝")),
-                    ApiserverAnswer::Certificate(why) | ApiserverAnswer::Failure(why) => Some(why.clone()),
-                };
-                let known = status.apiservers.entry(url.clone()).or_default();
-                if known.is_none() {
-                    *known = why.map(|why| tr!("{why} (from {host})", "{why}（从 {host} 访问）"));
+        add_answers(&mut status, inventory, facts);
+        statuses.push(status);
+    }
+    statuses
+}
+
+/// Adds what the apiservers of a cluster answer to the replicas. For each of them, the first failure counts.
+fn add_answers(status: &mut KubernetesStatus, inventory: &Inventory, facts: &Facts) {
+    for host in &inventory.kuboard.hosts {
+        let Some(observed) = facts.host(host) else { continue };
+        let Some(answers) = answers_to_replica(inventory, observed, &status.name) else { continue };
+
+        for (url, answer) in &answers {
+            let why = match answer {
+                ApiserverAnswer::Version(version) => {
+                    status.version = Some(version.clone());
+                    None
                 }
+                ApiserverAnswer::Unauthorized => Some(tr!("it rejects the credentials", "凭据被拒绝")),
+                ApiserverAnswer::Certificate(why) | ApiserverAnswer::Failure(why) => Some(why.clone()),
+            };
+            let known = status.apiservers.entry(url.clone()).or_default();
+            if known.is_none() {
+                *known = why.map(|why| tr!("{why} (from {host})", "{why}（从 {host} 访问）"));
             }
         }
-        status
-    };
-    names.into_iter().map(status).collect()
+    }
 }

@@ -178,6 +178,7 @@ fn why(state: &MemberState) -> Option<String> {
         MemberState::Unhealthy { why } => why,
         MemberState::Stopped => choose("it does not run", "没有运行"),
         MemberState::Pending => choose("it has never run", "从未运行过"),
+
         MemberState::Wiped => {
             choose("it is a member of the cluster, but its data is gone", "是集群的成员，但数据已丢失")
         }
@@ -185,6 +186,7 @@ fn why(state: &MemberState) -> Option<String> {
             "it restarted with empty or older data and lost its Raft log",
             "以空的或较旧的数据重启，丢失了 Raft 日志",
         ),
+
         MemberState::New => choose("it is not a member of the cluster yet", "还不是集群的成员"),
         MemberState::JoinInterrupted => {
             choose("it was added to the cluster, but does not vote yet", "已加入集群，但还不参与投票")
@@ -193,6 +195,7 @@ fn why(state: &MemberState) -> Option<String> {
             "its data belongs to a member that was removed from the cluster",
             "数据属于已从集群中移除的成员",
         ),
+
         MemberState::Foreign => {
             choose("it has data that kuboard-ha did not create", "有不是 kuboard-ha 创建的数据")
         }
@@ -200,6 +203,7 @@ fn why(state: &MemberState) -> Option<String> {
         MemberState::DiskChanged => {
             choose("its data is on another disk than before", "数据所在的磁盘与之前不同")
         }
+
         MemberState::Unreachable { .. } => choose("its host is unreachable", "主机无法连接"),
         MemberState::NotObserved => choose("its state is unknown", "状态未知"),
     };

@@ -30,15 +30,16 @@ pub struct ExternalMemberStatus {
 pub fn external_etcd_status(etcd: &ExternalEtcd, facts: &Facts) -> ExternalEtcdStatus {
     let hosts = facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?.etcd_proxy.as_ref()?)));
     let views: Vec<_> = hosts.filter_map(|(host, proxy)| Some((host, proxy.members.known()?))).collect();
-    let member = |name: String| {
-        let checks = || views.iter().filter_map(|(host, members)| Some((host, members.get(&name)?)));
-        let failure = checks().find_map(|(host, why)| Some(format!("{host}: {}", why.as_ref()?)));
-        let healthy = checks().next().map(|_| failure.is_none());
-        ExternalMemberStatus { address: name, healthy, why: failure }
-    };
-    let is_reached = views.iter().any(|(_, members)| members.values().any(Option::is_none));
-    ExternalEtcdStatus {
-        healthy: (!views.is_empty()).then_some(is_reached),
-        members: etcd.endpoints.iter().map(member_name).map(member).collect(),
+
+    let mut members = Vec::new();
+    for address in etcd.endpoints.iter().map(member_name) {
+        let checks: Vec<_> =
+            views.iter().filter_map(|(host, members)| Some((host, members.get(&address)?))).collect();
+        let why = checks.iter().find_map(|(host, why)| Some(format!("{host}: {}", why.as_ref()?)));
+        let healthy = (!checks.is_empty()).then_some(why.is_none());
+        members.push(ExternalMemberStatus { address, healthy, why });
     }
+
+    let is_reached = views.iter().any(|(_, members)| members.values().any(Option::is_none));
+    ExternalEtcdStatus { healthy: (!views.is_empty()).then_some(is_reached), members }
 }

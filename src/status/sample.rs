@@ -67,6 +67,7 @@ fn well_host(inventory: &Inventory, name: &HostName) -> HostFacts {
         },
         ..HostFacts::default()
     };
+
     let id = |number: usize| format!("{:016x}", 0xa0 + number);
     if let Some(number) = inventory.etcd.hosts.iter().position(|member| member == name) {
         let members = inventory.etcd.hosts.iter().enumerate().map(|(number, member)| Member {
@@ -97,16 +98,19 @@ fn well_host(inventory: &Inventory, name: &HostName) -> HostFacts {
             ..EtcdFacts::default()
         });
     }
+
     if inventory.questdb.as_ref().is_some_and(|questdb| questdb.host == *name) {
         facts.questdb =
             Some(QuestdbFacts { login: Observed::Known(true), has_data: true, ..QuestdbFacts::default() });
         let unit = "[Service]\nExecStart=/opt/kuboard-ha/questdb/6.6.1-no-jre-0123abcd/bin/java\n";
         facts.files.insert("/etc/systemd/system/questdb.service".to_owned(), written(unit));
     }
+
     if let Some(etcd) = &inventory.external_etcd {
         let members = etcd.endpoints.iter().map(|endpoint| (member_name(endpoint), None)).collect();
         facts.etcd_proxy = Some(EtcdProxyFacts { members: Observed::Known(members) });
     }
+
     if inventory.kuboard.hosts.contains(name) {
         facts.kuboard = Some(KuboardFacts {
             web: Observed::Known(true),
@@ -127,6 +131,7 @@ fn well_host(inventory: &Inventory, name: &HostName) -> HostFacts {
             ..Docker::default()
         }));
     }
+
     if let Some(balancer) = &inventory.load_balancer
         && let Some(number) = balancer.hosts.iter().position(|host| host == name)
     {

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::facts::Facts;
 use crate::facts::service::BalancerFacts;
-use crate::inventory::model::{LoadBalancer, Machine};
+use crate::inventory::model::LoadBalancer;
 use crate::inventory::{Inventory, Service};
 use crate::plan::availability::Availability;
 use crate::resource::HostName;
@@ -156,22 +156,28 @@ pub fn balancer_status(inventory: &Inventory, facts: &Facts) -> Option<BalancerS
 /// The machines behind a port, as the first balancer host sees them that knows them. It asks the holder of the address first.
 fn port_status(inventory: &Inventory, facts: &Facts, balancer: &LoadBalancer, port: u16) -> PortStatus {
     let is_direct = inventory.direct_ports().contains(&port);
-    let machine = |machine: &Machine| {
+    let mut observers: Vec<(&HostName, &BalancerFacts)> =
+        balancer.hosts.iter().filter_map(|host| Some((host, facts.host(host)?.balancer.as_ref()?))).collect();
+    observers.sort_by_key(|(_, observed)| !observed.holds_address);
+
+    let mut machines = Vec::new();
+    for machine in &balancer.forward[&port] {
         let name = machine_name(machine);
-        let mut observers: Vec<(&HostName, &BalancerFacts)> = balancer
-            .hosts
-            .iter()
-            .filter_map(|host| Some((host, facts.host(host)?.balancer.as_ref()?)))
-            .collect();
-        observers.sort_by_key(|(_, observed)| !observed.holds_address);
-        let state = observers.into_iter().find_map(|(host, observed)| {
+        let state = observers.iter().find_map(|(host, observed)| {
             let all = observed.machines.get(&port)?;
-            if is_direct {
-                return all.get(SELF).filter(|_| inventory.address(host) == machine.address);
+            if !is_direct {
+                all.get(&name)
+            } else if inventory.address(host) == machine.address {
+                all.get(SELF)
+            } else {
+                None
             }
-            all.get(&name)
         });
-        MachineStatus { machine: name, healthy: state.map(Option::is_none), why: state.cloned().flatten() }
-    };
-    PortStatus { port, machines: balancer.forward[&port].iter().map(machine).collect() }
+        machines.push(MachineStatus {
+            machine: name,
+            healthy: state.map(Option::is_none),
+            why: state.cloned().flatten(),
+        });
+    }
+    PortStatus { port, machines }
 }

@@ -33,11 +33,13 @@ impl Status {
 pub(super) fn mark(status: &mut Status, facts: &Facts) {
     let Some(shutdown) = Shutdown::of(facts) else { return };
     let kind = shutdown.record.kind;
+
     let is_behind = |host: &&HostName| {
         let observed = facts.host(host).filter(|observed| !observed.manifest.is_empty());
         observed.is_some_and(|observed| !shutdown.is_done_on(observed, kind))
     };
     let behind: Vec<&str> = facts.hosts.keys().filter(is_behind).map(HostName::as_str).collect();
+
     let who = shutdown.who_and_when();
     let (done, command) = match kind {
         OperationKind::Stop => (choose("stopped by", "停止"), "down"),
@@ -56,6 +58,7 @@ pub(super) fn mark(status: &mut Status, facts: &Facts) {
             behind.join(", ")
         )
     };
+
     if behind.is_empty() && status.verdict >= Verdict::Unknown {
         status.verdict = Verdict::Down;
         status.reasons = super::verdict::unreachable_hosts(status);

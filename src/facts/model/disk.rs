@@ -79,6 +79,9 @@ impl HostFacts {
     /// The text of a small file that kuboard-ha wrote, with secrets masked.
     pub fn own_text(&self, path: &str) -> Option<&str> {
         let file = self.files.get(path)?.known()?.as_ref()?;
-        file.text.as_deref().filter(|_| matches!(file.state, FileState::Ours { .. }))
+        match file.state {
+            FileState::Ours { .. } => file.text.as_deref(),
+            FileState::Foreign(_) | FileState::PackageDefault => None,
+        }
     }
 }

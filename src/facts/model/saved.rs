@@ -29,6 +29,7 @@ fn hide(host: &mut HostFacts, keyed: Keyed<'_>) {
     for print in host.secrets.values_mut().chain(by_hand).chain(authority) {
         *print = fingerprint(print, keyed);
     }
+
     for (entry, value) in &mut host.manifest {
         if entry.starts_with(IMPORTED) && value.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             *value = keyed(value);
@@ -39,6 +40,7 @@ fn hide(host: &mut HostFacts, keyed: Keyed<'_>) {
         let (recorded, sum) = value.split_once(' ').unwrap_or((value, ""));
         *value = format!("{} {}", key(recorded, keyed), keyed(sum));
     }
+
     for file in host.files.values_mut() {
         let Observed::Known(Some(file)) = file else { continue };
         match &mut file.state {
@@ -47,6 +49,7 @@ fn hide(host: &mut HostFacts, keyed: Keyed<'_>) {
             FileState::PackageDefault => {}
         }
     }
+
     for unit in host.units.values_mut().flatten() {
         if let Observed::Known(Some(running)) = &mut unit.running {
             *running = content_key(running, keyed);

@@ -21,6 +21,7 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     if lines[0] == "absent" {
         return Observed::Known(None);
     }
+
     let mut docker = Docker::default();
     let mut answer = "";
     for line in &lines[1..] {
@@ -33,6 +34,7 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
             docker.version = version.split_whitespace().next().map(str::to_owned);
         }
         answer = if line.is_empty() { answer } else { line };
+
         let words: Vec<&str> = line.split(' ').collect();
         match words.as_slice() {
             ["version", version] if !version.is_empty() => docker.version = Some((*version).to_owned()),
@@ -64,6 +66,7 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
             _ => {}
         }
     }
+
     drop_unproven_digests(lines, &mut docker);
     docker.images = docker.images.into_iter().map(|(name, id)| (original_image(&name), id)).collect();
     for container in docker.containers.values_mut() {
@@ -128,19 +131,20 @@ pub(crate) fn setup(lines: &[&str], name: &str) -> Option<ReplicaSetup> {
 
 /// Parses an answer of the engine: the list of containers, or an image.
 fn engine(url: &str, value: &Value, docker: &mut Docker) {
-    let text = |value: &Value| value.as_str().map(str::to_owned);
     let path = url.trim_start_matches("http://docker/");
     if let Some(name) = path.strip_prefix("images/").and_then(|rest| rest.strip_suffix("/json")) {
-        docker.images.extend(text(&value["Id"]).map(|id| (name.to_owned(), id)));
+        docker.images.extend(owned_text(&value["Id"]).map(|id| (name.to_owned(), id)));
         let digests = value["RepoDigests"].as_array().into_iter().flatten().filter_map(Value::as_str);
         docker.digests.extend(pinned(name, digests));
     }
+
     for container in value.as_array().into_iter().flatten() {
         let Some(name) = container["Names"][0].as_str().map(|name| name.trim_start_matches('/')) else {
             continue;
         };
-        let image = text(&container["Image"]).unwrap_or_default();
+        let image = owned_text(&container["Image"]).unwrap_or_default();
         let running = container["State"] == "running";
+
         for port in container["Ports"].as_array().into_iter().flatten() {
             let ip = port["IP"].as_str().and_then(|ip| ip.parse().ok());
             let number = port["PublicPort"].as_u64().and_then(|port| port.try_into().ok());
@@ -149,17 +153,22 @@ fn engine(url: &str, value: &Value, docker: &mut Docker) {
                 docker.published.push(PublishedPort { container, image, ip, port });
             }
         }
+
         // `Exited (137) 5 minutes ago`
         let status = container["Status"].as_str().unwrap_or_default();
         let exit = status.split(['(', ')']).nth(1).and_then(|code| code.parse().ok());
         let fact = ContainerFact {
             running,
             image,
-            config: text(&container["Labels"]["kuboard-ha.config"]).filter(|label| !label.is_empty()),
+            config: owned_text(&container["Labels"]["kuboard-ha.config"]).filter(|label| !label.is_empty()),
             exit_code: if running { None } else { Some(exit.unwrap_or(0)) },
         };
         docker.containers.insert(name.to_owned(), fact);
     }
+}
+
+fn owned_text(value: &Value) -> Option<String> {
+    value.as_str().map(str::to_owned)
 }
 
 /// The digests of the image `name` in its own repository and in the mirror, from Docker's `REPOSITORY@sha256:DIGEST`.

@@ -61,9 +61,14 @@ pub fn files<'p>(
 ) -> (FileFacts, BTreeMap<String, f64>) {
     let sums: BTreeMap<&str, &str> =
         sums.iter().filter_map(|line| line.split_once("  ")).map(|(sum, path)| (path, sum)).collect();
-    let mut changed = BTreeMap::new();
-    let mut observed = |path: &String| {
-        let Some(entry) = found.get(path.as_str()) else { return Observed::Known(None) };
+
+    let (mut files, mut changed) = (FileFacts::new(), BTreeMap::new());
+    for path in paths {
+        let Some(entry) = found.get(path.as_str()) else {
+            files.insert(path.clone(), Observed::Known(None));
+            continue;
+        };
+
         let fact = match entry.kind {
             "f" => {
                 let seconds = entry.changed.split('.').next().unwrap_or_default();
@@ -77,15 +82,15 @@ pub fn files<'p>(
             }
             _ => Err(tr!("it is neither a file nor a link", "它既不是文件也不是链接")),
         };
-        match fact {
+        let observed = match fact {
             Ok(fact) if defaults.contains(&path.as_str()) => {
                 Observed::Known(Some(FileFact { state: FileState::PackageDefault, ..fact }))
             }
             Ok(fact) => Observed::Known(Some(fact)),
             Err(why) => Observed::Unknown(why),
-        }
-    };
-    let files = paths.into_iter().map(|path| (path.clone(), observed(path))).collect();
+        };
+        files.insert(path.clone(), observed);
+    }
     (files, changed)
 }
 

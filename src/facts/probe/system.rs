@@ -16,6 +16,7 @@ pub struct BootClock {
 pub fn system(lines: &[&str]) -> (System, BootClock) {
     let mut system = System::default();
     let mut clock = BootClock::default();
+
     for line in lines {
         let (name, value) = line.split_once(' ').unwrap_or((line, ""));
         let value = value.trim();
@@ -31,10 +32,12 @@ pub fn system(lines: &[&str]) -> (System, BootClock) {
                     _ => None,
                 };
             }
+
             "kernel" => value.clone_into(&mut system.kernel),
             "uid" => system.root = value == "0",
             "systemd" => system.systemd = value.parse().ok(),
             "memory_kib" => system.memory = value.parse::<u64>().unwrap_or(0).saturating_mul(1024),
+
             "manager" => system.package_manager = Some(value.to_owned()),
             "selinux" => system.selinux = Some(value.to_owned()),
             "tool" => {
@@ -45,6 +48,7 @@ pub fn system(lines: &[&str]) -> (System, BootClock) {
                 system.hardware_addresses.insert(value.to_owned());
             }
             "cgroup2" => system.cgroup2 = Some(value == "yes"),
+
             "clock" => clock.now = value.parse().unwrap_or(0.0),
             "uptime" => clock.uptime = value.parse().unwrap_or(0.0),
             _ => {}

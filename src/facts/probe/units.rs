@@ -37,6 +37,7 @@ pub fn units(
             Some((unit, rest.split_once(' ')?))
         })
         .collect();
+
     let mut found: BTreeMap<String, Option<UnitState>> =
         configured.files.keys().map(|unit| (unit.clone(), None)).collect();
     for block in lines.split(|line| line.trim().is_empty()) {
@@ -45,6 +46,7 @@ pub fn units(
         if value("Id").is_empty() || value("LoadState") != "loaded" {
             continue;
         }
+
         let mut state = UnitState {
             active: active(value("ActiveState")),
             sub: value("SubState").to_owned(),
@@ -59,9 +61,11 @@ pub fn units(
             running: Observed::Known(None),
             timer_age: None,
         };
+
         if state.active == Active::Active && value("Id").rsplit('.').next() == Some("timer") {
             state.timer_age = seconds_since(value("ActiveEnterTimestampMonotonic"), configured.clock);
         }
+
         if state.pid > 0 {
             state.counts_bytes = counts_bytes(value("IPIngressBytes"));
             let started = ["ExecMainStartTimestampMonotonic", "ActiveEnterTimestampMonotonic"]

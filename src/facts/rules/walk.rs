@@ -120,7 +120,10 @@ impl<'r> Walk<'r, '_> {
             return (self.packet.docker == DockerRules::Accept).then_some(End::Passes);
         }
         self.trail.push(name);
-        let chain = self.table.chains.get(name).filter(|_| depth < DEEPEST)?;
+        if depth >= DEEPEST {
+            return None;
+        }
+        let chain = self.table.chains.get(name)?;
 
         for rule in &chain.rules {
             let leaves = matches!(rule.action, Action::Return | Action::Goto(_));

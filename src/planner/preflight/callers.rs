@@ -17,6 +17,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
     for host in inventory.hosts.keys() {
         findings.extend(through_host(inventory, facts, host));
     }
+
     for service in Service::RESTRICTED {
         let mut connected: BTreeMap<IpAddr, BTreeSet<&str>> = BTreeMap::new();
         for host in service.hosts(inventory) {
@@ -24,16 +25,18 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
                 connected.entry(ip).or_default().insert(host.as_str());
             }
         }
-        let hosts = service.hosts(inventory).iter().filter_map(|host| facts.host(host));
-        let consequence =
-            if hosts.clone().all(|observed| service.is_enforced(observed) || filter::is_wanted(observed)) {
-                choose("`kuboard-ha up` will refuse its connections", "`kuboard-ha up` 将拒绝它的连接")
-            } else {
-                choose(
-                    "systemd cannot refuse its connections on every host",
-                    "systemd 无法在每台主机上都拒绝它的连接",
-                )
-            };
+
+        let mut hosts = service.hosts(inventory).iter().filter_map(|host| facts.host(host));
+        let can_refuse = hosts.all(|observed| service.is_enforced(observed) || filter::is_wanted(observed));
+        let consequence = if can_refuse {
+            choose("`kuboard-ha up` will refuse its connections", "`kuboard-ha up` 将拒绝它的连接")
+        } else {
+            choose(
+                "systemd cannot refuse its connections on every host",
+                "systemd 无法在每台主机上都拒绝它的连接",
+            )
+        };
+
         for (ip, hosts) in connected {
             let place = tr!("{} on {}", "{1} 上的 {0}", service.title(), Vec::from_iter(hosts).join(", "));
             let name = name(inventory, facts, ip);

@@ -98,7 +98,7 @@ fn has_foreign_data(observed: &HostFacts, service: Service) -> bool {
 
 /// Drops findings that a more serious finding about the same host explains. Their hints would set aside the
 /// files and data of another cluster one by one. A firewall explains the connections that fail.
-pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
+pub fn drop_explained(mut findings: Vec<Finding>) -> Vec<Finding> {
     const EXPLAINED: [&str; 7] = [
         FILE_FOREIGN,
         PORT_TAKEN,
@@ -108,17 +108,19 @@ pub fn drop_explained(findings: Vec<Finding>) -> Vec<Finding> {
         KUBOARD_FOREIGN_AGENT_KEY,
         VIP_BY_HAND,
     ];
-    let is_other_cluster =
-        |finding: &Finding| finding.code == OTHER_CLUSTER && finding.severity == Severity::Blocked;
+
     let hosts_of_others: BTreeSet<Option<HostName>> = findings
         .iter()
-        .filter(|finding| is_other_cluster(finding))
+        .filter(|finding| finding.code == OTHER_CLUSTER && finding.severity == Severity::Blocked)
         .map(|finding| finding.host.clone())
         .collect();
     let has_firewall = findings.iter().any(|finding| finding.code == network::BLOCKED);
-    let explained = |finding: &Finding| {
-        hosts_of_others.contains(&finding.host) && EXPLAINED.contains(&finding.code.as_str())
-            || has_firewall && !finding.blocks() && network::SYMPTOMS.contains(&finding.code.as_str())
-    };
-    findings.into_iter().filter(|finding| !explained(finding)).collect()
+
+    findings.retain(|finding| {
+        let code = finding.code.as_str();
+        let is_of_other_cluster = hosts_of_others.contains(&finding.host) && EXPLAINED.contains(&code);
+        let is_of_firewall = has_firewall && !finding.blocks() && network::SYMPTOMS.contains(&code);
+        !is_of_other_cluster && !is_of_firewall
+    });
+    findings
 }

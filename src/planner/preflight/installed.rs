@@ -15,21 +15,25 @@ impl Placed {
     pub fn is_installed(&self, observed: &HostFacts) -> bool {
         let recorded = observed.has_written(self.profile.configuration)
             || observed.manifest.contains_key(&self.service.adopted());
-        let has_container = || match &observed.docker {
-            Observed::Known(Some(docker)) => {
-                docker.containers.values().any(|container| container.config.is_some())
-            }
-            _ => false,
-        };
+        if recorded {
+            return true;
+        }
+
         // The manifest may be lost while our own program still runs. Then it would be wrong to advise
         // stopping it.
-        let runs = || {
-            let process = observed.etcd.as_ref().and_then(|etcd| etcd.running.known()?.as_ref());
-            process.is_some_and(|process| process.executable.starts_with("/opt/kuboard-ha/"))
-        };
-        recorded
-            || (self.service == Service::Kuboard && has_container())
-            || (self.service == Service::Etcd && runs())
+        match self.service {
+            Service::Kuboard => {
+                let docker = observed.docker.known().and_then(Option::as_ref);
+                docker.is_some_and(|docker| {
+                    docker.containers.values().any(|container| container.config.is_some())
+                })
+            }
+            Service::Etcd => {
+                let process = observed.etcd.as_ref().and_then(|etcd| etcd.running.known()?.as_ref());
+                process.is_some_and(|process| process.executable.starts_with("/opt/kuboard-ha/"))
+            }
+            _ => false,
+        }
     }
 
     /// Whether a listening process, written as `nginx (812)`, belongs to the service. A process without a

@@ -42,11 +42,16 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
             Service::on(inventory, host).into_iter().filter(|service| !collides || *service != Service::Etcd);
         let mut services: Vec<Placed> =
             services.map(|service| Placed { service, profile: service.profile(inventory, host) }).collect();
-        let Some(observed) = facts.host(host).filter(|_| !services.is_empty()) else { continue };
+        let Some(observed) = facts.host(host) else { continue };
+        if services.is_empty() {
+            continue;
+        }
+
         if let Some(placed) = services.iter_mut().find(|placed| placed.service == Service::Kuboard) {
             placed.profile.folders.extend(docker_folders(inventory, observed));
         }
         let services = space::with_docker_root(services, observed);
+
         system::find(inventory, host, &services, observed, &mut findings);
         versions::find(inventory, host, &services, observed, &mut findings);
         space::find(inventory, host, &services, observed, busy.contains(host), &mut findings);
@@ -55,11 +60,13 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
         monitoring::find(inventory, host, observed, &mut findings);
         foreign::find(inventory, host, &services, observed, &mut findings);
     }
+
     network::find(inventory, facts, &mut findings);
     callers::find(inventory, facts, &mut findings);
     clock::find(inventory, facts, &mut findings);
     node::find(inventory, facts, &mut findings);
     notes::find(inventory, facts, &mut findings);
+
     findings.sort();
     findings
 }

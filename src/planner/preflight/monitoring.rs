@@ -41,7 +41,11 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
 
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.
 fn firewall(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: u16) -> Option<Finding> {
-    let firewall = observed.system.firewall.as_deref().filter(|_| inventory.firewall == Firewall::Check)?;
+    if inventory.firewall != Firewall::Check {
+        return None;
+    }
+
+    let firewall = observed.system.firewall.as_deref()?;
     let sources = inventory.scrapers(host).into_iter().collect();
     let message = tr!(
         "{firewall} is active on this host and may block port {port} for monitoring.from.",

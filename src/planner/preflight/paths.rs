@@ -62,6 +62,7 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
                 quote(path)
             ),
         ),
+
         Some(DeadEnd::File(path)) => (
             tr!(
                 "{path} is a file, but kuboard-ha needs a directory there.",
@@ -73,6 +74,7 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
                 quote(path)
             ),
         ),
+
         None if route.passes(&TEMPORARY) && path != observed.docker_root() => (
             tr!(
                 "{path} leads through a temporary directory to {}. The services cannot see it there.",
@@ -86,5 +88,6 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
         ),
         None => return None,
     };
+
     Some(Finding::on(host, Severity::Blocked, UNUSABLE, message).hint(hint))
 }

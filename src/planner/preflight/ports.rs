@@ -18,32 +18,33 @@ pub(super) fn find(host: &HostName, services: &[Placed], observed: &HostFacts, f
     let ports =
         services.iter().flat_map(|placed| placed.profile.ports.iter().map(move |port| (placed, port)));
     for (placed, port) in ports {
-        if let Some(finding) = container(host, observed, port) {
-            if !findings.contains(&finding) {
-                findings.push(finding);
-            }
-            continue;
-        }
-        let taken = observed.listeners.iter().find(|listener| {
-            listener.port == port.number
-                && overlap(listener.ip, port.address)
-                && !placed.owns(observed, listener.process.as_deref())
-                && !is_replica(observed, listener)
-        });
-        let Some(taken) = taken else { continue };
-        let by = taken.process.as_deref().unwrap_or(unknown_process());
-        let cause = taken_with_key(
-            port.setting().as_deref(),
-            port.number,
-            &taken.ip.to_string(),
-            by,
-            placed.profile.title,
-        );
-        let finding = Finding::of(Some(host), Severity::Blocked, cause);
-        if !findings.contains(&finding) {
+        let finding =
+            container(host, observed, port).or_else(|| foreign_listener(host, placed, observed, port));
+        if let Some(finding) = finding
+            && !findings.contains(&finding)
+        {
             findings.push(finding);
         }
     }
+}
+
+fn foreign_listener(host: &HostName, placed: &Placed, observed: &HostFacts, port: &Port) -> Option<Finding> {
+    let taken = observed.listeners.iter().find(|listener| {
+        listener.port == port.number
+            && overlap(listener.ip, port.address)
+            && !placed.owns(observed, listener.process.as_deref())
+            && !is_replica(observed, listener)
+    })?;
+
+    let by = taken.process.as_deref().unwrap_or(unknown_process());
+    let cause = taken_with_key(
+        port.setting().as_deref(),
+        port.number,
+        &taken.ip.to_string(),
+        by,
+        placed.profile.title,
+    );
+    Some(Finding::of(Some(host), Severity::Blocked, cause))
 }
 
 /// A finding about a container that uses the port. A container with the name of a replica has its own

@@ -38,6 +38,7 @@ pub(super) fn find(
     let folders = || {
         services.iter().flat_map(|placed| placed.profile.folders.iter().map(move |folder| (placed, folder)))
     };
+
     // One file system may be mounted in several places.
     let mut disks: BTreeMap<&str, Vec<(&Placed, &Folder, &Mount)>> = BTreeMap::new();
     for (placed, folder) in folders() {
@@ -46,12 +47,14 @@ pub(super) fn find(
             disks.entry(disk).or_default().push((placed, folder, mount));
         }
     }
+
     for found in disks.into_values() {
         let Some((_, _, mount)) = found.first() else { continue };
         let points: BTreeSet<&str> = found.iter().map(|(_, _, mount)| mount.point.as_str()).collect();
         let points = Vec::from_iter(points).join(" ");
         let names: BTreeSet<&str> = found.iter().map(|(_, folder, _)| folder.path.as_str()).collect();
         let names = Vec::from_iter(names).join(", ");
+
         // An installed service already has its files, and only needs a little space to continue.
         let floor: u64 = found
             .iter()
@@ -62,6 +65,7 @@ pub(super) fn find(
             )
             .sum();
         let low: u64 = found.iter().map(|(_, folder, _)| folder.grows_to).sum();
+
         if mount.free < floor {
             let needed = tr!("at least {} are needed", "至少需要 {}", size(floor));
             let cause = disk::full_disk(&points, mount.device.as_deref(), mount.free, &names, &needed);
@@ -81,10 +85,12 @@ pub(super) fn find(
             let finding = Finding::on(host, Severity::Warning, "disk.low", message).hint(hint);
             findings.push(with_sizes(finding, inventory, observed, mount));
         }
+
         if let Some(free) = mount.free_inodes.filter(|free| *free < INODES) {
             findings.push(Finding::of(Some(host), full, disk::inodes(&points, free, &names)));
         }
     }
+
     let mut reported = BTreeSet::new();
     for (placed, folder) in folders() {
         let Some(mount) = observed.mounts.get(&folder.path) else { continue };
@@ -104,9 +110,6 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
         return finding;
     }
 
-    let amount = |bytes: Option<u64>| {
-        bytes.map_or_else(|| choose("too many files to measure", "文件太多，未能统计").to_owned(), size)
-    };
     let list: Vec<String> =
         sizes.iter().map(|found| format!("{} ({})", found.path, amount(found.bytes))).collect();
     finding.message = tr!(
@@ -116,9 +119,8 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
         list.join(", ")
     );
 
-    let is_audit_log =
-        |path: &str| inventory.questdb.as_ref().is_some_and(|questdb| questdb.data_dir == path);
-    let retention = if sizes.iter().any(|found| is_audit_log(&found.path)) {
+    let audit_log = inventory.questdb.as_ref().map(|questdb| &questdb.data_dir);
+    let retention = if sizes.iter().any(|found| Some(&found.path) == audit_log) {
         choose(
             "to delete old records of the audit log, set or shorten questdb.retention and run `kuboard-ha up`\n",
             "要删除旧的审计记录，请设置或缩短 questdb.retention，再执行 `kuboard-ha up`\n",
@@ -131,6 +133,10 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
         "{retention}`kuboard-ha explain disk.full` says what you may delete\n{general}",
         "{retention}哪些内容可以删除，见 `kuboard-ha explain disk.full`\n{general}"
     ))
+}
+
+fn amount(bytes: Option<u64>) -> String {
+    bytes.map_or_else(|| choose("too many files to measure", "文件太多，未能统计").to_owned(), size)
 }
 
 /// A file system that is not suitable for the data on it.

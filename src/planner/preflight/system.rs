@@ -66,6 +66,7 @@ fn host(
         );
         add(Severity::Blocked, "host.no-systemd", message.to_owned(), hint.to_owned());
     }
+
     if !system.root {
         let message =
             tr!("Commands on this host do not run as root.", "这台主机上的命令不是以 root 运行的。");
@@ -75,6 +76,7 @@ fn host(
         );
         add(Severity::Blocked, "host.not-root", message, hint);
     }
+
     let needs_release =
         has(services, Service::Etcd) || has(services, Service::Questdb) || has(services, Service::Kuboard);
     if system.arch.is_none() && needs_release {
@@ -86,8 +88,10 @@ fn host(
         let cause = machine::architecture(message);
         add(Severity::Blocked, &cause.code, cause.message, cause.hint);
     }
+
     let major = system.os_version.split('.').next().unwrap_or_default();
-    if system.os != "debian" || !["11", "12", "13"].contains(&major) {
+    let is_tested = system.os == "debian" && ["11", "12", "13"].contains(&major);
+    if !is_tested {
         let name = format!("{} {}", system.os, system.os_version);
         let name = if system.os.is_empty() { choose("this system", "这个系统") } else { name.trim() };
         let message = tr!(
@@ -130,6 +134,7 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
     if observed.addresses.iter().any(|address| address.ip == wanted) {
         return;
     }
+
     let found: Vec<String> = observed
         .addresses
         .iter()
@@ -148,6 +153,7 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
         findings.push(Finding::on(host, Severity::Unknown, "host.addresses-unseen", message).hint(hint));
         return;
     }
+
     let message = tr!(
         "No interface of this host has the address {wanted}, on which its services listen. It has {}.",
         "这台主机的网卡上没有服务要监听的地址 {wanted}。现有地址：{}。",
@@ -171,7 +177,10 @@ fn memory(
     if memory == 0 {
         return;
     }
-    if let Some(questdb) = inventory.questdb.as_ref().filter(|_| has(services, Service::Questdb)) {
+
+    if has(services, Service::Questdb)
+        && let Some(questdb) = &inventory.questdb
+    {
         // The whole heap is used from the start, and Java needs about a quarter more.
         let needed = questdb.heap + questdb.heap / 4 + 256 * MIB;
         if needed > memory {
@@ -190,6 +199,7 @@ fn memory(
             return;
         }
     }
+
     let estimate: u64 = services.iter().map(|placed| placed.profile.memory).sum();
     if estimate > memory {
         let names: Vec<&str> = services.iter().map(|placed| placed.profile.title).collect();

@@ -45,7 +45,11 @@ pub(super) fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts
 }
 
 fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
-    let version = observed.version_of("haproxy").filter(|_| runs_haproxy(inventory, host))?;
+    if !runs_haproxy(inventory, host) {
+        return None;
+    }
+    let version = observed.version_of("haproxy")?;
+
     let has = |service: Service| service.hosts(inventory).contains(host);
     let tls_key = match &inventory.external_etcd {
         Some(etcd) if etcd.tls.is_none() => None,
@@ -60,18 +64,22 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
             ),
         )),
     };
+
     let (needed, user, otherwise) = if has(Service::LoadBalancer) && inventory.strict_audit_log().is_some() {
         (
             FULL_HAPROXY,
             "kuboard.audit: strict",
             choose("set kuboard.audit: enabled", "设置 kuboard.audit: enabled"),
         )
-    } else if let Some((key, otherwise)) = tls_key.filter(|_| has(Service::EtcdProxy)) {
+    } else if has(Service::EtcdProxy)
+        && let Some((key, otherwise)) = tls_key
+    {
         // etcd accepts gRPC only after ALPN, which HAProxy 1.8 does not send to servers.
         (ProgramVersion(2, 0, 0), key, otherwise)
     } else {
         (ProgramVersion(1, 8, 0), "kuboard-ha", choose("use another host", "换一台主机"))
     };
+
     let message = tr!(
         "HAProxy {version} of this host is too old: {user} needs {needed} or later.",
         "这台主机的 HAProxy {version} 太旧：{user} 需要 {needed} 或更高版本。"

@@ -3,8 +3,10 @@
 use super::{Evidence, Reasons, is_reachable, not_healthy};
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
+use crate::status::BalancerStatus;
 use crate::status::{PortStatus, Status};
 
 pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut Reasons) {
@@ -14,23 +16,40 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
     if !balancer.managed {
         return;
     }
+
     for port in &balancer.forward {
         machines(port, status.kuboard.is_some(), reasons);
     }
-    for host in wanted.hosts.iter().filter(|_| inventory.uses_haproxy()) {
+    if inventory.uses_haproxy() {
+        haproxies(wanted, facts, reasons);
+    }
+    if !wanted.is_local() {
+        floating_address(status, balancer, wanted, facts, reasons);
+    }
+}
+
+fn haproxies(wanted: &LoadBalancer, facts: &Facts, reasons: &mut Reasons) {
+    for host in &wanted.hosts {
         let observed = facts.host(host).and_then(|facts| facts.balancer.as_ref());
         if let Some(healthy @ (None | Some(false))) = observed.map(|observed| observed.healthy.known()) {
             let haproxy = tr!("HAProxy on {host}", "{host} 上的 HAProxy ");
             reasons.add(Evidence::Defect, not_healthy(&haproxy, healthy.is_some(), None));
         }
     }
-    if wanted.is_local() {
-        return;
-    }
+}
+
+fn floating_address(
+    status: &Status,
+    balancer: &BalancerStatus,
+    wanted: &LoadBalancer,
+    facts: &Facts,
+    reasons: &mut Reasons,
+) {
     let address = balancer.address;
     let unreachable: Vec<&str> =
         wanted.hosts.iter().filter(|host| !is_reachable(status, host)).map(HostName::as_str).collect();
     let is_unread = |host| facts.host(host).is_some_and(|host| host.is_partial() && host.balancer.is_none());
+
     match (balancer.holders.as_slice(), balancer.healthy) {
         // That host has a reason of its own.
         ([], Some(true) | None) if wanted.hosts.iter().any(is_unread) => {}
@@ -41,6 +60,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
                 "用户会看到 503 错误，因为 `kuboard.audit` 为 `strict`，而审计日志不可用",
             ),
         ),
+
         ([], Some(true)) if !unreachable.is_empty() => reasons.add(
             Evidence::Defect,
             tr!(
@@ -64,6 +84,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
                 unreachable.join(choose(" or ", " 或 "))
             ),
         ),
+
         // It may have moved during the observation.
         ([], Some(true)) => {
             reasons.add(Evidence::Defect, tr!("no host holds {address}", "没有主机持有 {address}"));
@@ -71,6 +92,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
         ([], Some(false)) => {
             reasons.add(Evidence::FailedRequest, tr!("no host holds {address}", "没有主机持有 {address}"));
         }
+
         ([holder], Some(true)) if !is_hidden(&wanted.hosts, holder, facts) => {}
         ([holder], Some(_)) => {
             reasons.add(
@@ -81,6 +103,7 @@ pub(super) fn balancer(status: &Status, inventory: &Inventory, facts: &Facts, re
                 ),
             );
         }
+
         ([] | [_], None) => reasons.add(
             Evidence::Missing,
             tr!("it is unknown whether {address} answers", "无法确定 {address} 是否有响应"),
