@@ -98,6 +98,7 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
             "它在 /registry 下有键，属于某个 Kubernetes"
         ));
     }
+
     let unit = assignments(unit);
     for (name, value) in MANUAL_UNIT {
         match unit.get(name) {
@@ -112,6 +113,7 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
             }
         }
     }
+
     let is_known =
         |name: &&String| FREE.contains(&name.as_str()) || MANUAL_UNIT.iter().any(|(known, _)| known == name);
     if let Some(name) = unit.keys().find(|name| !is_known(name)) {
@@ -120,14 +122,12 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
             "{UNIT_FILE} 中有手册里没有的设置 {name}"
         ));
     }
-    let Some(process) = view.process().filter(|_| view.live_cluster().is_some()) else {
+
+    let Some(process) = view.live_cluster().and(view.process()) else {
         return Some(tr!("its member does not run. Start it first", "它的成员没有运行，请先启动"));
     };
-    other_setting(
-        inventory,
-        &process.environment,
-        &config::environment(inventory, view.host, Listeners::default()),
-    )
+    let wanted = config::environment(inventory, view.host, Listeners::default());
+    other_setting(inventory, &process.environment, &wanted)
 }
 
 /// A setting of the running member that is neither from the manual nor in the inventory.
@@ -165,6 +165,7 @@ fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<
             view.host
         ));
     }
+
     let is_certain =
         |view: &MemberView<'_>| view.etcd.is_some_and(|etcd| etcd.kubernetes == Observed::Known(false));
     let assessment = assess(inventory, builder.observed);
@@ -174,6 +175,7 @@ fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<
             "它没有 quorum，或者响应太慢。请再次执行命令"
         ));
     }
+
     for host in &inventory.etcd.hosts {
         let url = peer_url(inventory, host);
         match assessment.entry(inventory, host) {
@@ -193,6 +195,7 @@ fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<
             }
         }
     }
+
     let extra = assessment.extras.first()?;
     Some(tr!(
         "its member {} at {} is not in the inventory",

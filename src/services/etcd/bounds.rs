@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::ENV_FILE;
 use super::config::quoted;
 use super::member_view::MemberView;
-use crate::facts::HostFacts;
 use crate::inventory::scalar::go_duration;
 use crate::language::{Text, tr};
 use crate::plan::builder::PlanBuilder;
@@ -71,17 +70,16 @@ pub(super) fn findings(builder: &PlanBuilder<'_>) -> Vec<Finding> {
 /// A cluster that already has the value must still be repairable, also if it is stopped.
 pub(super) fn severity(builder: &PlanBuilder<'_>, name: &str, value: &str) -> Severity {
     let line = format!("{name}={}", quoted(value));
-    let has_value = |observed: &HostFacts| {
-        observed.own_text(ENV_FILE).is_some_and(|text| text.lines().any(|written| written == line))
-    };
-    let runs_with_it = |view: &MemberView<'_>| {
-        view.process().is_some_and(|process| process.environment.get(name).is_some_and(|own| own == value))
-    };
+    let members = builder.inventory.etcd.hosts.iter().filter_map(|host| builder.observed.host(host));
+    let is_written = members
+        .filter_map(|observed| observed.own_text(ENV_FILE))
+        .any(|text| text.lines().any(|written| written == line));
 
-    let mut members = builder.inventory.etcd.hosts.iter().filter_map(|host| builder.observed.host(host));
-    let is_applied = members.any(has_value)
-        || MemberView::all(builder.inventory, builder.observed).iter().any(runs_with_it);
-    if is_applied { Severity::Warning } else { Severity::Blocked }
+    let views = MemberView::all(builder.inventory, builder.observed);
+    let mut processes = views.iter().filter_map(MemberView::process);
+    let is_in_use = processes.any(|process| process.environment.get(name).is_some_and(|own| own == value));
+
+    if is_written || is_in_use { Severity::Warning } else { Severity::Blocked }
 }
 
 /// The limit in words and the harm, if the value is beyond it.

@@ -30,6 +30,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
         recovery_commands::mount_disk(dir)
     );
+
     if evidence.says(&["has already been bootstrapped"]) {
         return Some(Cause::new(
             "etcd.already-bootstrapped",
@@ -40,6 +41,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             mount,
         ));
     }
+
     if evidence.says(&["tocommit("]) {
         return Some(Cause::new(
             "etcd.amnesiac",
@@ -50,6 +52,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             mount,
         ));
     }
+
     if evidence.says(&["permanently removed from the cluster"]) {
         return Some(Cause::new(
             "etcd.member-removed",
@@ -64,6 +67,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["member count is unequal", "unmatched member while checking PeerURLs"]) {
         return Some(Cause::new(
             "etcd.member-count-unequal",
@@ -78,6 +82,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["couldn't find local name", "missing from --initial-", "has duplicate url"]) {
         return Some(Cause::new(
             "etcd.member-list",
@@ -91,6 +96,10 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+    other_cluster(evidence)
+}
+
+fn other_cluster(evidence: &Evidence) -> Option<Cause> {
     let line = evidence.line(&["cluster ID mismatch"])?;
     let id = |name: &str| {
         let rest = line.split_once(&format!("\"{name}\":\"")).map(|(_, rest)| rest)?;
@@ -100,6 +109,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         (Some(own), Some(other)) => tr!(" ({own} here, {other} there)", "（这里是 {own}，对方是 {other}）"),
         _ => String::new(),
     };
+
     let cause = Cause::new(
         "etcd.cluster-id-mismatch",
         tr!(
@@ -111,9 +121,10 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             "执行 `kuboard-ha plan`：它会列出各个集群，以及保留正确集群的命令",
         ),
     );
+
     // A running member logs the same if a member of another cluster connects to it.
-    let up = evidence.units.iter().all(|unit| unit.active == "active");
-    Some(if up { cause.temporary() } else { cause })
+    let is_up = evidence.units.iter().all(|unit| unit.active == "active");
+    Some(if is_up { cause.temporary() } else { cause })
 }
 
 fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
@@ -123,6 +134,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         "如果其他成员有 quorum，把损坏的数据移开：\n  {}\n然后再次执行 `up`，它会替换该成员。如果没有 quorum，请恢复备份：\n  kuboard-ha up --restore newest",
         recovery_commands::move_member_aside(dir)
     );
+
     if evidence.says(&[
         "walpb: crc mismatch",
         "wal: crc mismatch",
@@ -137,6 +149,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         );
         return Some(Cause::new("etcd.corrupt-wal", message, replace));
     }
+
     if evidence.says(&[
         "snap: crc mismatch",
         "failed to recover v3 backend from snapshot",
@@ -151,6 +164,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
             tr!("The database in {dir}/member/snap is damaged.", "{dir}/member/snap 中的数据库已损坏。");
         return Some(Cause::new("etcd.corrupt-database", message, replace));
     }
+
     if evidence.says(&["both member and proxy directories exist"]) {
         return Some(Cause::new(
             ETCD_FOREIGN_DATA,
@@ -164,6 +178,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["asserts failed", "assertion failed on job", "assertion failed for"]) {
         return Some(Cause::new(
             ETCD_DATA_MISSING,
@@ -242,6 +257,7 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     let older = [
         "cannot be downgraded",
         "lower than determined cluster version",
@@ -261,6 +277,7 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     let line = evidence.line(&[
         "failed to verify flags",
         "error verifying flags",

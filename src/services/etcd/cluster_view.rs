@@ -66,7 +66,7 @@ impl<'a> ClusterView<'a> {
             recorded: views.iter().filter_map(MemberView::recorded_cluster).collect(),
             published: peers.flat_map(|view| view.published.iter().map(String::as_str)).collect(),
             listed,
-            stopped_with: former_members::at_last_stop(&views).filter(|_| listed.is_none()),
+            stopped_with: if listed.is_none() { former_members::at_last_stop(&views) } else { None },
             served: users_are_expected(inventory, facts),
             views,
         }
@@ -208,6 +208,7 @@ impl<'a> ClusterView<'a> {
         if view.disk() == Disk::Missing {
             return MemberState::DiskMissing;
         }
+
         let of_another_cluster = match (view.live_cluster(), self.recorded.first()) {
             (Some(live), Some(recorded)) => live != *recorded,
             _ => false,
@@ -215,6 +216,7 @@ impl<'a> ClusterView<'a> {
         if of_another_cluster || self.is_foreign(view) {
             return MemberState::Foreign;
         }
+
         let entry = self.entry(view.host);
         if !etcd.wal {
             return self.member_without_data(view, entry, cluster);
@@ -228,6 +230,7 @@ impl<'a> ClusterView<'a> {
             Some(entry) if entry.learner => return MemberState::JoinInterrupted,
             _ => {}
         }
+
         if view.is_healthy() {
             return MemberState::Healthy;
         }
@@ -243,6 +246,7 @@ impl<'a> ClusterView<'a> {
         if !view.is_started() {
             return MemberState::Stopped;
         }
+
         let why = match &etcd.health {
             _ if !etcd.complaints.is_empty() => etcd.complaints.join(", "),
             Observed::Known(Err(why)) | Observed::Unknown(why) => why.clone(),

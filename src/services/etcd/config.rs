@@ -68,6 +68,7 @@ pub(super) fn env_with(
         listeners.settings().iter().map(|(name, value)| format!("{name}={value}")).collect();
     let settings: Vec<String> =
         tunable(inventory).iter().map(|(name, value)| format!("{name}={}", quoted(value))).collect();
+
     let values = context! {
         cluster => &inventory.cluster,
         data_dir => quoted(&etcd.data_dir),

@@ -19,6 +19,7 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
     let process = view.process()?;
     let additions = additions(view);
     let files: Vec<String> = additions.iter().map(|path| quote(path)).collect();
+
     if process.environment.get(FORCE).is_some_and(|value| value != "false") {
         let message = tr!(
             "The member on {host} runs with {FORCE}. With this setting, each start forms a new cluster without the other \
@@ -32,9 +33,11 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
         );
         return Some(Finding::on(host, Severity::Blocked, "etcd.force-new-cluster", message).hint(hint));
     }
+
     if additions.is_empty() || !view.is_ours() {
         return None;
     }
+
     let on_disk = config::on_disk(view.reached?)?;
     let wanted =
         config::environment(inventory, host, super::tls::Listeners::of_environment(&process.environment));
@@ -45,6 +48,7 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
     if unknown.is_empty() {
         return None;
     }
+
     let message = tr!(
         "The member on {host} runs with settings that are neither in etcd.settings nor in {ENV_FILE}: {}. Its unit has \
          drop-ins: {}. With them, `up` would restart the member in every run.",

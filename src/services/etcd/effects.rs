@@ -27,19 +27,21 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     if !inventory.etcd.hosts.contains(host) {
         return;
     }
+
     match &step.action {
         Action::Unit { unit, change, .. } if unit == UNIT => {
-            if let Some(observed) = facts.host_mut(host) {
-                change_process(*change, &inventory.etcd.data_dir, observed);
+            if let Some(predicted) = facts.host_mut(host) {
+                change_process(*change, &inventory.etcd.data_dir, predicted);
             }
         }
         Action::SetAside { path } if *path == inventory.etcd.data_dir => {
-            if let Some(etcd) = facts.host_mut(host).and_then(|observed| observed.etcd.as_mut()) {
+            if let Some(etcd) = facts.host_mut(host).and_then(|predicted| predicted.etcd.as_mut()) {
                 etcd.wal = false;
                 etcd.data = None;
                 etcd.entries.clear();
             }
         }
+
         Action::Await(probe) if probe.name == FORMED || probe.name == HEALTHY => {
             form(host, inventory, facts);
         }
@@ -67,10 +69,11 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
         Action::Call(call) if call.name == REMOVE => change_list(facts, |list| {
             list.retain(|member| member.peer_urls.first() != call.args.get("url"));
         }),
+
         Action::Call(call) if call.name == PLACE => place_snapshot(host, inventory, facts),
         Action::Call(call) if call.name == MAKE_ROOM => {
             for member in &inventory.etcd.hosts {
-                if let Some(etcd) = facts.host_mut(member).and_then(|observed| observed.etcd.as_mut()) {
+                if let Some(etcd) = facts.host_mut(member).and_then(|predicted| predicted.etcd.as_mut()) {
                     etcd.alarms.clear();
                     etcd.health = Observed::Known(Ok(()));
                 }
@@ -78,8 +81,8 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
         }
         Action::Call(call) if call.name == RECORD_CLUSTER => {
             let id = cluster_id(inventory, facts);
-            if let Some(observed) = facts.host_mut(host) {
-                observed.manifest.insert(CLUSTER_ID.to_owned(), id);
+            if let Some(predicted) = facts.host_mut(host) {
+                predicted.manifest.insert(CLUSTER_ID.to_owned(), id);
             }
         }
         _ => {}
@@ -168,12 +171,14 @@ fn form(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     let own = peer_url(inventory, host);
     let own = members.iter().find(|member| member.is_at(&own)).map(|member| member.id.clone());
     let leader = leader(inventory, facts).or_else(|| members.first().map(|member| member.id.clone()));
-    let Some(observed) = facts.host_mut(host) else { return };
+
+    let Some(predicted) = facts.host_mut(host) else { return };
     let version =
-        observed.links.get(CURRENT).and_then(Option::as_deref).and_then(version_of).map(str::to_owned);
-    let Some(etcd) = observed.etcd.as_mut() else { return };
+        predicted.links.get(CURRENT).and_then(Option::as_deref).and_then(version_of).map(str::to_owned);
+    let Some(etcd) = predicted.etcd.as_mut() else { return };
     // A new member may have been observed between its start and its first write.
     etcd.wal = true;
+
     let mut before = etcd.status.known().cloned().flatten().unwrap_or_default();
     if version.as_deref().is_some_and(|version| !super::upgrade::reports_storage(version)) {
         (before.storage_version, before.downgrading) = (None, false);
@@ -188,6 +193,7 @@ fn form(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
         learner: false,
         ..before
     }));
+
     etcd.peers = Observed::Known(Some(PeerView {
         cluster_id: id,
         published: published(&members),
@@ -199,33 +205,35 @@ fn form(host: &HostName, inventory: &Inventory, facts: &mut Facts) {
 }
 
 fn cluster_id(inventory: &Inventory, facts: &Facts) -> String {
-    let observed = || inventory.etcd.hosts.iter().filter_map(|host| facts.host(host));
-    let recorded = observed().find_map(|host| host.manifest.get(CLUSTER_ID));
-    let live = || {
-        let peers = |host: &HostFacts| Some(host.etcd.as_ref()?.peers.known()?.as_ref()?.cluster_id.clone());
-        observed().find_map(peers).filter(|id| !id.is_empty())
-    };
-    let data = || observed().find_map(|host| Some(host.etcd.as_ref()?.data.as_ref()?.cluster_id.clone()));
-    recorded.cloned().or_else(live).or_else(data).unwrap_or_else(|| PREDICTED.to_owned())
+    let members: Vec<&HostFacts> = inventory.etcd.hosts.iter().filter_map(|host| facts.host(host)).collect();
+    let recorded = members.iter().find_map(|host| host.manifest.get(CLUSTER_ID));
+    let of_peers =
+        members.iter().find_map(|host| Some(&host.etcd.as_ref()?.peers.known()?.as_ref()?.cluster_id));
+    let of_data = members.iter().find_map(|host| Some(&host.etcd.as_ref()?.data.as_ref()?.cluster_id));
+
+    let known = recorded.or(of_peers.filter(|id| !id.is_empty())).or(of_data);
+    known.map_or(PREDICTED, String::as_str).to_owned()
 }
 
 /// The first member list that a host has, else the members of the inventory.
 fn member_list(inventory: &Inventory, facts: &Facts) -> Vec<Member> {
-    let list = |host: &HostName| facts.host(host)?.etcd.as_ref()?.members.known().cloned();
-    // A member with data has the id in its write-ahead log.
-    let id = |host: &HostName| Some(facts.host(host)?.etcd.as_ref()?.data.as_ref()?.member_id.clone());
-    let formed = |host: &HostName| Member {
-        id: id(host).unwrap_or_else(|| format!("member-{host}")),
+    let hosts = &inventory.etcd.hosts;
+    let mut lists = hosts.iter().filter_map(|host| facts.host(host)?.etcd.as_ref()?.members.known());
+    match lists.find(|list| !list.is_empty()) {
+        Some(list) => list.clone(),
+        None => hosts.iter().map(|host| first_entry(inventory, facts, host)).collect(),
+    }
+}
+
+/// The entry that a member gets when the cluster forms. A member with data has the id in its write-ahead log.
+fn first_entry(inventory: &Inventory, facts: &Facts, host: &HostName) -> Member {
+    let data = facts.host(host).and_then(|predicted| predicted.etcd.as_ref()?.data.as_ref());
+    Member {
+        id: data.map_or_else(|| format!("member-{host}"), |data| data.member_id.clone()),
         name: host.to_string(),
         peer_urls: vec![Listeners::kept(inventory, facts, host).peer_url(inventory, host)],
         learner: false,
-    };
-    let hosts = &inventory.etcd.hosts;
-    hosts
-        .iter()
-        .filter_map(list)
-        .find(|list| !list.is_empty())
-        .unwrap_or_else(|| hosts.iter().map(formed).collect())
+    }
 }
 
 fn leader(inventory: &Inventory, facts: &Facts) -> Option<String> {

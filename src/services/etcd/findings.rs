@@ -25,11 +25,13 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let context = FindingContext::new(builder, assessment);
     let mut all = context.cluster();
     let can_plan = assessment.verdict.has_plan() && context.can_reach_quorum();
+
     if assessment.verdict == ClusterState::Unknown {
         all.push(context.unknown());
     } else {
         all.extend(context.quorum_left_out());
     }
+
     // Without a plan, only the hosts that cause the state of the cluster have findings.
     for (host, state) in &assessment.members {
         let is_relevant = match assessment.verdict {
@@ -37,8 +39,11 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
             ClusterState::Foreign => *state == MemberState::Foreign,
             cluster => cluster.has_plan(),
         };
-        all.extend(is_relevant.then(|| context.member(host, state)).flatten());
+        if is_relevant {
+            all.extend(context.member(host, state));
+        }
     }
+
     if assessment.verdict.has_plan() {
         all.extend(context.alarms());
     }
@@ -48,6 +53,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     all.extend(too_small(builder).or_else(|| nearly_full(builder)));
     all.extend(super::bounds::findings(builder));
     all.extend(super::slow_disk::findings(builder, assessment));
+
     for finding in all {
         builder.find(finding);
     }
@@ -128,18 +134,15 @@ impl<'a> FindingContext<'a> {
         let mut places: BTreeMap<(&str, &str), Vec<&HostName>> = BTreeMap::new();
         let mut running: BTreeMap<&str, &HostName> = BTreeMap::new();
         for view in &self.views {
-            let ids = [view.live_cluster(), view.recorded_cluster()];
-            for (id, how) in
-                ids.into_iter().zip([choose("runs on", "运行在"), choose("is recorded on", "记录在")])
-            {
-                if let Some(id) = id {
-                    places.entry((id, how)).or_default().push(view.host);
-                }
-            }
             if let Some(id) = view.live_cluster() {
+                places.entry((id, choose("runs on", "运行在"))).or_default().push(view.host);
                 running.entry(id).or_insert(view.host);
             }
+            if let Some(id) = view.recorded_cluster() {
+                places.entry((id, choose("is recorded on", "记录在"))).or_default().push(view.host);
+            }
         }
+
         let observed: Vec<String> =
             places.iter().map(|((id, how), hosts)| format!("{id} {how} {}", join(hosts))).collect();
         let message = tr!(
@@ -147,6 +150,7 @@ impl<'a> FindingContext<'a> {
             "etcd 成员属于不同的集群：{}。Kuboard 会混用两边的数据。",
             observed.join("; ")
         );
+
         let requests: String = running
             .values()
             .map(|host| {
@@ -154,6 +158,7 @@ impl<'a> FindingContext<'a> {
                 format!("\n  {} get /kind --prefix --keys-only --limit=20", super::tls::etcdctl(&url))
             })
             .collect();
+
         let mut ids: Vec<&str> = places.keys().map(|(id, _)| *id).collect();
         ids.dedup();
         let choices: String = ids.into_iter().map(|id| self.keep_cluster(id)).collect();

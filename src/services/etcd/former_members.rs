@@ -39,7 +39,11 @@ pub(super) fn peers(list: &str) -> Peers {
 }
 
 fn known_to(view: &MemberView<'_>) -> Option<String> {
-    let observed = view.reached.filter(|_| view.has_wal() && view.recorded_cluster().is_some())?;
+    if !view.has_wal() || view.recorded_cluster().is_none() {
+        return None;
+    }
+
+    let observed = view.reached?;
     let recorded = view.entry(MEMBERS).map(str::to_owned);
     recorded.or_else(|| config::on_disk(observed)?.remove("ETCD_INITIAL_CLUSTER"))
 }
@@ -56,9 +60,13 @@ pub(super) fn at_last_stop(views: &[MemberView<'_>]) -> Option<Peers> {
 /// Records the members before the one on this host stops. `down` has checked that a running cluster has those of the inventory.
 pub(crate) fn remember_members(job: &mut JobBuilder<'_, '_>) {
     let view = MemberView::of(job.inventory(), job.facts(), job.host_name());
+    if !view.is_ours() {
+        return;
+    }
+
     let members =
         if view.is_healthy() { Some(config::initial_cluster(job.inventory())) } else { known_to(&view) };
-    if let Some(members) = members.filter(|_| view.is_ours()) {
+    if let Some(members) = members {
         job.record(MEMBERS, &members);
     }
 }

@@ -60,7 +60,11 @@ impl MemberSettings {
     /// Those of a member with data. Values that may change are taken from `wanted`.
     fn required(view: &MemberView<'_>, wanted: &Self, fixed: Fixed) -> Option<Self> {
         let has_started = view.recorded_cluster().is_some() || view.has_wal() || view.process().is_some();
-        let observed = view.reached.filter(|_| view.is_ours() && has_started)?;
+        if !view.is_ours() || !has_started {
+            return None;
+        }
+
+        let observed = view.reached?;
         let running = view.process().and_then(|process| Self::of_environment(&process.environment));
         let installed = running.or_else(|| Self::of_environment(&config::on_disk(observed)?));
         let present = installed.or_else(|| Self::uninstalled(view, wanted))?;

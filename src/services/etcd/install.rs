@@ -72,12 +72,16 @@ pub(super) fn install_programs(
 
 /// Adds the job that gives an uninstalled member the programs with which a backup reads its data.
 pub(crate) fn provide_programs(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
-    let observed = builder.facts.host(host).filter(|_| super::has_data(builder, host))?;
-    let linked = observed.links.get(super::CURRENT).and_then(Option::as_ref);
-    if linked.is_some_and(|directory| observed.manifest.contains_key(&format!("install {directory}"))) {
+    if !super::has_data(builder, host) {
         return None;
     }
-    let artifact = release::etcd_artifact(&builder.inventory.etcd, observed.system.arch?).ok()?;
+
+    let predicted = builder.facts.host(host)?;
+    let linked = predicted.links.get(super::CURRENT).and_then(Option::as_ref);
+    if linked.is_some_and(|directory| predicted.manifest.contains_key(&format!("install {directory}"))) {
+        return None;
+    }
+    let artifact = release::etcd_artifact(&builder.inventory.etcd, predicted.system.arch?).ok()?;
     let directory = directory(&artifact);
 
     builder.stage("etcd", "etcd");

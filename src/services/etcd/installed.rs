@@ -159,7 +159,8 @@ fn keep_settings(inventory: &mut Inventory, facts: &Facts) {
 fn usual_settings(inventory: &Inventory, facts: &Facts) -> Option<Settings> {
     let mut all: Vec<(bool, Settings)> = Vec::new();
     for view in MemberView::all(inventory, facts) {
-        let running = view.process().filter(|_| view.is_healthy()).map(|process| process.environment.clone());
+        let process = if view.is_healthy() { view.process() } else { None };
+        let running = process.map(|process| process.environment.clone());
         let settings = running.or_else(|| intact_settings(view.reached?));
         all.extend(settings.map(|settings| (view.is_healthy(), config::without_identity(settings))));
     }

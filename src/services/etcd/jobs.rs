@@ -57,16 +57,19 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
     if !planner.releases() {
         return;
     }
+
     let admitted = planner.prepare();
     planner.install_other_releases();
     let started = planner.start();
     let formed = planner.form(&started);
     let formed = switch::correct_urls(planner.builder, &planner.members, &formed);
     let settled = planner.settle(&formed);
+
     // Only the running members show what must be added or removed.
     if super::former_members::differing(planner.builder, assessment).is_some() {
         return planner.builder.end_part(Rest::CheckedLater);
     }
+
     let settled = planner.leave_downgrade_mode(settled);
     // All other members must accept connections from a new member before it joins.
     let serving = [&settled[..], &admitted].concat();
@@ -76,6 +79,7 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
             _ => planner.only_adds_members().then(|| serving.clone()),
         };
     }
+
     let repaired = planner.repair(&serving);
     if !planner.builder.only_repairs {
         planner.roll(&repaired);
@@ -166,26 +170,31 @@ impl EtcdPlanner<'_, '_> {
         // Members with data start first: they know whether an empty member has ever served.
         let (mut empty, with_data): (Vec<HostName>, Vec<HostName>) =
             down.into_iter().partition(|host| self.lacks_data(host));
+
         // A member of a new cluster asks the others in the order of their URLs until one answers. So only the first one has to be up.
         let is_new = self.starting_state() == InitialState::New;
         if is_new {
             empty.sort_by_key(|host| peer_url(self.builder.inventory, host));
         }
+
         let holders: Vec<HostName> =
             self.members.iter().filter(|host| !self.lacks_data(host)).cloned().collect();
         let configured: Vec<JobId> =
             empty.iter().chain(&with_data).map(|host| self.configure(host)).collect();
+
         let mut started = BTreeMap::new();
         for host in with_data {
             let job = self.start_with_data(&host, &configured);
             started.insert(host, job);
         }
+
         let before: Vec<JobId> = started.values().cloned().collect();
         for (index, host) in empty.iter().enumerate() {
             let earlier = &empty[..if is_new { index.min(1) } else { index }];
             let job = self.start_empty(host, &holders, earlier, &configured, &before);
             started.insert(host.clone(), job);
         }
+
         if is_new {
             for job in started.values() {
                 self.builder.provide(Milestone::StoreStarting, job.clone());
@@ -276,6 +285,7 @@ impl EtcdPlanner<'_, '_> {
             ];
             Procedure::new(name, text, args)
         };
+
         let change = self.start_or_restart(host);
         let mut before = before.to_vec();
         if !holders.is_empty() {
@@ -293,6 +303,7 @@ impl EtcdPlanner<'_, '_> {
             wait.wait(ResourceId::new("etcd", "peers"), probe, reason, limits::START);
             before.push(wait.done());
         }
+
         let mut job = self.builder.job(ETCD_START_JOB, "etcd", host);
         job.after(configured).after(&before);
         no_wal_guard(&mut job, &etcd.data_dir);
@@ -304,6 +315,7 @@ impl EtcdPlanner<'_, '_> {
                 unpublished,
             );
         }
+
         job.record(BOOTSTRAP, &config::initial_cluster(inventory));
         let reason = match self.assessment.verdict {
             ClusterState::Fresh => Reason::Needed(tr!("to form the cluster", "以便组建集群")),

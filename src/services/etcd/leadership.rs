@@ -49,13 +49,18 @@ pub(crate) fn hand_over_leadership(
     if !inventory.etcd.hosts.contains(host) {
         return;
     }
+
     let assessment = assess(inventory, builder.observed);
+    if assessment.leader.as_ref() != Some(host) {
+        return;
+    }
+
     let others = other_healthy_members(inventory, builder.observed, host);
     // Among members that wait, the last one keeps the leadership for the longest time.
     let turn = |other: &HostName| waiting.iter().position(|waits| waits == other).unwrap_or(usize::MAX);
-    let successor = others.into_iter().max_by_key(turn).filter(|_| assessment.leader.as_ref() == Some(host));
-    let Some(successor) = successor else { return };
+    let Some(successor) = others.into_iter().max_by_key(turn) else { return };
     let Some(member) = assessment.entry(inventory, &successor) else { return };
+
     let args = [
         ("port", inventory.etcd.client_port.to_string()),
         ("member", member.id.clone()),
@@ -63,6 +68,7 @@ pub(crate) fn hand_over_leadership(
         (TITLE, tr!("hand over etcd's leadership to {successor}", "把 etcd 的 leader 移交给 {successor}")),
     ];
     let procedure = Procedure::new(MOVE, include_str!("sh/move_leader.sh"), args);
+
     builder.stage("etcd", "etcd");
     let mut job = builder.job(MOVE, "etcd", host);
     job.after(after);

@@ -49,15 +49,19 @@ const OUR_MARK: &str = "Written by kuboard-ha";
 
 /// The differences to the files and programs that `up` installs; `None` if etcd was not installed from the manual.
 fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<String>> {
-    let reached = view.reached?;
-    let etcd = view.etcd.filter(|_| !view.is_ours())?;
+    if view.is_ours() {
+        return None;
+    }
+    let (reached, etcd) = (view.reached?, view.etcd?);
     let (settings, unit) = files_on_disk(reached)?;
     let environment = config::parsed(settings);
+
     // Files from kuboard-ha on a host that lost its records have another finding.
     let ours = settings.contains("written by kuboard-ha") || unit.contains(OUR_MARK);
     if ours || !environment.contains_key("ETCD_NAME") || !unit.contains(ENV_FILE) {
         return None;
     }
+
     let mut all = Vec::new();
     if environment.get("ETCD_INITIAL_CLUSTER_STATE").is_some_and(|state| state == "new") {
         all.push(tr!(
@@ -82,6 +86,7 @@ fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<Strin
             "程序（/usr/local/bin 中的文件 -> 指向 {HOME} 的链接）"
         ));
     }
+
     all.push(if etcd.manual_token {
         tr!(
             "the token (the manual's, which is public -> a generated one)",
@@ -93,11 +98,13 @@ fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<Strin
             "token（kuboard-ha 不知道的值 -> 生成的值）"
         )
     });
+
     let wanted = config::env(inventory, view.host, config::InitialState::Existing).ok()?.masked();
     let settings = changes(&environment, &config::parsed(&wanted));
     if !settings.is_empty() {
         all.push(tr!("settings ({})", "设置（{}）", settings.join(", ")));
     }
+
     let wanted = config::unit(inventory, config::InitialState::Existing).ok()?.masked();
     let lines = changes(&assignments(unit), &assignments(&wanted));
     if !lines.is_empty() {
@@ -133,7 +140,7 @@ fn text<'a>(reached: &'a HostFacts, path: &str) -> Option<&'a str> {
         FileState::Ours { recorded, .. } => recorded.as_str() == ADOPTED,
         FileState::PackageDefault => false,
     };
-    file.text.as_deref().filter(|_| is_of_the_user)
+    if is_of_the_user { file.text.as_deref() } else { None }
 }
 
 fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {

@@ -19,11 +19,13 @@ impl FindingContext<'_> {
         let blocked = |code, message: String, hint: String| {
             Some(Finding::on(host, Severity::Blocked, code, message).hint(hint))
         };
+
         match state {
             MemberState::Foreign => {
                 let view = self.view(host)?;
                 manual_install::finding(self, view).or_else(|| self.foreign(host))
             }
+
             MemberState::DiskMissing => blocked(
                 ETCD_DATA_MISSING,
                 tr!(
@@ -37,6 +39,7 @@ impl FindingContext<'_> {
                     "挂载它：\n  findmnt {dir}; mount -a\n然后再次执行 `up`。如果磁盘已丢失，见 `kuboard-ha explain etcd.data-missing`"
                 ),
             ),
+
             // With quorum the member is replaced. Without it, this data may be the newest or an old copy.
             MemberState::DiskChanged if self.assessment.verdict != ClusterState::Formed => {
                 let view = self.view(host)?;
@@ -56,6 +59,7 @@ impl FindingContext<'_> {
                     ),
                 )
             }
+
             MemberState::NotObserved => Some(
                 Finding::on(
                     host,
@@ -71,6 +75,7 @@ impl FindingContext<'_> {
                     "在 {host} 上检查：\n  ls -la {dir}; systemctl status etcd\n然后再次执行 `up`"
                 )),
             ),
+
             MemberState::Unreachable { .. }
             | MemberState::Healthy
             | MemberState::Stopped
@@ -103,6 +108,7 @@ impl FindingContext<'_> {
         let view = self.view(host)?;
         let etcd = view.etcd?;
         let dir = &self.inventory.etcd.data_dir;
+
         let mut observed = Vec::new();
         if etcd.wal {
             let of =
@@ -124,11 +130,13 @@ impl FindingContext<'_> {
         if let Some(recorded) = view.recorded_cluster() {
             observed.push(tr!("a record of cluster {recorded}", "集群 {recorded} 的记录"));
         }
+
         let message = tr!(
             "{host} has etcd data that kuboard-ha did not create: {}. `up` does not touch it, because it may be the only copy.",
             "{host} 上有不是 kuboard-ha 创建的 etcd 数据：{}。它可能是唯一的一份，所以 `up` 不会改动它。",
             observed.join(", ")
         );
+
         let hint = if let Some(id) = self.cluster_without_record(view) {
             let folder = manual::state(self.inventory);
             tr!(

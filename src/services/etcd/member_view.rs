@@ -133,7 +133,7 @@ impl<'a> MemberView<'a> {
 
     /// Whether users of Kuboard are stored, according to this member if it is healthy.
     pub fn has_users(&self) -> Option<bool> {
-        self.etcd.filter(|_| self.is_healthy())?.users.known().copied()
+        if self.is_healthy() { self.etcd?.users.known().copied() } else { None }
     }
 
     /// The damage that keeps the member from starting, according to its journal.

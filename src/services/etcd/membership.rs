@@ -76,12 +76,14 @@ impl EtcdPlanner<'_, '_> {
         let ready = self.ready.get(host).cloned().unwrap_or_default();
         let (listed, safe) = (self.listed_guard(quorum), healthy_guard(self.builder, &quorum.healthy));
         let call = quorum.entry(host).map(|member| self.removal(member, quorum));
+
         let inventory = self.builder.inventory;
         let view = MemberView::of(inventory, self.builder.observed, host);
         let is_running = view.is_started() || view.process().is_some();
         let has_entries = view.etcd.is_some_and(|etcd| etcd.wal || !etcd.entries.is_empty());
         let has_unit = view.unit().is_some();
         let why = replacement_reason(state);
+
         let mut job = self.builder.job("etcd.retire", "etcd", host);
         job.after(&before).after(&ready);
         job.guard(choose("the member list has not changed", "成员列表没有变化"), listed);
@@ -89,11 +91,13 @@ impl EtcdPlanner<'_, '_> {
             choose("the cluster has quorum without this member", "没有这个成员时集群仍有 quorum"),
             safe,
         );
+
         if has_unit {
             // Without data, this host must not start as the old member after a reboot.
             files(&mut job, inventory, host, InitialState::Existing);
             job.reloaded_units(UNIT);
         }
+
         if is_running {
             let reason = Reason::Needed(tr!("to set its data aside", "以便移开它的数据"));
             job.unit(UNIT, UnitChange::Stop, &[], reason, Risk::Replace, limits::START);
@@ -101,14 +105,10 @@ impl EtcdPlanner<'_, '_> {
         if has_entries {
             let path = inventory.etcd.data_dir.clone();
             let resource = ResourceId::new("directory", &path);
-            job.step(
-                resource,
-                Action::SetAside { path },
-                Reason::Differs(why.clone()),
-                Risk::Replace,
-                limits::START,
-            );
+            let reason = Reason::Differs(why.clone());
+            job.step(resource, Action::SetAside { path }, reason, Risk::Replace, limits::START);
         }
+
         if let Some(call) = call {
             add_removal(&mut job, call, Reason::Differs(why));
         }
@@ -134,6 +134,7 @@ impl EtcdPlanner<'_, '_> {
             ];
             Procedure::new(name, text, args).read_by(reader)
         };
+
         let entry = quorum.entry(host);
         let is_running = MemberView::of(inventory, &self.builder.facts, host).process().is_some();
         let records = self.records(host);
@@ -148,16 +149,13 @@ impl EtcdPlanner<'_, '_> {
         if let Some(artifact) = artifact {
             links(&mut job, &artifact);
         }
-        let member = || ResourceId::new("etcd", "member");
+
         if entry.is_none() {
-            let probe = ask(
-                ADDED,
-                LIST,
-                questions::ADDED,
-                choose("the host is added to the cluster as a learner", "主机已作为 learner 加入集群"),
-            );
-            job.wait(member(), probe, Reason::Missing, limits::UNIT);
+            let title =
+                choose("the host is added to the cluster as a learner", "主机已作为 learner 加入集群");
+            job.wait(member(), ask(ADDED, LIST, questions::ADDED, title), Reason::Missing, limits::UNIT);
         }
+
         if !is_running {
             // This configuration starts without data, which is only safe for a listed member that has never started.
             files(&mut job, inventory, host, InitialState::Joining(&all));
@@ -169,27 +167,21 @@ impl EtcdPlanner<'_, '_> {
             let reason = Reason::Needed(tr!("to copy the data from the others", "以便从其他成员复制数据"));
             job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::QUICK);
         }
+
         announce(&mut job);
-        let probe = ask(
-            PROMOTED,
-            PROGRESS_AND_LIST,
-            questions::VOTES,
-            choose("the member has copied all data and votes", "成员已复制全部数据并参与投票"),
-        );
+        let title = choose("the member has copied all data and votes", "成员已复制全部数据并参与投票");
+        let reason = Reason::Needed(tr!("a learner does not vote", "learner 不参与投票"));
         job.wait(
             member(),
-            probe,
-            Reason::Needed(tr!("a learner does not vote", "learner 不参与投票")),
+            ask(PROMOTED, PROGRESS_AND_LIST, questions::VOTES, title),
+            reason,
             limits::INSTALL,
         );
+
         let args = [("port", port.clone()), (TITLE, tr!("the member is healthy", "成员健康"))];
         let probe = Procedure::new(HEALTHY, with_health!("sh/await_healthy.sh"), args);
-        job.wait(
-            member(),
-            probe,
-            Reason::Needed(tr!("the job ends when the member is healthy", "成员健康后任务才结束")),
-            limits::START,
-        );
+        let reason = Reason::Needed(tr!("the job ends when the member is healthy", "成员健康后任务才结束"));
+        job.wait(member(), probe, reason, limits::START);
         settle_steps(&mut job, inventory, host, &records);
         job.done()
     }
@@ -235,20 +227,23 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
     ];
     let text = concat!(include_str!("sh/progress.sh"), include_str!("sh/received.sh"));
     let received = Procedure::new("etcd.received", text, args);
-    let member = || ResourceId::new("etcd", "member");
-    let reason = || {
-        Reason::Needed(tr!(
-            "the member must serve clients before it votes",
-            "成员要先能服务客户端，才能参与投票"
-        ))
-    };
-    job.wait(member(), received, reason(), limits::INSTALL);
+
+    let reason = Reason::Needed(tr!(
+        "the member must serve clients before it votes",
+        "成员要先能服务客户端，才能参与投票"
+    ));
+    job.wait(member(), received, reason.clone(), limits::INSTALL);
+
     let args = [
         ("port", port),
         (TITLE, tr!("restart etcd if its announcement got lost", "如果 etcd 的通告丢失，就重启它")),
     ];
     let announce = Procedure::new("etcd.announce", include_str!("sh/announce.sh"), args);
-    job.call(member(), announce, reason(), Risk::None, limits::START);
+    job.call(member(), announce, reason, Risk::None, limits::START);
+}
+
+fn member() -> ResourceId {
+    ResourceId::new("etcd", "member")
 }
 
 fn add_removal(job: &mut JobBuilder<'_, '_>, call: Procedure, reason: Reason) {

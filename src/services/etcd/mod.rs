@@ -122,6 +122,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !builder.inventory.etcd.is_present() || node::report_collisions(builder) {
         return;
     }
+
     node::report_reset(builder);
     builder.stage("etcd", "etcd");
     let assessment = assess(builder.inventory, builder.observed);
@@ -135,6 +136,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !can_plan || prior_cluster::report(builder, &assessment) {
         return;
     }
+
     let is_outgrown = quota::is_outgrown(builder);
     if quota::make_room(builder) || is_outgrown {
         if is_outgrown {

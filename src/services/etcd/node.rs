@@ -25,7 +25,10 @@ pub(crate) fn collision<'f>(
     host: &'f HostName,
 ) -> Option<&'f KubernetesEtcd> {
     let view = MemberView::of(inventory, facts, host);
-    let observed = view.reached.filter(|_| inventory.etcd.hosts.contains(host) && !view.is_ours())?;
+    if !inventory.etcd.hosts.contains(host) || view.is_ours() {
+        return None;
+    }
+    let observed = view.reached?;
 
     let ours = &inventory.etcd;
     observed.capabilities.kubernetes.etcd.as_ref().filter(|theirs| match theirs {

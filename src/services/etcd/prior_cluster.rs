@@ -43,6 +43,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     if assessment.verdict != ClusterState::Fresh {
         return false;
     }
+
     let (inventory, observed) = (builder.inventory, builder.observed);
     let recorded = |host: &&HostName| Some(observed.host(host)?.manifest.get(CLUSTER_ID)?.as_str());
     let members: Vec<&HostName> = inventory.hosts.keys().filter(|host| recorded(host).is_some()).collect();
@@ -50,6 +51,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     if members.is_empty() && replicas.is_empty() {
         return false;
     }
+
     let mut known = Vec::new();
     if let Some(id) = members.iter().find_map(recorded) {
         let (was, member) = if members.len() == 1 { ("was", "a member") } else { ("were", "members") };
@@ -62,6 +64,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     if !replicas.is_empty() {
         known.push(tr!("Kuboard has worked on {}", "Kuboard 曾在 {} 上正常运行", join(&replicas)));
     }
+
     let now: Vec<&HostName> = inventory.etcd.hosts.iter().collect();
     let has = if now.len() == 1 { "has" } else { "have" };
     let message = tr!(
@@ -70,6 +73,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
         known.join("; "),
         join(&now)
     );
+
     let keep = if members.is_empty() {
         tr!(
             "if the disk of an old member still exists, put it back and run up again",

@@ -26,11 +26,13 @@ pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {
         programs: true,
         ..Folder::default()
     };
+
     let peer = |other: &HostName| Endpoint {
         host: other.clone(),
         address: inventory.address(other),
         port: etcd.peer_port,
     };
+
     Profile {
         title: Service::Etcd.title(),
         process: "etcd",

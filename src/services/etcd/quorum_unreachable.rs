@@ -38,12 +38,14 @@ impl FindingContext<'_> {
         if startable.len() + disks.len() >= needed {
             return None;
         }
+
         let others: Vec<String> = assessment
             .members
             .iter()
             .filter(|(host, _)| !startable.contains(host) && !disks.contains(host))
             .map(|(host, state)| format!("{host}: {}", start_obstacle(state)))
             .collect();
+
         let able: Vec<&HostName> = startable.iter().chain(&disks).collect();
         let able = if able.is_empty() {
             tr!("none", "没有成员")
@@ -56,6 +58,7 @@ impl FindingContext<'_> {
             assessment.voters,
             others.join("; ")
         );
+
         let lost: Vec<HostName> = assessment.hosts(needs_replacement);
         let hint = if lost.is_empty() {
             self.recovery()
@@ -80,6 +83,7 @@ impl FindingContext<'_> {
             Ok(members) => members,
             Err(first) => return first,
         };
+
         let members =
             members.into_iter().map(|host| (host.as_str(), tr!("the data of {host}", "{host} 的数据")));
         let backup = self.backup.iter().map(|backup| {
@@ -89,6 +93,7 @@ impl FindingContext<'_> {
             )
         });
         let sources: Vec<(&str, String)> = members.chain(backup).collect();
+
         match &sources[..] {
             [] => tr!(
                 "no data and no backup with users is left on the reachable hosts. Restore a copy from elsewhere:\n  kuboard-ha \

@@ -35,7 +35,11 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
     let inventory = builder.inventory;
     let views = MemberView::all(inventory, builder.observed);
     let answering: Vec<&MemberView<'_>> = views.iter().filter(|view| view.status().is_some()).collect();
-    let (true, Some(first)) = (views.iter().any(is_full), answering.first()) else { return false };
+    let Some(first) = answering.first() else { return false };
+    if !views.iter().any(is_full) {
+        return false;
+    }
+
     let url = |host| Listeners::kept(inventory, builder.observed, host).client_url(inventory, host);
     let urls: Vec<String> = answering.iter().map(|view| url(view.host)).collect();
     let args = [
@@ -52,11 +56,13 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
         ),
     ];
     let procedure = Procedure::new(MAKE_ROOM, include_str!("sh/make_room.sh"), args);
+
     let host = first.host.clone();
     let mut job = builder.job("etcd.make-room", "etcd", &host);
     let reason = Reason::Differs(tr!("the database is full, so logins fail", "数据库已满，无法登录"));
     job.call(ResourceId::new("etcd", "database"), procedure, reason, Risk::None, limits::DATA);
     let job = job.done();
+
     for member in &inventory.etcd.hosts {
         builder.require(member, job.clone());
     }

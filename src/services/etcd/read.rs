@@ -28,11 +28,13 @@ pub(super) fn local(output: &str, facts: &mut HostFacts) {
     let etcd = facts.etcd.get_or_insert_default();
     let mut running: Option<RunningEtcd> = None;
     let mut is_complete = false;
+
     etcd.wal = false;
     etcd.entries.clear();
     etcd.complaints.clear();
     etcd.aside.clear();
     etcd.manual_token = false;
+
     for line in output.lines() {
         match line.split_once(' ').unwrap_or((line, "")) {
             ("wal", observed) => etcd.wal = observed == "yes",
@@ -51,6 +53,7 @@ pub(super) fn local(output: &str, facts: &mut HostFacts) {
             _ => {}
         }
     }
+
     etcd.running = if is_complete {
         Observed::Known(running)
     } else {
@@ -75,6 +78,7 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
         Ok(None) => return Observed::Known(None),
         Err(why) => return Observed::Unknown(why),
     };
+
     let cluster_id = head
         .lines()
         .filter_map(|line| line.split_once(':'))
@@ -83,6 +87,7 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
     let Some(cluster_id) = cluster_id else {
         return Observed::Unknown(tr!("the peer port returned no cluster id", "peer 端口没有返回集群 ID"));
     };
+
     let published = list
         .iter()
         .filter(|member| !texts(&member["clientURLs"]).is_empty())

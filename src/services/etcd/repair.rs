@@ -39,11 +39,13 @@ impl EtcdPlanner<'_, '_> {
         let mut last = before.to_vec();
         let mut done = Vec::new();
         let mut are_admitted = false;
+
         loop {
             let assessment = assess(self.builder.inventory, &self.builder.facts);
             if assessment.verdict != ClusterState::Formed {
                 break;
             }
+
             let quorum = VotingMembers::new(&assessment, self);
             let next = quorum.next(&assessment).map(|next| self.or_removal(next, &assessment, &quorum));
             // Repeating a repair would never end.
@@ -51,6 +53,7 @@ impl EtcdPlanner<'_, '_> {
                 break;
             }
             done.push(next.clone());
+
             match next {
                 // The replicas still use it.
                 Some(Repair::Remove(member))
@@ -140,12 +143,14 @@ impl VotingMembers {
             let kept = || tls::Listeners::kept(inventory, &planner.builder.facts, host).peer_tls;
             super::with_tls(&peer_url(inventory, host), listed.unwrap_or_else(kept))
         };
+
         let mut healthy = assessment.hosts(|state| *state == MemberState::Healthy);
         healthy.sort_by_key(|host| Some(host) == assessment.leader.as_ref());
         let etcd = |host: &HostName| planner.builder.facts.host(host)?.etcd.as_ref();
         let answering = healthy.iter().filter_map(etcd).flat_map(|etcd| &etcd.answering);
         let mut alive: BTreeSet<String> =
             answering.filter(|(_, answers)| **answers).map(|(url, _)| url.clone()).collect();
+
         // The state on the host itself is more reliable than what other members observed.
         for (host, state) in &assessment.members {
             let url = listed_url(host);
@@ -155,6 +160,7 @@ impl VotingMembers {
                 _ => drop(alive.remove(&url)),
             }
         }
+
         let views = MemberView::all(inventory, &planner.builder.facts);
         let running: Vec<(HostName, String, String)> = views
             .iter()
@@ -178,21 +184,22 @@ impl VotingMembers {
     }
 
     fn next(&self, assessment: &Assessment) -> Option<Repair> {
-        let first = |wanted: fn(&MemberState) -> bool| assessment.hosts(wanted).into_iter().next();
         let mut extras = assessment.extras.iter().filter(|member| self.survives_without(member));
         if let Some(member) = extras.clone().find(|member| self.is_in_the_way(member)) {
             return Some(Repair::Remove(member.clone()));
         }
-        if let Some(host) = first(|state| *state == MemberState::JoinInterrupted) {
+        if let Some(host) = first_host(assessment, |state| *state == MemberState::JoinInterrupted) {
             return Some(Repair::Join(host));
         }
+
         if self.obstacles(assessment).is_empty() {
             let mut replaceable = assessment.members.iter().filter(|(_, state)| needs_replacement(state));
-            let safe = |host: &HostName| self.entry(host).is_none_or(|own| self.survives_without(own));
-            if let Some((host, state)) = replaceable.find(|(host, _)| safe(host)) {
+            let safe =
+                replaceable.find(|(host, _)| self.entry(host).is_none_or(|own| self.survives_without(own)));
+            if let Some((host, state)) = safe {
                 return Some(Repair::Retire(host.clone(), state.clone()));
             }
-            if let Some(host) = first(|state| *state == MemberState::New) {
+            if let Some(host) = first_host(assessment, |state| *state == MemberState::New) {
                 return Some(Repair::Join(host));
             }
         }
@@ -230,12 +237,14 @@ impl VotingMembers {
     /// Reports that the only healthy member is listed with a wrong peer URL, so others cannot join. A snapshot that was restored
     /// without `--initial-advertise-peer-urls` has `http://localhost:2380`.
     fn other_address(&self, assessment: &Assessment) -> Option<Finding> {
-        let (member, (host, client, _)) = assessment
-            .extras
-            .iter()
-            .filter(|_| self.healthy.is_empty())
+        if !self.healthy.is_empty() {
+            return None;
+        }
+        let mut extras = assessment.extras.iter();
+        let (member, (host, client, _)) = extras
             .find_map(|member| Some((member, self.running.iter().find(|(.., id)| *id == member.id)?)))?;
         let (_, url) = self.urls.iter().find(|(name, _)| name == host)?;
+
         let message = tr!(
             "etcd lists the member on {host} with the peer URL {}, but it must be {url}. Until then, no other member can join.",
             "etcd 记录的 {host} 上成员的 peer URL 是 {}，但应为 {url}。更正之前，其他成员无法加入。",
@@ -255,6 +264,7 @@ impl VotingMembers {
         if let Some(finding) = self.other_address(assessment) {
             return vec![finding];
         }
+
         let mut all = Vec::new();
         let obstacles = self.obstacles(assessment);
         let down: Vec<&str> = obstacles.iter().map(|member| display_name(member)).collect();
@@ -296,6 +306,7 @@ impl VotingMembers {
             let severity = if down.is_empty() { Severity::Blocked } else { Severity::Warning };
             all.push(Finding::on(&host, severity, "etcd.repair-waits", message).hint(hint));
         }
+
         for member in &assessment.extras {
             let message = tr!(
                 "etcd has a member that is not in the inventory: {} ({}, id {}). It cannot be removed now, because the cluster \
@@ -357,3 +368,7 @@ pub(super) fn display_name(member: &Member) -> &str {
 #[cfg(test)]
 #[path = "repair_tests.rs"]
 mod tests;
+
+fn first_host(assessment: &Assessment, wanted: fn(&MemberState) -> bool) -> Option<HostName> {
+    assessment.hosts(wanted).into_iter().next()
+}

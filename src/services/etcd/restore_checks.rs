@@ -18,6 +18,7 @@ pub(crate) fn check_restore(builder: &mut PlanBuilder<'_>, journal: &Journal) {
     }
     node::report_reset(builder);
     upgrade::check_uninstalled(builder);
+
     let assessment = assess(builder.inventory, builder.observed);
     let context = FindingContext::new(builder, &assessment);
     let mut findings = Vec::from_iter(context.quorum_left_out());
@@ -27,7 +28,9 @@ pub(crate) fn check_restore(builder: &mut PlanBuilder<'_>, journal: &Journal) {
             MemberState::Foreign => !is_ours(view, journal),
             state => matches!(state, MemberState::DiskMissing | MemberState::NotObserved),
         };
-        findings.extend(context.member(view.host, state).filter(|_| is_refused));
+        if is_refused {
+            findings.extend(context.member(view.host, state));
+        }
     }
     for finding in findings {
         builder.find(finding);
@@ -52,11 +55,11 @@ pub(crate) fn member_to_save<'a>(builder: &PlanBuilder<'a>) -> Option<(&'a HostN
     let readable = views.filter(|view| view.has_wal() && view.damage().is_none());
     // All healthy members have the same data. Their indexes differ only by the moment of the observation.
     let best = readable.min_by_key(|view| {
-        let index = view.status().filter(|_| !view.is_healthy()).map(|status| status.raft_index);
-        let written = view
-            .reached
-            .filter(|_| view.status().is_none())
-            .map(|observed| observed.capabilities.etcd.etcd_written);
+        let (index, written) = match view.status() {
+            Some(_) if view.is_healthy() => (None, None),
+            Some(status) => (Some(status.raft_index), None),
+            None => (None, view.reached.map(|observed| observed.capabilities.etcd.etcd_written)),
+        };
         Reverse((!was_replaced(view, &journal), view.is_healthy(), index, written))
     })?;
     Some((best.host, best.is_healthy()))

@@ -178,6 +178,7 @@ impl EtcdPlanner<'_, '_> {
         let artifact = self.artifacts.get(host).cloned();
         let records = self.records(host);
         let inventory = self.builder.inventory;
+
         let mut job = self.builder.job(round.name, "etcd", host);
         job.after(after).after(&ready);
         if !others.is_empty() {
@@ -186,6 +187,7 @@ impl EtcdPlanner<'_, '_> {
         if let Some((title, guard)) = &round.guard {
             job.guard(title, guard.clone());
         }
+
         // Stopped first, so that the member can start again after a power cut at any point.
         let change = if adoption::has_root_data(&job) {
             adoption::own_data(&mut job, Risk::Restart);
@@ -197,6 +199,7 @@ impl EtcdPlanner<'_, '_> {
             links(&mut job, &artifact);
         }
         settle_steps(&mut job, inventory, host, &records);
+
         let reason = Reason::Differs(why.to_owned());
         job.unit(UNIT, change, &STAMP, reason, risk, limits::START);
         let reason = Reason::Needed(tr!(

@@ -77,6 +77,7 @@ fn read_metrics(output: &str) -> Option<FsyncTimes> {
     };
     // Numbers from a million on have an exponent.
     let number = |name: &str| format!("{:.0}", value(name)?.parse::<f64>().ok()?).parse::<u64>().ok();
+
     let count = number("count")?;
     Some(FsyncTimes::Metrics {
         count,
@@ -93,20 +94,24 @@ fn seconds(text: &str) -> Option<Duration> {
 /// The warnings. If the disk of a member is not mounted, the test has written to another one.
 pub(super) fn findings(builder: &PlanBuilder<'_>, assessment: &Assessment) -> Vec<Finding> {
     let data_dir = &builder.inventory.etcd.data_dir;
-    let finding = |host: &HostName| {
-        let evidence = evidence(builder.observed.host(host)?.fsync.as_ref()?)?;
-        let message = tr!(
-            "The disk of {data_dir} is slow: {evidence}. etcd needs 99 % of its syncs within {LIMIT_MS} ms, or requests can time out.",
-            "{data_dir} 所在的磁盘较慢：{evidence}。etcd 要求 99% 的同步在 {LIMIT_MS} ms 内完成，否则请求可能超时。"
-        );
-        let hint = tr!(
-            "mount an SSD at {data_dir}, or move other programs that write much to another disk",
-            "请在 {data_dir} 挂载 SSD，或把其他写入量大的程序移到别的磁盘"
-        );
-        Some(Finding::on(host, Severity::Warning, ETCD_SLOW_DISK, message).hint(hint))
-    };
-    let has_disk = |host: &&HostName| assessment.members.get(*host) != Some(&MemberState::DiskMissing);
-    builder.inventory.etcd.hosts.iter().filter(has_disk).filter_map(finding).collect()
+    let mut findings = Vec::new();
+    for host in &builder.inventory.etcd.hosts {
+        let has_disk = assessment.members.get(host) != Some(&MemberState::DiskMissing);
+        let evidence = builder.observed.host(host).and_then(|observed| evidence(observed.fsync.as_ref()?));
+
+        if has_disk && let Some(evidence) = evidence {
+            let message = tr!(
+                "The disk of {data_dir} is slow: {evidence}. etcd needs 99 % of its syncs within {LIMIT_MS} ms, or requests can time out.",
+                "{data_dir} 所在的磁盘较慢：{evidence}。etcd 要求 99% 的同步在 {LIMIT_MS} ms 内完成，否则请求可能超时。"
+            );
+            let hint = tr!(
+                "mount an SSD at {data_dir}, or move other programs that write much to another disk",
+                "请在 {data_dir} 挂载 SSD，或把其他写入量大的程序移到别的磁盘"
+            );
+            findings.push(Finding::on(host, Severity::Warning, ETCD_SLOW_DISK, message).hint(hint));
+        }
+    }
+    findings
 }
 
 /// What shows that the disk is too slow, if anything does.

@@ -245,7 +245,7 @@ pub(crate) fn installed(host: &HostName) -> JobId {
 /// The certificate of a host, if it has one that can be read.
 pub(crate) fn of_host<'f>(facts: &'f Facts, host: &HostName) -> Option<&'f CertificateFacts> {
     let observed = facts.host(host)?;
-    observed.etcd_certificate.as_ref().filter(|_| observed.secrets.contains_key(&certificate()))
+    if observed.secrets.contains_key(&certificate()) { observed.etcd_certificate.as_ref() } else { None }
 }
 
 fn reason_to_issue(
@@ -297,8 +297,9 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let are_needed = are_needed(inventory, &builder.facts);
     let before = builder.job_ids();
+
     for host in inventory.hosts.keys() {
-        let Some(observed) = builder.facts.host(host) else { continue };
+        let Some(predicted) = builder.facts.host(host) else { continue };
         let (mut files, mut secrets) = (Vec::new(), Vec::new());
         if !are_needed || !inventory.etcd.hosts.contains(host) {
             files.extend([MEMBER, TRUSTED].map(str::to_owned));
@@ -308,17 +309,16 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
                 secrets.push(certificate());
             }
         }
-        files.retain(|path| observed.has_written(path));
-        secrets.retain(|id| observed.secrets.contains_key(id));
+
+        files.retain(|path| predicted.has_written(path));
+        secrets.retain(|id| predicted.secrets.contains_key(id));
         if files.is_empty() && secrets.is_empty() {
             continue;
         }
-        let procedure = removal(
-            tr!("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书"),
-            &[],
-            &files,
-            &secrets,
-        );
+
+        let title = tr!("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书");
+        let procedure = removal(title, &[], &files, &secrets);
+
         builder.stage("etcd", "etcd");
         let mut job = builder.job("etcd.remove-certificates", "etcd", host);
         job.after(&before);

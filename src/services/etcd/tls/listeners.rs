@@ -43,10 +43,13 @@ impl Listeners {
         let view = MemberView::of(inventory, facts, host);
         let model = views.iter().filter(|other| other.has_wal()).max_by_key(|other| other.is_healthy());
         let mut kept = Self::present(&view).or_else(|| Self::present(model?)).unwrap_or(wanted);
+
         let listed = listing(&views).unwrap_or_default();
         let own = peer_url(inventory, host);
         // A healthy member may have changed its scheme before the list.
-        if let Some(entry) = listed.iter().find(|member| member.is_at(&own)).filter(|_| !view.is_healthy()) {
+        if !view.is_healthy()
+            && let Some(entry) = listed.iter().find(|member| member.is_at(&own))
+        {
             kept.peer_tls = entry.has_tls();
         }
         kept.peer_certificates |=
@@ -56,17 +59,24 @@ impl Listeners {
 
     /// Those of a member with data.
     pub(in super::super) fn present(view: &MemberView<'_>) -> Option<Self> {
-        let observed = view.reached.filter(|_| view.has_wal())?;
-        let running = view.process().map(|process| Self::of_environment(&process.environment));
-        let on_disk = || config::on_disk(observed).map(|environment| Self::of_environment(&environment));
-        running.or_else(on_disk).or_else(|| {
-            let recorded = view.entry(PEER_TLS);
-            let peer_tls = recorded.is_some();
-            Some(Self {
-                peer_certificates: peer_tls,
-                peer_tls,
-                client_tls: recorded == Some(EtcdTls::All.word()),
-            })
+        if !view.has_wal() {
+            return None;
+        }
+        let observed = view.reached?;
+
+        if let Some(process) = view.process() {
+            return Some(Self::of_environment(&process.environment));
+        }
+        if let Some(environment) = config::on_disk(observed) {
+            return Some(Self::of_environment(&environment));
+        }
+
+        let recorded = view.entry(PEER_TLS);
+        let peer_tls = recorded.is_some();
+        Some(Self {
+            peer_certificates: peer_tls,
+            peer_tls,
+            client_tls: recorded == Some(EtcdTls::All.word()),
         })
     }
 

@@ -74,18 +74,19 @@ pub(crate) fn obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
     if !assessment.extras.is_empty() {
         return Some(tr!("etcd has a member that is not in the inventory", "etcd 有不在清单中的成员"));
     }
+    if builder.inventory.etcd.tls.is_none() {
+        return None;
+    }
+
     let views = MemberView::all(builder.inventory, &builder.facts);
-    let is_prepared =
-        |view: &&MemberView<'_>| Listeners::present(view).is_some_and(|present| present.peer_certificates);
-    let unprepared =
-        views.iter().find(|view| !is_prepared(view)).filter(|_| !builder.inventory.etcd.tls.is_none());
-    unprepared.map(|view| {
-        tr!(
-            "the member on {} does not run with its certificates yet",
-            "{} 上的成员还没有使用它的证书",
-            view.host
-        )
-    })
+    let view = views
+        .iter()
+        .find(|view| !Listeners::present(view).is_some_and(|present| present.peer_certificates))?;
+    Some(tr!(
+        "the member on {} does not run with its certificates yet",
+        "{} 上的成员还没有使用它的证书",
+        view.host
+    ))
 }
 
 /// The members in the order of their restarts: a leader that stops hands over its leadership, so it is the last.
@@ -112,6 +113,7 @@ pub(crate) fn restart(
     if next == present {
         return None;
     }
+
     let guard = healthy_guard(builder, &others);
     let formed = formed_probe(builder, host, &inventory.etcd.hosts);
     let mut job = builder.job(name, "etcd", host);
@@ -119,6 +121,7 @@ pub(crate) fn restart(
     if !others.is_empty() {
         job.guard(choose("every other member is healthy", "其他成员都健康"), guard);
     }
+
     files_with(&mut job, host, InitialState::Existing, next);
     let why = if present.mode() == next.mode() {
         tr!("no member needs its certificates any more", "成员都不再需要证书")
@@ -126,10 +129,12 @@ pub(crate) fn restart(
         format!("TLS {} -> {}", present.mode().word(), next.mode().word())
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Differs(why), Risk::Restart, limits::START);
+
     let waits = || {
         Reason::Needed(tr!("the next member waits until this one is healthy", "这个成员健康后才轮到下一个"))
     };
     job.wait(ResourceId::new("etcd", "member"), formed, waits(), limits::START);
+
     if next.peer_tls != present.peer_tls {
         list_url(&mut job, next.peer_url(inventory, host));
         let args = [

@@ -52,7 +52,11 @@ impl EtcdPlanner<'_, '_> {
 
     /// The common version of the members, if a host is left out and the others need no repair. Such a run could only begin the change.
     fn version_to_keep(&self) -> Option<EtcdVersion> {
-        let versions = self.observed_versions().filter(|_| !self.builder.observed.without.is_empty())?;
+        if self.builder.observed.without.is_empty() {
+            return None;
+        }
+
+        let versions = self.observed_versions()?;
         let (_, first) = versions.members.first()?;
         let is_settled = versions.members.iter().all(|(view, version)| view.is_healthy() && version == first);
         (is_settled && first.minor != versions.wanted.minor && !versions.is_downgrading()).then_some(*first)
@@ -74,23 +78,29 @@ impl EtcdPlanner<'_, '_> {
         let inventory = self.builder.inventory;
         let assessment = assess(inventory, &facts);
         let Some(versions) = Versions::of(inventory, &facts, &assessment) else { return after };
-        let joins = |state: &MemberState| {
-            needs_replacement(state) || matches!(state, MemberState::New | MemberState::JoinInterrupted)
-        };
+
         // A member that was down during the observation, or has 3.5, does not report the mode.
-        let has_3_6 = |view: &MemberView<'_>| linked_version(view).is_some_and(is_upper);
-        let reports_mode =
-            |view: &MemberView<'_>| view.status().is_some_and(|status| reports_storage(&status.version));
         let observed = MemberView::all(inventory, self.builder.observed);
-        let may_be_rolling_back =
-            observed.iter().any(has_3_6) && !(is_upper(versions.wanted) && observed.iter().any(reports_mode));
-        let must_end = if assessment.members.values().any(joins) {
+        let has_3_6 = observed.iter().filter_map(linked_version).any(is_upper);
+        let reports_mode =
+            observed.iter().filter_map(MemberView::status).any(|status| reports_storage(&status.version));
+        let may_be_rolling_back = has_3_6 && !(is_upper(versions.wanted) && reports_mode);
+
+        let has_joining_member = assessment.members.values().any(|state| {
+            needs_replacement(state) || matches!(state, MemberState::New | MemberState::JoinInterrupted)
+        });
+        let must_end = if has_joining_member {
             versions.is_downgrading() || may_be_rolling_back
         } else {
             versions.is_downgrading() && is_upper(versions.wanted)
         };
+
+        if !must_end {
+            return after;
+        }
         let healthy = assessment.hosts(|state| *state == MemberState::Healthy);
-        let Some(host) = healthy.first().filter(|_| must_end) else { return after };
+        let Some(host) = healthy.first() else { return after };
+
         // Without the mode, the data may become that of 3.6 again. A restart must then not lead to 3.5.
         for (view, _) in versions.members.iter().filter(|(_, version)| is_upper(*version)) {
             let Some(running) = running_directory(view) else { continue };
@@ -98,6 +108,7 @@ impl EtcdPlanner<'_, '_> {
             job.after(&after).link(CURRENT, running);
             after.push(job.done());
         }
+
         let why = choose(
             "in this mode, no member can join and the data stays that of 3.5",
             "在这种模式下成员无法加入，数据也停留在 3.5 的格式",
@@ -240,9 +251,9 @@ impl EtcdPlanner<'_, '_> {
     /// A question to the members. The one on `host` answers for the whole cluster.
     fn ask(&self, question: &Question, host: &HostName) -> Procedure {
         let inventory = self.builder.inventory;
-        let asked = self.members.iter().filter(|_| question.asks_members);
+        let asked = if question.asks_members { &self.members[..] } else { &[] };
         let args = [
-            ("members", addresses(self.builder, asked)),
+            ("members", addresses(self.builder, asked.iter())),
             ("address", inventory.address(host).to_string()),
             ("port", inventory.etcd.client_port.to_string()),
             ("peer_port", inventory.etcd.peer_port.to_string()),

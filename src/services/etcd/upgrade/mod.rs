@@ -34,7 +34,9 @@ pub(super) const UNINSTALLED: &str = "etcd uninstalled";
 /// Records the version of the member on the host of a job that deletes its programs.
 pub(crate) fn remember_version(job: &mut JobBuilder<'_, '_>) {
     let view = MemberView::of(job.inventory(), job.facts(), job.host_name());
-    if let Some(version) = linked_version(&view).filter(|_| view.is_ours()) {
+    if view.is_ours()
+        && let Some(version) = linked_version(&view)
+    {
         job.record(UNINSTALLED, &version.to_string());
     }
 }
@@ -128,7 +130,10 @@ fn version(view: &MemberView<'_>) -> Option<EtcdVersion> {
 }
 
 fn uninstalled_version(view: &MemberView<'_>) -> Option<EtcdVersion> {
-    EtcdVersion::parse(view.entry(UNINSTALLED).filter(|_| view.process().is_none())?)
+    if view.process().is_some() {
+        return None;
+    }
+    EtcdVersion::parse(view.entry(UNINSTALLED)?)
 }
 
 fn running_version(view: &MemberView<'_>) -> Option<EtcdVersion> {

@@ -66,6 +66,7 @@ fn refusal(
     is_by_hand: bool,
 ) -> Option<(&'static str, String, String)> {
     let back = tr!("set etcd.version back to {current}", "把 etcd.version 改回 {current}");
+
     match (current.minor, wanted.minor) {
         (5, 6) | (6, 5) if is_by_hand => Some((
             "etcd.version-jump",
@@ -92,6 +93,7 @@ fn refusal(
             ),
         )),
         (5, 6) | (6, 5) => None,
+
         _ if wanted < current => Some((
             "etcd.downgrade",
             tr!("An older etcd may not be able to read the data", "较旧的 etcd 可能无法读取这些数据"),

@@ -88,16 +88,18 @@ impl<'a> EtcdPlanner<'_, 'a> {
     /// Upstream's release of a version, if that is what the other members run. A bundle has only the version of its inventory.
     fn official(&self, host: &HostName, version: EtcdVersion) -> Option<Artifact> {
         let inventory = self.builder.inventory;
+        if inventory.bundle.is_some() {
+            return None;
+        }
+
         let release = |view: &MemberView<'_>| {
             official_etcd(&inventory.etcd, &version.to_string(), view.reached?.system.arch?)
         };
-        let runs_it = |view: &MemberView<'_>| {
+        let is_in_use = MemberView::all(inventory, self.builder.observed).iter().any(|view| {
             let directory = release(view).map(|artifact| directory(&artifact));
             directory.is_some() && running_directory(view).or(linked_directory(view)) == directory.as_deref()
-        };
-        let is_in_use = MemberView::all(inventory, self.builder.observed).iter().any(runs_it);
-        release(&MemberView::of(inventory, self.builder.observed, host))
-            .filter(|_| is_in_use && inventory.bundle.is_none())
+        });
+        if is_in_use { release(&MemberView::of(inventory, self.builder.observed, host)) } else { None }
     }
 
     fn missing_release(&self, host: &HostName) -> Option<Finding> {
@@ -158,11 +160,14 @@ impl<'a> EtcdPlanner<'_, 'a> {
         if uninstalled_version(&view).is_some() && view.has_wal() {
             return StartRelease::Wanted;
         }
+
         let complains =
             |what: &str| view.etcd.is_some_and(|etcd| etcd.complaints.iter().any(|known| known == what));
         let has_data = versions.members.iter().any(|(member, _)| member.host == host);
         let linked = linked_version(&view);
-        match linked.filter(|_| has_data && !complains("newer-data")) {
+        let usable = if has_data && !complains("newer-data") { linked } else { None };
+
+        match usable {
             Some(linked) if linked.minor == versions.wanted.minor => StartRelease::Wanted,
             Some(linked)
                 if is_upper(linked) && (complains("v2-data") || fails_beside_3_5(&view, &versions)) =>
