@@ -134,7 +134,7 @@ fn cut_off_by(
     inventory: &Inventory,
     observed: &HostFacts,
 ) -> BTreeSet<IpAddr> {
-    let present = AccessList::present(service, observed).filter(|_| service.is_enforced(observed));
+    let present = if service.is_enforced(observed) { AccessList::present(service, observed) } else { None };
     let connected = observed.callers.get(&service.client_port(inventory)).into_iter().flatten();
     connected
         .filter(|ip| !wanted.admits(**ip))

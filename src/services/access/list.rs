@@ -52,41 +52,50 @@ impl AccessList {
         host: &HostName,
         admits_leaving: bool,
     ) -> Self {
-        let leaving =
-            |service| Placement::of(inventory, facts).leaving(service).into_iter().filter(|_| admits_leaving);
+        let placement = Placement::of(inventory, facts);
         let staying = service.client_hosts(inventory);
+        let leaving_replicas = if admits_leaving { placement.leaving(Service::Kuboard) } else { Vec::new() };
+
         let mut clients = staying.clone();
-        clients.extend(leaving(Service::Kuboard));
-        clients.extend(leaving(Service::Etcd).filter(|_| service == Service::Etcd));
+        clients.extend(&leaving_replicas);
+        if admits_leaving && service == Service::Etcd {
+            clients.extend(placement.leaving(Service::Etcd));
+        }
 
         let listens_on = inventory.address(host);
         let observed = facts.host(host);
         let present = observed.and_then(|observed| Self::present(service, observed)).unwrap_or_default();
         let balancer = inventory.load_balancer.as_ref().filter(|balancer| !balancer.hosts.is_empty());
         let floating = balancer.map(|balancer| balancer.address);
+
         let mut list = Self::default();
         for client in &clients {
-            let known = match facts.host(client).filter(|_| staying.contains(client)) {
-                Some(observed) => source_addresses(observed, listens_on, floating),
-                None => present.0.get(client.as_str()).cloned().unwrap_or_default(),
+            let known = match facts.host(client) {
+                Some(observed) if staying.contains(client) => {
+                    source_addresses(observed, listens_on, floating)
+                }
+                _ => present.0.get(client.as_str()).cloned().unwrap_or_default(),
             };
             list.add(client.as_str(), known);
             list.add(client.as_str(), [inventory.address(client).into()]);
         }
+
         // The floating address moves between balancers. The list must not change when it does.
         if let Some(balancer) =
             balancer.filter(|balancer| balancer.hosts.iter().any(|host| clients.contains(host)))
         {
             list.add(FLOATING, [balancer.address.into()]);
         }
+
         let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
-        if leaving(Service::Kuboard).any(|replica| replica == host) {
+        if leaving_replicas.contains(&host) {
             list.add(CONTAINERS, before());
         } else if inventory.kuboard.hosts.contains(host) {
             let known = observed
                 .filter(|observed| has_bridge(inventory, observed) || !present.0.contains_key(CONTAINERS));
             list.add(CONTAINERS, known.map_or_else(before, |observed| admitted(inventory, observed)));
         }
+
         for networks in list.0.values_mut() {
             networks.retain(|network| network.base().is_ipv4() == listens_on.is_ipv4());
         }

@@ -58,14 +58,11 @@ fn rules(inventory: &Inventory, host: &HostName, replica: &BTreeSet<Network>) ->
         Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(host))
     {
         let mut admitted = service.named_clients(inventory);
-        // Its own network in any case, because it moves there before these rules change.
-        admitted.extend(
-            replica
-                .iter()
-                .copied()
-                .chain([proxy_network()])
-                .filter(|_| inventory.kuboard.hosts.contains(host)),
-        );
+        if inventory.kuboard.hosts.contains(host) {
+            admitted.extend(replica);
+            // Its own network in any case, because it moves there before these rules change.
+            admitted.insert(proxy_network());
+        }
 
         let forwarded = forwarded.iter().filter(|list| list.service == Some(service)).map(|list| list.socket);
         for to in forward::sockets(service, inventory).into_iter().chain(forwarded) {
@@ -175,9 +172,10 @@ pub(crate) fn strangers<'f>(
 
 /// Whether the rules on a host drop the packets of the replica that it will get, because they were written for a host without one.
 pub(crate) fn stops_replica(inventory: &Inventory, facts: &Facts, host: &HostName) -> bool {
-    let Some(observed) = facts.host(host).filter(|_| inventory.kuboard.hosts.contains(host)) else {
+    if !inventory.kuboard.hosts.contains(host) {
         return false;
-    };
+    }
+    let Some(observed) = facts.host(host) else { return false };
     let Some(script) = observed.own_text(SCRIPT) else { return false };
 
     // Before and after its move from the default bridge, a host with a replica admits the network of the proxy.

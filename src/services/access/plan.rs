@@ -131,18 +131,20 @@ fn record(service: Service) -> String {
 }
 
 fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -> Option<JobId> {
-    let observed = builder.facts.host(host)?;
+    let predicted = builder.facts.host(host)?;
     let unit_file = format!("/etc/systemd/system/{}", service.unit());
     // If kuboard-ha did not write the unit, the service reports it.
-    observed.own_text(&unit_file)?;
+    predicted.own_text(&unit_file)?;
+
     let wanted = AccessList::wanted(service, builder.inventory, &builder.facts, host);
-    let undo = undo(service, observed);
+    let undo = undo(service, predicted);
+
     let without_leaving = AccessList::of(service, builder.inventory, builder.observed, host, false);
-    let is_in_use = !cut_off_by(&without_leaving, service, builder.inventory, builder.observed.host(host)?)
-        .is_empty()
-        || outgoing::strangers(builder.inventory, builder.observed, host)
-            .iter()
-            .any(|(other, _)| *other == service);
+    let cuts_off_machine =
+        !cut_off_by(&without_leaving, service, builder.inventory, builder.observed.host(host)?).is_empty();
+    let local_clients = outgoing::strangers(builder.inventory, builder.observed, host);
+    let is_in_use = cuts_off_machine || local_clients.iter().any(|(other, _)| *other == service);
+
     let mut job = builder.job(&format!("{}.restrict", service.section()), service.section(), host);
     after_services(&mut job);
     let path = service.access_file();
@@ -150,10 +152,12 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     if job.host().and_then(|observed| observed.own_text(&path)).is_none_or(is_new) {
         job.record(&record(service), UNCHECKED);
     }
+
     let is_written = write(&mut job, service, &wanted);
     if !filter::load(&mut job) && !is_written {
         return None;
     }
+
     if is_in_use {
         job.risk(Risk::Replace);
     }

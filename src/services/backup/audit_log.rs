@@ -35,7 +35,7 @@ const TIMER: &str = units::AUDIT_BACKUP_TIMER.name;
 
 /// QuestDB, if the inventory asks for backups of it.
 pub fn wanted(inventory: &Inventory) -> Option<&Questdb> {
-    inventory.questdb.as_ref().filter(|_| inventory.backup.audit_log)
+    if inventory.backup.audit_log { inventory.questdb.as_ref() } else { None }
 }
 
 /// Adds what to observe on QuestDB's host; returns whether this is the host.
@@ -115,19 +115,17 @@ pub(super) fn retry_failed(builder: &mut PlanBuilder<'_>) {
 
 /// Adds the job that saves the audit log before a retention deletes records. Call it after [`plan`].
 pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
-    let host = &wanted(builder.inventory).filter(|_| questdb::loses_records(builder))?.host;
-    builder.facts.host(host).filter(|observed| is_set_up(observed))?;
+    let host = &wanted(builder.inventory)?.host;
+    if !questdb::loses_records(builder) || !builder.facts.host(host).is_some_and(is_set_up) {
+        return None;
+    }
 
     let installed = JobId::new(INSTALL, host);
     let mut job = builder.job(&format!("{BEFORE_CHANGE}-audit-log"), STAGE, host);
     job.after([&installed]).after_milestone(Milestone::AuditReady);
     let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
-    run_script(
-        &mut job,
-        SCRIPT,
-        &arguments,
-        choose("before audit records are deleted", "在删除审计记录之前"),
-    );
+    let why = choose("before audit records are deleted", "在删除审计记录之前");
+    run_script(&mut job, SCRIPT, &arguments, why);
     Some(job.done())
 }
 

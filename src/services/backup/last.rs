@@ -33,16 +33,16 @@ pub(crate) fn before_stop(
     let mut jobs = Vec::new();
     if let Some(host) = audit_log_host(builder) {
         let mut job = builder.job("backup.last-audit-log", stage, &host);
-        let procedure = script_call(
-            "backup.take",
-            audit_log::SCRIPT,
-            "",
-            choose("back up the audit log", "备份审计日志"),
-        );
+        let title = choose("back up the audit log", "备份审计日志");
+        let procedure = script_call("backup.take", audit_log::SCRIPT, "", title);
         take(job.after(after), "questdb", procedure, is_required);
         jobs.push(job.done());
     }
-    let Some(host) = healthy_host(builder).filter(|_| is_possible(builder)) else { return jobs };
+
+    if !is_possible(builder) {
+        return jobs;
+    }
+    let Some(host) = healthy_host(builder) else { return jobs };
 
     let replicas = &builder.inventory.kuboard.hosts;
     let have_stopped =

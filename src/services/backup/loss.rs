@@ -22,24 +22,21 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
     let history = data_history(inventory, builder.observed);
     if let Some(used) = other_store(builder) {
         builder.find(exchanged(&used));
-        return accept(
-            builder,
-            &history,
-            choose("the replicas change to another etcd", "副本改用另一个 etcd"),
-            Risk::Replace,
-            &[],
-        );
+        let why = choose("the replicas change to another etcd", "副本改用另一个 etcd");
+        return accept(builder, &history, why, Risk::Replace, &[]);
     }
+
     let state = inventory.etcd.is_present().then(|| etcd::assess(inventory, builder.observed).verdict);
     let has_served = !hosts_that_served(inventory, builder.observed).is_empty();
     if state == Some(ClusterState::Fresh) && history.baseline.is_some() && !has_served {
         // The user has removed all records of the old cluster by hand, to start over.
         return accept(builder, &history, choose("a new cluster is formed", "组建新集群"), Risk::None, &[]);
     }
-    let is_emptied = state == Some(ClusterState::Emptied)
-        || history.is_lost()
-            && users_are_expected(inventory, builder.observed)
-            && history.present().is_some_and(|present| present.lineage == 0);
+
+    let has_no_users = history.present().is_some_and(|present| present.lineage == 0);
+    let has_lost_all_users =
+        history.is_lost() && users_are_expected(inventory, builder.observed) && has_no_users;
+    let is_emptied = state == Some(ClusterState::Emptied) || has_lost_all_users;
     if !is_emptied && !history.is_lost() {
         // Our own etcd may have to start first.
         let should_answer = state.is_none() || matches!(etcd::member_to_save(builder), Some((_, true)));
@@ -49,18 +46,14 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
         }
         return;
     }
+
     if *builder.goal == Goal::AcceptDataLoss {
         let reset = reset_replicas(builder, is_emptied);
-        accept(
-            builder,
-            &history,
-            choose(
-                "Kuboard continues without the data that it lost",
-                "Kuboard 在没有已丢失数据的情况下继续运行",
-            ),
-            Risk::Replace,
-            &reset,
+        let why = choose(
+            "Kuboard continues without the data that it lost",
+            "Kuboard 在没有已丢失数据的情况下继续运行",
         );
+        accept(builder, &history, why, Risk::Replace, &reset);
         builder.end_part(Rest::CheckedLater);
     } else if state != Some(ClusterState::Emptied) {
         builder.find(lost(&history, is_emptied));
@@ -132,6 +125,7 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
             "能连接的主机上都没有这份数据的备份。请恢复异地备份：\n  kuboard-ha up --restore FILE"
         ),
     };
+
     let finding = if is_emptied {
         let message = choose(
             "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.",
@@ -146,6 +140,7 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
         );
         Finding::cluster(Severity::Warning, DATA_LOST, message)
     };
+
     finding.hint(tr!(
         "{restore}\nor continue without that data:\n  kuboard-ha up --accept-data-loss",
         "{restore}\n或者放弃这些数据继续：\n  kuboard-ha up --accept-data-loss"

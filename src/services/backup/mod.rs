@@ -362,10 +362,14 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     files.retain(|path| path != off_site::SCRIPT);
     let (name, units) = (choose("the backups", "备份"), &[timer][..]);
     let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
-    builder.retire(&role, members(builder.inventory), |_, observed| {
-        let is_left = |id: &&SecretId| id.is_only_for_etcd_hosts() && id.as_str() != SecretId::RCLONE_CONFIG;
-        let secrets = || observed.secrets.keys().filter(is_left).cloned().collect();
-        (observed.has_written(SCRIPT) && !Service::Etcd.is_installed(observed)).then(secrets)
+
+    builder.retire(&role, members(builder.inventory), |_, predicted| {
+        let has_lost_role = predicted.has_written(SCRIPT) && !Service::Etcd.is_installed(predicted);
+        let secrets = predicted
+            .secrets
+            .keys()
+            .filter(|id| id.is_only_for_etcd_hosts() && id.as_str() != SecretId::RCLONE_CONFIG);
+        has_lost_role.then(|| secrets.cloned().collect())
     });
 }
 

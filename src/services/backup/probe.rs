@@ -35,6 +35,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             now = time.parse().unwrap_or_default();
         }
     }
+
     let directories = |prefix: &str| {
         let names = files.iter().filter_map(move |(file, lines)| {
             let name = file.strip_prefix(prefix)?.strip_suffix("/info")?;
@@ -43,12 +44,14 @@ fn read(output: &str, facts: &mut HostFacts) {
         names.collect::<Vec<_>>()
     };
     let failure = |file: &str| failure(files.get(file)?, now);
+
     let foreign =
         ["copy-foreign", "audit-log/copy-foreign"].into_iter().filter_map(|file| copy(files.get(file)?, now));
     let changes =
         directories("").into_iter().filter_map(|(name, lines)| Some((name, lines.get("precedes")?)));
     facts.capabilities.files.backup_changes =
         changes.map(|(name, change)| (name.to_owned(), (*change).to_owned())).collect();
+
     facts.backups = BackupFacts {
         backups: directories("").into_iter().filter_map(|(name, lines)| backup(name, lines, now)).collect(),
         failure: failure("failed"),
@@ -72,8 +75,12 @@ fn future<'o>(file: &'o str, lines: &Lines<'o>, now: u64) -> Vec<&'o str> {
     if file.ends_with("copy-dates") {
         return lines.iter().filter(|(taken, _)| is_future(taken, now)).map(|(_, name)| *name).collect();
     }
-    let folder = file.strip_suffix("/info").filter(|folder| is_name(folder.trim_start_matches("audit-log/")));
-    folder.filter(|_| lines.get("taken").is_some_and(|taken| is_future(taken, now))).into_iter().collect()
+
+    let is_dated_ahead = lines.get("taken").is_some_and(|taken| is_future(taken, now));
+    match file.strip_suffix("/info") {
+        Some(folder) if is_dated_ahead && is_name(folder.trim_start_matches("audit-log/")) => vec![folder],
+        _ => Vec::new(),
+    }
 }
 
 fn is_future(time: &str, now: u64) -> bool {
@@ -112,8 +119,10 @@ pub fn is_name(text: &str) -> bool {
 
 /// The backup with this name and the text of its file `info`, which does not name the format.
 pub fn described(name: &str, info: &str, now: u64) -> Option<Backup> {
+    if !is_name(name) {
+        return None;
+    }
     backup(name, &info.lines().filter_map(|line| line.split_once(' ')).collect(), now)
-        .filter(|_| is_name(name))
 }
 
 /// The same for a backup of the audit log.

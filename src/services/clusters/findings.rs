@@ -61,8 +61,8 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
                 answers.entry((url, answer)).or_default().push(host);
             }
         }
-        let is_version = |answer: &ApiserverAnswer| matches!(answer, ApiserverAnswer::Version(_));
-        let works = answers.keys().any(|(_, answer)| is_version(answer));
+
+        let works = answers.keys().any(|(_, answer)| matches!(answer, ApiserverAnswer::Version(_)));
         let unusable = unusable_names(builder, name);
         let is_new = hosts_that_served(inventory, builder.observed).is_empty();
         for (_, cause) in &unusable {
@@ -74,6 +74,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
                 builder.find_obstacle(finding);
             }
         }
+
         let problems: Vec<Finding> = answers
             .iter()
             .filter(|((url, _), _)| unusable.iter().all(|(other, _)| other != url))
@@ -88,6 +89,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
                 builder.find_obstacle(finding);
             }
         }
+
         let versions = answers.keys().filter_map(|(_, answer)| match answer {
             ApiserverAnswer::Version(version) => Some(version.as_str()),
             _ => None,
@@ -95,6 +97,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>)
         if let Some(finding) = versions.max().and_then(|version| unsupported(name, version)) {
             builder.find(finding);
         }
+
         if !imported.contains(name) && lacks_rights(builder, name) {
             builder.find_obstacle(no_rights(name));
         }
@@ -136,25 +139,22 @@ pub(super) fn has_unusable_name(builder: &PlanBuilder<'_>, name: &str) -> bool {
 /// The apiservers whose name means loopback, or works only on the hosts. One that no host can resolve is simply unreachable.
 fn unusable_names<'a>(builder: &PlanBuilder<'a>, name: &str) -> Vec<(&'a String, Cause)> {
     let (inventory, facts) = (builder.inventory, builder.observed);
-    let answers_a_host = |url: &String| {
+    let mut unusable = Vec::new();
+    for url in inventory.clusters.get(name).into_iter().flat_map(|cluster| &cluster.apiservers) {
+        let Some(server) = Server::of_apiserver(name, url) else { continue };
+        let Some((cause, why)) = server.obstacle(inventory, facts) else { continue };
+
         let mut answers = inventory
             .kuboard
             .hosts
             .iter()
             .filter_map(|host| facts.host(host)?.apiservers.get(name)?.get(url));
-        answers.any(|answer| matches!(answer, ApiserverAnswer::Version(_)))
-    };
-    let unusable = |url: &'a String| {
-        let (cause, why) = Server::of_apiserver(name, url)?.obstacle(inventory, facts)?;
-        (why == Unusable::Loopback || answers_a_host(url) && !has_proxy(inventory)).then_some((url, cause))
-    };
-    inventory
-        .clusters
-        .get(name)
-        .into_iter()
-        .flat_map(|cluster| &cluster.apiservers)
-        .filter_map(unusable)
-        .collect()
+        let answers_a_host = answers.any(|answer| matches!(answer, ApiserverAnswer::Version(_)));
+        if why == Unusable::Loopback || (answers_a_host && !has_proxy(inventory)) {
+            unusable.push((url, cause));
+        }
+    }
+    unusable
 }
 
 /// Reports an entry that differs from what Kuboard got. Kuboard reads a cluster only once.
@@ -240,6 +240,7 @@ fn problem(
             ),
         ),
     };
+
     Some(Finding::cluster(Severity::Warning, code, message).hint(hint))
 }
 

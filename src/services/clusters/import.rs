@@ -91,20 +91,19 @@ fn imported(builder: &PlanBuilder<'_>) -> Option<BTreeSet<String>> {
 
 /// The host whose replica imports a cluster: the one with an unfinished import, or the first one that can log in to the cluster and has a spare.
 fn host_for(builder: &PlanBuilder<'_>, name: &str) -> Option<HostName> {
-    let observed = |host: &HostName| builder.observed.host(host);
-    let is_pending = |host: &&HostName| {
-        observed(host)
-            .and_then(|facts| facts.manifest.get(&entry(name)))
-            .is_some_and(|value| value == PENDING)
-    };
-    let logs_in = |host: &&HostName| {
-        let Some(facts) = observed(host) else { return false };
+    let hosts =
+        builder.inventory.kuboard.hosts.iter().filter_map(|host| Some((host, builder.observed.host(host)?)));
+    let logging_in = hosts.filter(|(_, observed)| {
         // Without curl on the host, there are no answers yet.
-        let answers = facts.apiservers.get(name);
+        let answers = observed.apiservers.get(name);
         answers.is_none_or(|all| all.values().any(|answer| matches!(answer, ApiserverAnswer::Version(_))))
-    };
-    let hosts = builder.inventory.kuboard.hosts.iter().filter(logs_in);
-    hosts.min_by_key(|host| (!is_pending(host), turn::is_last(builder, host))).cloned()
+    });
+
+    let best = logging_in.min_by_key(|(host, observed)| {
+        let is_pending = observed.manifest.get(&entry(name)).is_some_and(|value| value == PENDING);
+        (!is_pending, turn::is_last(builder, host))
+    });
+    best.map(|(host, _)| host.clone())
 }
 
 /// Adds the job that imports these clusters through the replica on `host`.
@@ -113,6 +112,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
     let risk = restart_risk(builder, host, turn);
     let members = etcd::observed_hosts(builder);
     let imports = imports(builder, names);
+
     let mut job = builder.job("clusters.import", STAGE, host);
     job.after(&turn.after);
     job.packages(&["curl"], choose("it connects to the apiservers", "用它连接 apiserver"));
@@ -132,19 +132,16 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
         ];
         let text = concat!(include_str!("access.sh"), include_str!("prepare.sh"));
         let resource = ResourceId::new("kubernetes", name);
-        job.call(
-            resource,
-            Procedure::new("clusters.prepare", text, args),
-            Reason::Missing,
-            Risk::None,
-            limits::READY,
-        );
+        let prepare = Procedure::new("clusters.prepare", text, args);
+        job.call(resource, prepare, Reason::Missing, Risk::None, limits::READY);
     }
+
     for (name, cluster) in inventory.clusters.iter().filter(|(name, _)| names.contains(name)) {
         job.record(&apiservers_entry(name), &cluster.apiservers.join(","));
     }
     let mut new_entries = restart::entries(inventory, host);
     new_entries.retain(|entry| job.record(entry, PENDING));
+
     let list = names.iter().map(|name| name.as_str()).collect::<Vec<_>>();
     let args = [
         ("container", kuboard::CONTAINER.to_owned()),
@@ -167,6 +164,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
     let undo = undo(&job, names, new_entries);
     job.undo(undo);
     let imported = job.done();
+
     let mut job = await_replica(builder, "clusters.ready", host, &imported);
     finish(&mut job, &members, imports);
     job.done()
@@ -207,19 +205,17 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
         risk: Risk::None,
         limit,
     };
-    let refused = |name: &&String| (entry(name), fingerprint(job.facts(), name));
-    let entries = names.iter().map(refused).collect();
+
+    let entries = names.iter().map(|name| (entry(name), fingerprint(job.facts(), name))).collect();
     let renew = kuboard::renew(inventory, host, job.host());
     let mut steps = vec![
         step(ResourceId::new("manifest", "imports"), Action::Record { entries }, limits::QUICK),
         step(ResourceId::new("container", kuboard::CONTAINER), renew, limits::START),
     ];
+
     for entry in restarts {
-        steps.push(step(
-            ResourceId::new("manifest", entry.replace(' ', "/")),
-            Action::Forget { entry },
-            limits::QUICK,
-        ));
+        let resource = ResourceId::new("manifest", entry.replace(' ', "/"));
+        steps.push(step(resource, Action::Forget { entry }, limits::QUICK));
     }
     steps
 }

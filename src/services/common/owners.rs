@@ -99,12 +99,12 @@ impl Belongings {
 
     /// Its secrets on a host, except those that another role of that host needs.
     pub fn secrets(&self, inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Vec<SecretId> {
-        let is_only_ours = |id: &&SecretId| {
+        let only_ours = observed.secrets.keys().filter(|id| {
             let owners = owners(inventory, id);
-            let is_shared = || owners.iter().any(|owner| owner.hosts(inventory).contains(host));
-            owners.contains(&self.service) && (owners[0].hosts(inventory).is_empty() || !is_shared())
-        };
-        observed.secrets.keys().filter(is_only_ours).cloned().collect()
+            let is_shared = owners.iter().any(|owner| owner.hosts(inventory).contains(host));
+            owners.contains(&self.service) && (owners[0].hosts(inventory).is_empty() || !is_shared)
+        });
+        only_ours.cloned().collect()
     }
 
     fn role(&self) -> Role<'_> {

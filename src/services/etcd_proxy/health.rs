@@ -13,7 +13,9 @@ fn members(answer: &str) -> BTreeMap<String, Option<String>> {
     let mut members = BTreeMap::new();
     for (name, CheckedServer { why, .. }) in servers(answer) {
         let known = members.entry(name.trim_end_matches(PLAIN).to_owned()).or_insert_with(|| why.clone());
-        *known = known.take().filter(|_| why.is_some());
+        if why.is_none() {
+            *known = None;
+        }
     }
     members
 }

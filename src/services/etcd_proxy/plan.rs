@@ -68,6 +68,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
     if !inventory.uses_etcd_proxy() {
         return;
     }
+
     let keys = match &inventory.external_etcd {
         Some(etcd) => {
             builder.find(sharing(etcd));
@@ -79,6 +80,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             .collect(),
     };
     let Some(keys) = keys else { return };
+
     let members_ready = builder.milestone(Milestone::StoreReady);
     let tries_plain = tls::has_member_with_client_tls(inventory, &builder.facts, false);
     let mut previous: Option<JobId> = None;
@@ -88,6 +90,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             Ok(files) => files,
             Err(error) => return builder.find(Finding::defect(None, "etcd.template", &error)),
         };
+
         let mut job = builder.job(PROXY_INSTALL_JOB, STAGE, host);
         job.packages(
             &["haproxy"],
@@ -99,6 +102,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         job.user(USER, FOLDER);
         job.directory(FOLDER, 0o755, "root:root");
         let installed = job.done();
+
         let is_new = !builder.observed.host(host).is_some_and(has_network);
         let mut job = builder.job("etcd-proxy.start", STAGE, host);
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
@@ -108,6 +112,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             let reason = Reason::Needed(tr!("Kuboard stores its data there", "Kuboard 把数据存在那里"));
             job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
         }
+
         let started = job.done();
         builder.provide(Milestone::StoreReady, started.clone());
         previous = Some(started);

@@ -33,6 +33,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if etcd::node::report_collisions(builder) {
         return builder.end_part(Rest::CheckedLater);
     }
+
     builder.stage(STAGE, choose("Adoption", "接管"));
     for service in [Service::Etcd, Service::Questdb, Service::Kuboard] {
         builder.stage(service.stage(), service.title());
@@ -42,10 +43,12 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if members.is_empty() && audit_log.is_none() && replicas.is_empty() {
         return finish(builder);
     }
+
     builder.end_part(Rest::CheckedNow);
     if builder.is_blocked() {
         return;
     }
+
     builder.find(announcement(&members, audit_log.as_ref(), &replicas));
     let Some((host, installed)) = etcd::install_beside(builder) else { return };
     let saved = backup::before_adoption(builder, &host, &[installed]);
@@ -54,6 +57,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     job.after([&saved]);
     job.operation(&record());
     let begun = [job.done()];
+
     let mut adopted: Vec<JobId> = Vec::new();
     for host in &members {
         adopted.push(etcd::adopt(builder, host, &begun));

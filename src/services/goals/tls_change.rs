@@ -38,24 +38,28 @@ fn change(builder: &mut PlanBuilder<'_>) -> Option<Vec<JobId>> {
     if builder.is_blocked() || !switch::is_pending(builder) {
         return None;
     }
+
     let inventory = builder.inventory;
     let wants_client_tls = inventory.etcd.tls == EtcdTls::All;
     let moves_clients = tls::has_member_with_client_tls(inventory, &builder.facts, !wants_client_tls);
-    if let Some(why) =
-        switch::obstacle(builder).or_else(|| replica_obstacle(builder).filter(|_| moves_clients))
-    {
+
+    let obstacle =
+        switch::obstacle(builder).or_else(|| if moves_clients { replica_obstacle(builder) } else { None });
+    if let Some(why) = obstacle {
         let finding = waiting(inventory.etcd.tls, &why);
         // This run cannot bring a host back. In the middle of a change, it must still be able to repair the others.
-        match switch::common_mode(builder).filter(|_| !builder.observed.without.is_empty()) {
-            Some(mode) => builder.find(finding.hint(tr!(
+        let lacks_hosts = !builder.observed.without.is_empty();
+        match switch::common_mode(builder) {
+            Some(mode) if lacks_hosts => builder.find(finding.hint(tr!(
                 "until all hosts are back, {}",
                 "在所有主机恢复之前，{}",
                 WayOut::set("etcd.tls", mode.word())
             ))),
-            None => builder.find_obstacle(finding),
+            _ => builder.find_obstacle(finding),
         }
         return None;
     }
+
     let mut last = builder.job_ids();
     if moves_clients && !wants_client_tls {
         last = etcd_proxy::reconfigure(builder, true, &last);
@@ -63,6 +67,7 @@ fn change(builder: &mut PlanBuilder<'_>) -> Option<Vec<JobId>> {
     if moves_clients && !inventory.etcd.clients.is_empty() {
         builder.find(other_clients(wants_client_tls));
     }
+
     // A member needs its certificates until the last other one has turned TLS off.
     for name in ["etcd.tls", "etcd.tls-end"] {
         for host in switch::order(builder) {
@@ -74,6 +79,7 @@ fn change(builder: &mut PlanBuilder<'_>) -> Option<Vec<JobId>> {
             }
         }
     }
+
     for job in &last {
         builder.provide(Milestone::StoreReady, job.clone());
     }

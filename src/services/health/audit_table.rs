@@ -27,12 +27,14 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     let (host, data_dir) = (&questdb.host, &questdb.data_dir);
     let observed = facts.host(host)?;
     let found = observed.health.audit_table.as_ref()?;
+
     if observed.questdb.as_ref()?.login != Observed::Known(true)
         || hosts_that_served(inventory, facts).is_empty()
         || kuboard::lacks_table(inventory, facts)
     {
         return None;
     }
+
     let path = format!("{data_dir}/db/{TABLE}");
     let (state, hint, remedy) = match found {
         TableFault::Missing => (
@@ -70,6 +72,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
             Remedy::Warn,
         ),
     };
+
     Some(Fault {
         host: host.clone(),
         breaks: Some((Service::Questdb, host.clone())),

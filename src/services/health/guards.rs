@@ -34,7 +34,11 @@ fn warning(host: &HostName, reason: String, cause: Cause) -> Fault {
 }
 
 fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault> {
-    let verdict = observed.health.balancer.filter(|_| observed.runs(KEEPALIVED.name))?;
+    if !observed.runs(KEEPALIVED.name) {
+        return None;
+    }
+
+    let verdict = observed.health.balancer?;
     let (reason, cause) = match verdict {
         // No failover is lost while adverts arrive, so the balancer only warns.
         BalancerVerdict::Unanswered => return None,
@@ -64,6 +68,7 @@ fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
     if !observed.has_written(ETCD_WATCH.file) || !kuboard::runs(observed) {
         return None;
     }
+
     let effect = choose(
         "If an etcd member fails, the replica keeps using it, and a part of the logins fails.",
         "某个 etcd 成员故障时，副本仍会使用它，部分登录会因此失败。",
@@ -88,6 +93,7 @@ fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
             choose("`kuboard-ha up` starts it", "`kuboard-ha up` 会启动它").to_owned(),
         )
     };
+
     let reason = tr!(
         "the watch on {host} cannot keep the replica from a failed etcd member",
         "{host} 上的 watch 服务无法让副本避开故障的 etcd 成员"

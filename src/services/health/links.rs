@@ -40,8 +40,11 @@ pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     const CODE: &str = "vip.taken";
     let address = inventory.load_balancer.as_ref()?.address;
     // Some clouds answer with a hardware address of their own, and deliver to the holder nevertheless.
-    let (host, hardware) =
-        load_balancer::stranger(inventory, facts).filter(|_| !inventory.accept.contains(CODE))?;
+    if inventory.accept.contains(CODE) {
+        return None;
+    }
+
+    let (host, hardware) = load_balancer::stranger(inventory, facts)?;
     Some(Fault {
         host: host.clone(),
         breaks: None,

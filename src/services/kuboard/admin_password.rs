@@ -21,11 +21,13 @@ pub(crate) fn check_admin_password(
     if !is_at_risk || !stores_users(inventory) {
         return None;
     }
+
     let is_new = *goal == Goal::Converge
         && inventory.kuboard.hosts.iter().all(|host| facts.host(host).is_some())
         && hosts_that_served(inventory, facts).is_empty()
         && !etcd::is_in_use(inventory, facts);
     let severity = if is_changed && is_new { Severity::Blocked } else { Severity::Warning };
+
     let message = choose(
         "kuboard.admin_password may not work for a login. Kuboard's image passes it through a shell, which changes spaces, \
                    backslashes and file patterns.",

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::codes::KUBOARD_PUBLIC_AGENT_KEY;
+use crate::facts::HostFacts;
 use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
@@ -41,46 +42,57 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Vec<HostName> {
     let mut found = Vec::new();
     for host in &builder.inventory.kuboard.hosts {
         let Some(facts) = observed.host(host) else { continue };
-        let container = facts.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
+        let container = facts.container(CONTAINER);
         let is_foreign = container.is_some_and(|container| container.config.is_none());
         if !is_foreign || facts.manifest.contains_key(&Service::Kuboard.adopted()) {
             continue;
         }
+
         found.push(host.clone());
-        if builder.inventory.uses_etcd_proxy() {
-            let message = choose(
-                "`up --adopt` cannot turn on `etcd.tls: all` while it takes over the replicas.",
-                "`up --adopt` 在接管副本的同时不能开启 `etcd.tls: all`。",
-            );
-            let hint = tr!(
-                "adopt first, and turn TLS on afterwards. For now, {}",
-                "请先接管，之后再开启 TLS。现在请{}",
-                WayOut::set("etcd.tls", "none")
-            );
-            builder.find(Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint));
-            continue;
-        }
-        let replica = facts.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref());
-        if replica.is_some_and(|replica| replica.publishes_udp) {
-            builder.find(udp_agents(host));
-        }
-        let why = match replica {
-            Some(replica) => refusal(builder.inventory, replica),
-            None => Some(tr!("Docker did not print its settings", "Docker 没有输出它的设置")),
-        };
-        if let Some(why) = why {
-            let message = tr!(
-                "`up --adopt` cannot take over the container {CONTAINER}: {why}.",
-                "`up --adopt` 无法接管容器 {CONTAINER}：{why}。"
-            );
-            let hint = choose(
-                "agents and users depend on these settings, so the inventory must match them:\n  docker inspect kuboard",
-                "agent 和用户依赖这些设置，所以清单必须与它们一致：\n  docker inspect kuboard",
-            );
-            builder.find(Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint));
+        for finding in obstacles(builder.inventory, host, facts) {
+            builder.find(finding);
         }
     }
     found
+}
+
+/// The findings about a container that a user created.
+fn obstacles(inventory: &Inventory, host: &HostName, facts: &HostFacts) -> Vec<Finding> {
+    if inventory.uses_etcd_proxy() {
+        let message = choose(
+            "`up --adopt` cannot turn on `etcd.tls: all` while it takes over the replicas.",
+            "`up --adopt` 在接管副本的同时不能开启 `etcd.tls: all`。",
+        );
+        let hint = tr!(
+            "adopt first, and turn TLS on afterwards. For now, {}",
+            "请先接管，之后再开启 TLS。现在请{}",
+            WayOut::set("etcd.tls", "none")
+        );
+        return vec![Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint)];
+    }
+
+    let mut findings = Vec::new();
+    let replica = facts.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref());
+    if replica.is_some_and(|replica| replica.publishes_udp) {
+        findings.push(udp_agents(host));
+    }
+
+    let why = match replica {
+        Some(replica) => refusal(inventory, replica),
+        None => Some(tr!("Docker did not print its settings", "Docker 没有输出它的设置")),
+    };
+    if let Some(why) = why {
+        let message = tr!(
+            "`up --adopt` cannot take over the container {CONTAINER}: {why}.",
+            "`up --adopt` 无法接管容器 {CONTAINER}：{why}。"
+        );
+        let hint = choose(
+            "agents and users depend on these settings, so the inventory must match them:\n  docker inspect kuboard",
+            "agent 和用户依赖这些设置，所以清单必须与它们一致：\n  docker inspect kuboard",
+        );
+        findings.push(Finding::on(host, Severity::Blocked, "kuboard.cannot-adopt", message).hint(hint));
+    }
+    findings
 }
 
 /// Reports an old container that publishes its agent port for UDP. Kuboard offered this protocol for imports before v3.1.2.0.
@@ -109,6 +121,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
             kuboard.url
         ));
     }
+
     let port = value("KUBOARD_AGENT_SERVER_TCP_PORT");
     if !port.is_empty() && port != kuboard.agent_port.to_string() {
         return Some(tr!(
@@ -117,6 +130,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
             kuboard.agent_port
         ));
     }
+
     for (name, wanted) in [
         ("KUBOARD_AGENT_ENDPOINT", agent_endpoints(inventory)),
         ("KUBOARD_ETCD_ENDPOINTS", etcd_endpoints(inventory)),
@@ -131,6 +145,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
             ));
         }
     }
+
     let is_known = |name: &&String| {
         name.starts_with("KUBOARD_AGENT_")
             || ["KUBOARD_ENDPOINT", "KUBOARD_ETCD_ENDPOINTS"].contains(&name.as_str())
@@ -151,6 +166,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
             ));
         }
     }
+
     replica
         .agent_key
         .is_none()

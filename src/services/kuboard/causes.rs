@@ -63,6 +63,7 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["cannot connect to the docker daemon"]) {
         return Some(Cause::new(
             "docker.not-running",
@@ -74,14 +75,17 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.printed(&["\"apparmor_parser\": executable file not found"]).is_some() {
         return Some(docker::no_parser(&evidence.observed.system));
     }
+
     // Docker's journal has the same text for rules that it cleans up at its start.
     let no_chain = "No chain/target/match by that name";
     let error = evidence.container.as_ref().and_then(|container| container.error.as_ref());
-    (evidence.printed(&[no_chain]).is_some() || error.is_some_and(|error| error.contains(no_chain)))
-        .then(missing_rules)
+    let lacks_chain =
+        evidence.printed(&[no_chain]).is_some() || error.is_some_and(|error| error.contains(no_chain));
+    lacks_chain.then(missing_rules)
 }
 
 /// The cause if somebody has deleted files below Docker's directory. Docker still lists its images, and the kernel keeps its bridges.
@@ -147,6 +151,7 @@ fn container(evidence: &Evidence) -> Option<Cause> {
             ),
         });
     }
+
     let line = evidence.line(&["is already in use by container"])?;
     Some(Cause::new(
         KUBOARD_FOREIGN_CONTAINER,
@@ -257,12 +262,14 @@ fn unreachable_services(evidence: &Evidence) -> Option<Cause> {
     if evidence.container.as_ref().is_some_and(|container| container.state != "running") {
         return None;
     }
+
     let closed: Vec<_> = evidence.reach.iter().filter(|reached| reached.how != Reach::Open).collect();
     let first = closed.first()?;
     let names: Vec<String> = closed
         .iter()
         .map(|reached| format!("{} ({}:{})", reached.host, reached.address, reached.port))
         .collect();
+
     let mut hint = tr!(
         "on {}, check that the service runs and no firewall blocks TCP port {}",
         "在 {} 上确认服务在运行，且没有防火墙阻止 TCP 端口 {}",
@@ -277,6 +284,7 @@ fn unreachable_services(evidence: &Evidence) -> Option<Cause> {
             audit_log::ALTERNATIVES
         );
     }
+
     Some(Cause {
         waits_for: closed.iter().map(|reached| reached.host.clone()).collect(),
         ..Cause::new(

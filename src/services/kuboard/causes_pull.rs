@@ -66,6 +66,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
     let image = &pulled_image(inventory);
     let registry = image_registry(image);
     let others = other_sources(image);
+
     if line_with(output, &RATE_LIMIT).is_some() {
         return Some(Cause::new(
             DOCKER_RATE_LIMIT,
@@ -79,6 +80,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+
     if line_with(output, &["the archive holds no image named"]).is_some() {
         return Some(other_archive(image));
     }
@@ -101,6 +103,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+
     if let Some(line) = line_with(output, &DENIED) {
         let is_public = is_official(image) || image.starts_with(CN_IMAGE);
         let mirror = if is_public { format!("\n{others}") } else { String::new() };
@@ -113,6 +116,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+
     if let Some(cause) = tls_cause(registry, output) {
         return Some(cause);
     }
@@ -130,6 +134,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             ),
         ));
     }
+
     line_with(output, &UNREACHABLE).map(|line| registry_unreachable(inventory, line))
 }
 
@@ -161,6 +166,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
             ),
         ));
     }
+
     if let Some(line) = line_with(output, &EXPIRED) {
         return Some(Cause::new(
             "docker.registry-expired",
@@ -175,6 +181,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
             ),
         ));
     }
+
     line_with(output, &WRONG_NAME).map(|line| {
         Cause::new(
             "docker.registry-name",
@@ -204,8 +211,10 @@ pub(crate) fn registry_unreachable(inventory: &Inventory, why: &str) -> Cause {
 }
 
 fn pulled_image(inventory: &Inventory) -> String {
-    let mirrored = inventory.mirrored_image().filter(|_| inventory.kuboard.image_archive.is_none());
-    mirrored.unwrap_or_else(|| inventory.kuboard.image.clone())
+    match inventory.mirrored_image() {
+        Some(mirrored) if inventory.kuboard.image_archive.is_none() => mirrored,
+        _ => inventory.kuboard.image.clone(),
+    }
 }
 
 /// The first line that contains one of these texts, which are in lower case.

@@ -76,14 +76,11 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let Some(observed) = builder.observed.host(host) else { continue };
         let docker = observed.docker.known().and_then(Option::as_ref);
         let Some(id) = docker.and_then(|docker| docker.images.get(image)) else { continue };
-        let content = observed
-            .capabilities
-            .kuboard
-            .image_content
-            .as_ref()
-            .map_or_else(|| id.clone(), ToString::to_string);
+        let content = observed.capabilities.kuboard.image_content.as_ref();
+        let content = content.map_or_else(|| id.clone(), ToString::to_string);
         found.entry(observed.system.arch).or_default().entry(content).or_default().push(host.as_str());
     }
+
     for ids in found.into_values().filter(|ids| ids.len() > 1) {
         let places: Vec<String> =
             ids.values().map(|hosts| tr!("one on {}", "一种在 {}", hosts.join(", "))).collect();
@@ -186,6 +183,7 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let Some(kuboard) = builder.observed.host(host).and_then(|observed| observed.kuboard.as_ref()) else {
         return;
     };
+
     let is_open = |service: Service, there: &HostName, port: u16| {
         builder.observed.host(there).is_some_and(|observed| {
             let listens = observed
@@ -200,6 +198,7 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         let etcd = builder.observed.host(member).and_then(|observed| observed.etcd.as_ref());
         etcd.and_then(|etcd| etcd.status.known()).is_some_and(Option::is_some)
     };
+
     let mut blocked: Vec<String> = kuboard
         .etcd
         .iter()
@@ -210,14 +209,17 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
             tr!("etcd on {member} ({})", "{member} 上的 etcd（{}）", inventory.etcd.client_port)
         })
         .collect();
-    let questdb = inventory.audit_log().filter(|_| kuboard.questdb == Some(false));
-    if let Some(questdb) = questdb.filter(|questdb| is_open(Service::Questdb, &questdb.host, QUESTDB_PORT)) {
+    if kuboard.questdb == Some(false)
+        && let Some(questdb) = inventory.audit_log()
+        && is_open(Service::Questdb, &questdb.host, QUESTDB_PORT)
+    {
         blocked.push(tr!(
             "QuestDB on {} ({QUESTDB_PORT})",
             "{} 上的 QuestDB（{QUESTDB_PORT}）",
             questdb.host
         ));
     }
+
     if blocked.is_empty() {
         return;
     }
@@ -257,6 +259,7 @@ pub fn ignored_admin_password(
 pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
     let rotates = |id: &str| builder.goal.rotates(&SecretId::new(id)).is_some();
     let mut findings = Vec::new();
+
     if rotates(SecretId::SSO_SECRET) {
         let message = choose(
             "Everyone must log in again after this run, because the SSO secret is replaced.",
@@ -264,9 +267,10 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
         );
         findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message));
     }
-    if rotates(SecretId::QUESTDB_PASSWORD)
-        && builder.inventory.questdb.as_ref().is_some_and(|questdb| questdb.password.is_some())
-    {
+
+    let has_own_password =
+        builder.inventory.questdb.as_ref().is_some_and(|questdb| questdb.password.is_some());
+    if rotates(SecretId::QUESTDB_PASSWORD) && has_own_password {
         let message = choose(
             "The inventory sets the password of QuestDB, so it is not replaced.",
             "QuestDB 的密码由清单指定，所以不会被替换。",
@@ -277,6 +281,7 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
         );
         findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message).hint(hint));
     }
+
     if rotates(SecretId::AGENT_KEY) {
         let clusters = imported_clusters(builder);
         let names = if builder.inventory.external_etcd.is_some() {

@@ -46,6 +46,7 @@ pub fn env(inventory: &Inventory) -> Result<Content, RenderError> {
         })
         .collect();
     let callback = callback_variable(login_type(inventory)).filter(|name| !kuboard.env.contains_key(*name));
+
     let values = context! {
         endpoint => &kuboard.url,
         callback_variable => callback.unwrap_or_default(),

@@ -135,7 +135,8 @@ fn containerd_parent(observed: &HostFacts) -> &str {
         Some(text) => {
             text.lines().find_map(|line| line.strip_prefix("root = \"")?.strip_suffix("/containerd/daemon\""))
         }
-        None => Some(observed.docker_root()).filter(|_| !is_installed(observed)),
+        None if is_installed(observed) => None,
+        None => Some(observed.docker_root()),
     };
     parent.filter(is_plain).unwrap_or(DEFAULT_ROOT)
 }
@@ -155,7 +156,8 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     let Some(observed) = job.host() else { return };
     // The preflight reports an unknown architecture.
     let Some(arch) = observed.system.arch else { return };
-    let why = unusable_package(job.inventory(), observed).filter(|_| !is_installed(observed));
+
+    let why = if is_installed(observed) { None } else { unusable_package(job.inventory(), observed) };
     let parent = containerd_parent(observed).to_owned();
     let has_new_root = !is_installed(observed)
         && observed.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
@@ -166,6 +168,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
             return job.find(Severity::Blocked, "docker.no-digest", message, error.hint);
         }
     };
+
     if let Some(why) = why {
         let message = tr!(
             "{why}, so `up` installs Docker {} from its static archive.",
@@ -191,6 +194,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
         );
         job.find(Severity::Warning, "docker.unmaintained", message, hint);
     }
+
     if has_new_root {
         job.record(DOCKER_ROOT, DEFAULT_ROOT);
     }
@@ -200,6 +204,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
         job.stage_artifact(&artifact);
         job.install(&artifact, &directory, &[], None);
     }
+
     match files(&directory, &parent, version >= Some(DOCKER_29)) {
         Ok(files) => {
             for file in files {
@@ -208,6 +213,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
         }
         Err(error) => job.defect("kuboard.template", &error),
     }
+
     // Last, because a host with this command counts as having Docker.
     job.link(CLIENT, &format!("{directory}/docker"));
     job.reloaded_units(DOCKER_UNIT);

@@ -18,79 +18,82 @@ use crate::services::kuboard::requests::READY;
 
 /// Applies the effects of a step.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
-    let Some(observed) = facts.host_mut(host) else { return };
+    let Some(predicted) = facts.host_mut(host) else { return };
+
     match &step.action {
         Action::Package { names }
             if names.iter().any(|name| name == DOCKER_PACKAGE)
-                && observed.docker == Observed::Known(None) =>
+                && predicted.docker == Observed::Known(None) =>
         {
-            observed.docker = Observed::Known(Some(Docker::default()));
-            observed.units.entry(DOCKER_UNIT.to_owned()).or_default().get_or_insert_default();
+            predicted.docker = Observed::Known(Some(Docker::default()));
+            predicted.units.entry(DOCKER_UNIT.to_owned()).or_default().get_or_insert_default();
         }
-        Action::Link { path, .. } if path == CLIENT && observed.docker == Observed::Known(None) => {
-            observed.docker = Observed::Known(Some(Docker::default()));
+        Action::Link { path, .. } if path == CLIENT && predicted.docker == Observed::Known(None) => {
+            predicted.docker = Observed::Known(Some(Docker::default()));
         }
         Action::Unit { unit, change: UnitChange::Start, .. } if unit == DOCKER_UNIT => {
-            if let Observed::Known(Some(docker)) = &mut observed.docker {
+            if let Observed::Known(Some(docker)) = &mut predicted.docker {
                 // The installed version is not known yet. A guard of the next job rejects older ones.
                 docker.version.get_or_insert_with(|| "20.10.10".to_owned());
             }
         }
+
         Action::Call(call) if call.name == ADOPT => {
             let found =
-                observed.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref()?.agent_key.clone());
-            observed.secrets.extend(found.map(|print| (SecretId::new(SecretId::AGENT_KEY), print)));
+                predicted.kuboard.as_ref().and_then(|kuboard| kuboard.by_hand.as_ref()?.agent_key.clone());
+            predicted.secrets.extend(found.map(|print| (SecretId::new(SecretId::AGENT_KEY), print)));
         }
         Action::Call(call) if [STOP, super::pause::RESUME].contains(&call.name) => {
-            if let Observed::Known(Some(docker)) = &mut observed.docker
+            if let Observed::Known(Some(docker)) = &mut predicted.docker
                 && let Some(container) = docker.containers.get_mut(CONTAINER)
             {
                 container.running = call.name != STOP;
                 container.exit_code = (!container.running).then_some(0);
             }
-            let kuboard = observed.kuboard.get_or_insert_default();
+            let kuboard = predicted.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
         Action::Call(call) if call.name == audit_log::TABLE => {
-            observed.manifest.insert(audit_log::HAD_TABLE.to_owned(), "yes".to_owned());
-            observed.health.audit_table.take_if(|fault| *fault == TableFault::Missing);
+            predicted.manifest.insert(audit_log::HAD_TABLE.to_owned(), "yes".to_owned());
+            predicted.health.audit_table.take_if(|fault| *fault == TableFault::Missing);
         }
-        Action::Call(call) => super::shutdown::effects(call, observed),
+        Action::Call(call) => super::shutdown::effects(call, predicted),
+
         Action::Container { spec, .. } => {
-            let network = spec
-                .options
-                .iter()
-                .find_map(|option| option.strip_prefix(NETWORK_OPTION))
-                .unwrap_or("bridge");
-            observed.capabilities.kuboard.replica = Some(ReplicaSetup {
+            let network = spec.options.iter().find_map(|option| option.strip_prefix(NETWORK_OPTION));
+            let network = network.unwrap_or("bridge");
+            predicted.capabilities.kuboard.replica = Some(ReplicaSetup {
                 network: network.to_owned(),
                 data_dir: inventory.kuboard.data_dir.clone(),
             });
-            if let Observed::Known(Some(docker)) = &mut observed.docker {
+
+            if let Observed::Known(Some(docker)) = &mut predicted.docker {
                 let wanted = [inventory.kuboard.http_port, inventory.kuboard.agent_port];
                 docker
                     .published
                     .retain(|published| published.container != CONTAINER || wanted.contains(&published.port));
             }
-            resolver::take_servers(observed);
-            observed.health.unreachable.clear();
-            observed.health.has_hidden_data = false;
+            resolver::take_servers(predicted);
+            predicted.health.unreachable.clear();
+            predicted.health.has_hidden_data = false;
             // Until the wait for it succeeds.
-            let kuboard = observed.kuboard.get_or_insert_default();
+            let kuboard = predicted.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(false), Observed::Known(false));
         }
+
         Action::Await(probe) if probe.name == READY => {
             if probe.args.get("is_second").is_some_and(|value| value == "true") {
-                observed
+                predicted
                     .manifest
                     .insert(SIGNS.to_owned(), format!("{} {SECOND_CHECK}", signs::expected(inventory)));
             }
-            observed.manifest.entry(SIGNS.to_owned()).or_insert_with(|| signs::expected(inventory));
-            let kuboard = observed.kuboard.get_or_insert_default();
+            predicted.manifest.entry(SIGNS.to_owned()).or_insert_with(|| signs::expected(inventory));
+            let kuboard = predicted.kuboard.get_or_insert_default();
             (kuboard.web, kuboard.agent) = (Observed::Known(true), Observed::Known(true));
             kuboard.login = kuboard.login.map(|_| true);
             kuboard.etcd = inventory.etcd.hosts.iter().map(|member| (member.clone(), true)).collect();
             kuboard.questdb = inventory.audit_log().map(|_| true);
+
             // A start creates the audit table, and the first one writes the users.
             let log =
                 inventory.audit_log().and_then(|questdb| facts.host_mut(&questdb.host)?.questdb.as_mut());
@@ -98,7 +101,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
                 questdb.has_tables = true;
             }
             for member in &inventory.etcd.hosts {
-                if let Some(etcd) = facts.host_mut(member).and_then(|observed| observed.etcd.as_mut()) {
+                if let Some(etcd) = facts.host_mut(member).and_then(|predicted| predicted.etcd.as_mut()) {
                     etcd.users = Observed::Known(true);
                 }
             }

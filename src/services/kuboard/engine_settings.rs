@@ -48,6 +48,7 @@ pub(super) fn findings(inventory: &Inventory, host: &HostName, observed: &HostFa
     let lacks_ipv6 =
         needs.iter().any(|need| need.address.is_ipv6()) && settings.value("ipv6") != Some("true");
     needs.retain(|need| need.host != *host);
+
     let engine = DockerSetup { settings, observed };
     let uses_bridge = why_default_bridge(inventory, observed).is_some();
     let lacks_bridge = settings.value("bridge") == Some("none");
@@ -55,23 +56,24 @@ pub(super) fn findings(inventory: &Inventory, host: &HostName, observed: &HostFa
         observed.docker.known().and_then(Option::as_ref).is_some_and(|docker| docker.version.is_some());
     let is_new = !observed.manifest.contains_key(SERVED);
     let is_cut_off = is_new && !needs.is_empty();
+    let is_masqueraded =
+        container_networks(inventory, observed).iter().any(|network| settings.masquerades(network));
+
     let causes = [
         (engine.syntax_error(), !is_running),
         ((uses_bridge && lacks_bridge).then(|| engine.no_bridge()), is_new),
         ((uses_bridge && lacks_ipv6).then(|| engine.no_ipv6()), is_new),
-        (
-            engine.no_masquerading(uses_bridge),
-            is_cut_off
-                && !container_networks(inventory, observed)
-                    .iter()
-                    .any(|network| settings.masquerades(network)),
-        ),
+        (engine.no_masquerading(uses_bridge), is_cut_off && !is_masqueraded),
         (engine.no_forwarding(), is_cut_off),
     ];
-    let finding = |(cause, blocks): (Option<Cause>, bool)| {
-        Some(Finding::of(Some(host), if blocks { Severity::Blocked } else { Severity::Warning }, cause?))
-    };
-    causes.into_iter().filter_map(finding).chain(ignored(inventory, host, observed, settings)).collect()
+
+    let mut findings = Vec::new();
+    for (cause, blocks) in causes {
+        let severity = if blocks { Severity::Blocked } else { Severity::Warning };
+        findings.extend(cause.map(|cause| Finding::of(Some(host), severity, cause)));
+    }
+    findings.extend(ignored(inventory, host, observed, settings));
+    findings
 }
 
 /// Notes about settings that the replica does not get.
@@ -94,8 +96,9 @@ fn ignored(
         );
         notes.push(Finding::on(host, Severity::Note, IGNORED, message));
     }
+
     let has_own_proxy = inventory.kuboard.env.keys().any(|name| name.to_uppercase().ends_with("_PROXY"));
-    if let Some(file) = settings.client_proxy.as_ref().filter(|_| !has_own_proxy) {
+    if !has_own_proxy && let Some(file) = &settings.client_proxy {
         let message = tr!(
             "A new container of the replica does not get the proxy of {file}, because it connects to etcd directly.",
             "副本直接连接 etcd，所以它的新容器不会使用 {file} 中的代理。"

@@ -54,8 +54,10 @@ pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
 /// count, so that a repeated run has the same order.
 fn host_with_java<'a>(builder: &PlanBuilder<'a>) -> Option<&'a HostName> {
     // With proxies, the first replica waits for Docker on all hosts.
-    let can_gain = may_choose(builder) && !builder.inventory.uses_etcd_proxy();
-    let questdb = builder.inventory.audit_log().filter(|_| can_gain)?;
+    if !may_choose(builder) || builder.inventory.uses_etcd_proxy() {
+        return None;
+    }
+    let questdb = builder.inventory.audit_log()?;
 
     let replicas = &builder.inventory.kuboard.hosts;
     let needs_both = questdb.flavour == QuestdbFlavour::NoJre && replicas.contains(&questdb.host);

@@ -42,6 +42,7 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
         .into_iter()
         .any(|cluster| has_agent(inventory, builder.observed, cluster) == Some(true))
         || all.iter().any(|replica| !replica.hosts.is_empty());
+
     let (mut without, mut affected, mut partly) = (Vec::new(), Vec::new(), String::new());
     for replica in all.iter().filter(|replica| replica.is_settled && has_agents) {
         let missing = missing(replica, &all);
@@ -60,9 +61,11 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
         }
         affected.extend(agent_endpoint(inventory, name));
     }
+
     if affected.is_empty() {
         return;
     }
+
     let mut message = String::new();
     if !without.is_empty() {
         message.push_str(&tr!(
@@ -76,6 +79,7 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
         " A replica cannot reach a cluster if no agent of the cluster is connected to it.",
         "如果某个集群没有 agent 连接到副本，该副本就无法访问这个集群。",
     );
+
     let tests: String = affected.iter().map(|endpoint| format!("\n  curl http://{endpoint}")).collect();
     let hint = tr!(
         "run this on a node of each cluster with agents. If it does not end with \"Empty reply from server\", open the port for the \

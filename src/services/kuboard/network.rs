@@ -24,11 +24,10 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
     let is_needed = builder.observed.host(host).is_some_and(|observed| {
         moves(inventory, observed) && !observed.manifest.contains_key(REPLICA_NETWORK)
     });
-    let Some((_, unused)) =
-        proxy_network().first_and_last_host().filter(|_| is_needed && !inventory.uses_etcd_proxy())
-    else {
+    if !is_needed || inventory.uses_etcd_proxy() {
         return created;
-    };
+    }
+    let Some((_, unused)) = proxy_network().first_and_last_host() else { return created };
 
     let mut targets = Vec::new();
     for service in

@@ -28,11 +28,13 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     if !inventory.kuboard.is_present() {
         return;
     }
+
     builder.stage(STAGE, "Kuboard");
     agents::changed_addresses(builder);
     missing_agents::report(builder);
     resolver::report(builder);
     signs::report(builder);
+
     let hosts: Vec<HostName> = inventory
         .kuboard
         .hosts
@@ -43,29 +45,14 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let served = has_served(builder);
     let mut deployable = Vec::new();
     for host in &hosts {
-        check::container(builder, host);
-        check::folder(builder, host);
-        check::agent_key(builder, host);
-        // The connections of a running replica are observed from inside its container, and by its proxy.
-        let has_fault = !builder.availability.of(Service::Kuboard, host).faults.is_empty();
-        if !has_fault
-            && builder.observed.host(host).is_some_and(|observed| observed.health.unreachable.is_empty())
-        {
-            check::blocked_ports(builder, host);
-        }
-        let observed = builder.observed.host(host).into_iter();
-        for finding in observed.flat_map(|observed| engine_settings::findings(inventory, host, observed)) {
-            builder.find(finding);
-        }
-        if let Some(finding) = overlap::find(inventory, builder.observed, host) {
-            builder.find(finding);
-        }
+        check_host(builder, host);
         if docker::check(builder, host) {
             deployable.push(host.clone());
         }
     }
     check::images(builder, &hosts);
     check::unpinned(builder, &hosts);
+
     let (env, boot) = match (content::env(inventory), content::boot()) {
         (Ok(env), Ok(boot)) => (env, boot),
         (Err(error), _) | (_, Err(error)) => {
@@ -77,27 +64,64 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let shared = SharedSettings { env, boot, members };
     let secrets = secrets(builder, &hosts, served);
     adoption::public_key(builder);
+
     let mut prepared = BTreeMap::new();
     first_start::order(builder, &mut deployable);
     for (place, host) in deployable.iter().enumerate() {
-        let mut before = first_start::before(builder, place == 0);
-        let engine = docker::engine(builder, host, &before.docker);
-        // Only its secrets show that a host has got the role. Without them, an undone edit would leave the network behind.
-        let mut job = builder.job("kuboard.claimed", STAGE, host);
-        job.after([&engine]).after(secrets.all.get(host).into_iter().flatten());
-        let claimed = job.done();
-        let network = etcd_proxy::create_network(builder, host, &claimed)
-            .map(|created| network::test(builder, host, created));
-        // The image takes longest to download, so the only secret that it waits for is the registry's password.
-        before.image.extend(secrets.registry.get(host).cloned().into_iter().chain([engine]));
-        let image = docker::image(builder, host, &before.image);
-        // This job has no steps. A replica waits for it in place of all these jobs.
-        let mut job = builder.job("kuboard.prepared", STAGE, host);
-        job.after([&image]).after(&network).after([&claimed]);
-        prepared.insert(host.clone(), job.done());
+        prepared.insert(host.clone(), prepare_host(builder, host, &secrets, place == 0));
     }
+
     etcd_proxy::start(builder, &deployable);
     roll(builder, &deployable, &shared, &prepared);
+}
+
+/// Adds the findings about one host of a replica.
+fn check_host(builder: &mut PlanBuilder<'_>, host: &HostName) {
+    let inventory = builder.inventory;
+    let Some(observed) = builder.observed.host(host) else { return };
+    check::container(builder, host);
+    check::folder(builder, host);
+    check::agent_key(builder, host);
+
+    // The connections of a running replica are observed from inside its container, and by its proxy.
+    let has_fault = !builder.availability.of(Service::Kuboard, host).faults.is_empty();
+    if !has_fault && observed.health.unreachable.is_empty() {
+        check::blocked_ports(builder, host);
+    }
+
+    for finding in engine_settings::findings(inventory, host, observed) {
+        builder.find(finding);
+    }
+    if let Some(finding) = overlap::find(inventory, builder.observed, host) {
+        builder.find(finding);
+    }
+}
+
+/// Adds the jobs that give a host Docker, the network and the image. Returns the one that a replica waits for.
+fn prepare_host(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+    secrets: &SecretJobs,
+    is_first: bool,
+) -> JobId {
+    let mut before = first_start::before(builder, is_first);
+    let engine = docker::engine(builder, host, &before.docker);
+
+    // Only its secrets show that a host has got the role. Without them, an undone edit would leave the network behind.
+    let mut job = builder.job("kuboard.claimed", STAGE, host);
+    job.after([&engine]).after(secrets.all.get(host).into_iter().flatten());
+    let claimed = job.done();
+    let network = etcd_proxy::create_network(builder, host, &claimed)
+        .map(|created| network::test(builder, host, created));
+
+    // The image takes longest to download, so the only secret that it waits for is the registry's password.
+    before.image.extend(secrets.registry.get(host).cloned().into_iter().chain([engine]));
+    let image = docker::image(builder, host, &before.image);
+
+    // This job has no steps. A replica waits for it in place of all these jobs.
+    let mut job = builder.job("kuboard.prepared", STAGE, host);
+    job.after([&image]).after(&network).after([&claimed]);
+    job.done()
 }
 
 /// Whether any host, including hosts that lost the role, had a working replica or has a container of kuboard-ha. If so, secrets must
@@ -154,6 +178,7 @@ fn roll(
         builder.first_replica.get_or_insert_with(|| deployed.ready.clone());
         done.push(deployed.ready);
     }
+
     if serving.iter().any(|host| changes_image(builder, host)) {
         all_prepared = builder.before_risky_change(&all_prepared);
     }
@@ -163,10 +188,11 @@ fn roll(
             .host(host)
             .is_some_and(|observed| docker_archive::is_outdated(builder.inventory, observed));
         let is_outdated = restarts_docker || needs_new_container(builder, host, shared);
-        if let Some(log) = audit_log::unreachable(builder, host).filter(|_| is_outdated) {
+        if is_outdated && let Some(log) = audit_log::unreachable(builder, host) {
             audit_log::report_not_replaced(builder, host, log);
             continue;
         }
+
         let before: Vec<JobId> = all_prepared.iter().chain(&done).cloned().collect();
         let creates_table = needs_table && done.is_empty();
         let jobs = if is_outdated || creates_table {
@@ -180,7 +206,8 @@ fn roll(
         builder.first_replica.get_or_insert_with(|| jobs[0].clone());
         done.extend(jobs);
     }
-    audit_log::await_table(builder, done.first().filter(|_| needs_table));
+
+    audit_log::await_table(builder, if needs_table { done.first() } else { None });
     etcd_watch::plan(builder, &watched);
     // For a new Kuboard, the balancers wait for one replica only. During a rolling update they wait for all.
     let reached = if first_start { &done[..done.len().min(1)] } else { &done[..] };
@@ -210,6 +237,7 @@ fn secrets(builder: &mut PlanBuilder<'_>, hosts: &[HostName], served: bool) -> S
     let mut jobs = SecretJobs::default();
     let generated_before =
         first_start::is_done(builder) || etcd::is_in_use(builder.inventory, builder.observed);
+
     for finding in check::rotation(builder) {
         builder.find(finding);
     }
@@ -224,8 +252,10 @@ fn secrets(builder: &mut PlanBuilder<'_>, hosts: &[HostName], served: bool) -> S
             jobs.all.entry(host).or_default().push(job);
         }
     };
+
     distribute(builder, SecretId::new(SecretId::SSO_SECRET), 32);
     distribute(builder, SecretId::new(SecretId::AGENT_KEY), 32);
+
     // Kuboard uses the first password only if etcd is empty. Applying a later change would restart every replica without effect.
     let admin = SecretId::new(SecretId::ADMIN_PASSWORD);
     let given = if served { check::ignored_admin_password(builder, hosts, &admin) } else { None };
@@ -233,6 +263,7 @@ fn secrets(builder: &mut PlanBuilder<'_>, hosts: &[HostName], served: bool) -> S
     if let Some(given) = given {
         builder.facts.supplied.insert(admin, given);
     }
+
     if builder.inventory.kuboard.registry.is_some() {
         distribute(builder, SecretId::new(SecretId::REGISTRY_PASSWORD), 32);
     }

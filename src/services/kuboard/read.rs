@@ -64,7 +64,7 @@ pub fn read_manual(output: &str, facts: &mut HostFacts) {
         }
     }
     let is_empty = found == ManualReplica::default();
-    facts.kuboard.get_or_insert_default().by_hand = Some(found).filter(|_| !is_empty);
+    facts.kuboard.get_or_insert_default().by_hand = (!is_empty).then_some(found);
 }
 
 #[cfg(test)]

@@ -94,12 +94,14 @@ pub fn deploy(
     let docker_was_stopped = docker::was_stopped(builder, host);
     let etcd_is_starting =
         first && !inventory.uses_etcd_proxy() && !builder.milestone(Milestone::StoreStarting).is_empty();
+
     // A replica must not start before its proxy, which is part of `StoreReady`.
-    let serving = builder.store_serving.clone().filter(|_| !inventory.uses_etcd_proxy());
+    let serving = if inventory.uses_etcd_proxy() { None } else { builder.store_serving.clone() };
     let after_etcd = |job: &mut JobBuilder<'_, '_>| match &serving {
         Some(serving) => drop(job.after(serving)),
         None => drop(job.after_milestone(Milestone::StoreReady)),
     };
+
     let mut admitted = Vec::from_iter(outgoing::before_replica(builder, host));
     // Balancers use a replica as soon as it answers, so a QuestDB that runs must admit it by then.
     let log = inventory.audit_log().map(|log| &log.host);
@@ -107,6 +109,7 @@ pub fn deploy(
         builder.observed.host(log).is_some_and(|observed| Service::Questdb.is_running(observed))
     });
     admitted.extend(log.map(|log| JobId::new(&admit_job(Service::Questdb), log)));
+
     let mut job = builder.job(RUN_JOB, STAGE, host);
     job.after(std::iter::once(&prepared).chain(started)).after(&admitted);
     if etcd_is_starting {
@@ -120,28 +123,27 @@ pub fn deploy(
     let working = !start_container(&mut job, created, docker_was_stopped, creates_table, Risk::None)
         && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
     let mut started = job.done();
+
     let is_external = inventory.external_etcd.is_some();
     if first && !working && !is_external {
         let mut job = builder.job(KUBOARD_KEYS_JOB, STAGE, host);
         after_etcd(job.after([&started]));
         let reason =
             Reason::Needed(tr!("a second new replica would write them too", "否则第二个新副本也会写入它们"));
-        job.wait(
-            ResourceId::new("kuboard", "keys"),
-            keys(inventory, host, &shared.members),
-            reason,
-            limits::READY,
-        );
+        let keys = keys(inventory, host, &shared.members);
+        job.wait(ResourceId::new("kuboard", "keys"), keys, reason, limits::READY);
         started = job.done();
     }
+
     let mut job = builder.job(READY_JOB, STAGE, host);
     job.after([&started]).after_milestone(Milestone::AuditReady);
     if serving.is_some() {
         // A replica that works connects to every member.
         job.after_milestone(Milestone::StoreReady);
     }
-    await_ready(&mut job, shared, working, false);
+    await_ready(&mut job, shared, Readiness { works: working, was_serving: false });
     let ready = job.done();
+
     // kuboard-ha does not read an external etcd. There, only a working replica shows that the first keys exist.
     let started = if is_external { ready.clone() } else { started };
     Deployed { prepared, started, ready }
@@ -175,25 +177,36 @@ pub fn replace(
         audit_log::guard(&mut job);
     }
     let working = !replaced && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
-    await_ready(&mut job, shared, working, true);
+    await_ready(&mut job, shared, Readiness { works: working, was_serving: true });
     job.done()
 }
 
+/// The state of a replica before its job waits for it.
+#[derive(Clone, Copy)]
+struct Readiness {
+    /// It passes its check, and the job has not restarted it.
+    works: bool,
+    was_serving: bool,
+}
+
 /// Adds the wait until the replica works, and records that it has worked.
-fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: bool, serving: bool) {
+fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness: Readiness) {
+    let Readiness { works, was_serving } = readiness;
     let has_signs = job.host().is_some_and(|observed| {
         observed.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(observed)
     });
     let is_second =
-        working && job.host().is_some_and(|observed| signs::deserves_second_check(observed, job.observed()));
-    if !working || !has_signs || is_second {
-        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, serving && !working);
+        works && job.host().is_some_and(|observed| signs::deserves_second_check(observed, job.observed()));
+
+    if !works || !has_signs || is_second {
+        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, was_serving && !works);
         // A replica that works must not fail the run because it still lacks a sign.
         if is_second {
             probe.args.insert("is_second", true.to_string());
         } else {
             signs::inform(&mut probe, job.observed());
         }
+
         if job.inventory().audit_log().is_some_and(|questdb| job.facts().host(&questdb.host).is_none()) {
             probe.args.insert("questdb", String::new());
         }
@@ -202,13 +215,10 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, working: b
         let recovers = job.host().is_some_and(|observed| {
             has_passed_check(observed) && reaches_etcd(observed) && !may_be_starting(observed)
         });
-        job.wait(
-            ResourceId::new("kuboard", "replica"),
-            probe,
-            reason,
-            if recovers { limits::RECOVERY } else { limits::READY },
-        );
+        let limit = if recovers { limits::RECOVERY } else { limits::READY };
+        job.wait(ResourceId::new("kuboard", "replica"), probe, reason, limit);
     }
+
     job.record(SERVED, "yes");
     job.forget(PAUSED, Reason::Needed(tr!("the replica works again", "副本已恢复工作")));
     resolver::record(job);
@@ -238,6 +248,7 @@ fn start_container(
     else {
         return false;
     };
+
     let spec = spec(inventory, &host, job.host());
     let resource = ResourceId::new("container", CONTAINER);
     let served = job.host().is_some_and(|observed| observed.manifest.contains_key(SERVED));
@@ -245,11 +256,13 @@ fn start_container(
         // If the new container fails its check, the next run must not treat it as a working one.
         job.record(SERVED, REPLACED);
     }
+
     if created {
         let start = Action::Container { spec, change: ContainerChange::Start };
         job.step(resource, start, Reason::Missing, Risk::None, limits::START);
         return true;
     }
+
     if docker_was_stopped {
         docker::guard(job);
     }
@@ -334,6 +347,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
     }
     let label = found.config.as_deref()?;
     let env = ContentKey::observed(recorded_key(ENV_FILE, observed).unwrap_or("absent"));
+
     if found.image != wanted.image {
         return Some(Reason::Differs(tr!("image {} -> {}", "镜像 {} -> {}", found.image, wanted.image)));
     }
@@ -352,6 +366,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
         };
         return Some(Reason::Differs(tr!("{what} changed", "{what}有变化")));
     }
+
     if let Some(path) = wanted.files().into_iter().find(|path| observed.may_use_edit(path)) {
         return Some(Reason::Differs(edit_in_use(&path)));
     }
@@ -370,6 +385,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
             "它得到导入文件后就无法工作"
         )));
     }
+
     (!found.running).then(|| match found.exit_code {
         Some(code) => Reason::Differs(tr!("it does not run (exit code {code})", "没有运行（退出码 {code}）")),
         None => Reason::Differs(tr!("it does not run", "没有运行")),

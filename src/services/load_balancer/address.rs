@@ -215,6 +215,7 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
     let observed = builder.observed.host(host)?;
     let wanted = builder.inventory.host(host)?;
     let address = balancer.address;
+
     if address.is_ipv4() != wanted.address.is_ipv4() {
         let message = tr!(
             "The floating address {address} and this host's address {} must both be IPv4 or both IPv6.",
@@ -227,6 +228,7 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.family", message).hint(hint));
     }
+
     let Some(place) = place::place(observed, wanted, address) else {
         let message = tr!(
             "No interface of this host has the address {} from the inventory, so the floating address has no interface either.",
@@ -239,6 +241,7 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.no-interface", message).hint(hint));
     };
+
     if place.inside {
         return None;
     }

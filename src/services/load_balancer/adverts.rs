@@ -49,6 +49,7 @@ fn conflict(
     let (own, from) = (balancer.virtual_router_id, advert.from);
     let addresses: Vec<String> = advert.addresses.iter().map(IpAddr::to_string).collect();
     let addresses = addresses.join(", ");
+
     if advert.router_id == own {
         let free = (own..=u8::MAX).chain(1..own).find(|id| *id != own && !ids.contains(id))?;
         let message = tr!(
@@ -62,6 +63,7 @@ fn conflict(
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.router-id-taken", message).hint(hint));
     }
+
     advert.addresses.contains(&balancer.address).then(|| {
         let message = tr!(
             "The Keepalived at {from} already uses the floating address {} (virtual router id {}).",

@@ -110,6 +110,7 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
             ),
         ),
     };
+
     let message = tr!(
         "{why} After a firewall or a bad link, this host may hold the floating address although users cannot reach it.",
         "{why}出现防火墙或链路故障时，这台主机可能在用户无法访问的情况下仍持有浮动 IP。"
@@ -120,6 +121,7 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
 /// The cause. The texts are from HAProxy 2.6 and Keepalived 2.2.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let balancer = inventory.load_balancer.as_ref()?;
+
     if evidence.says(&["non-existent interface specified"]) {
         return Some(Cause::new(
             "vip.no-interface",
@@ -133,6 +135,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["duplicate address detected", "dadfailed"]) {
         return Some(taken(
             balancer.address,
@@ -140,6 +143,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             choose("this host", "这台主机"),
         ));
     }
+
     let mut foreign_adverts = vec![
         "received an invalid",
         "bogus vrrp packet",
@@ -168,8 +172,14 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
+    unbound_port(evidence, balancer.address)
+}
+
+fn unbound_port(evidence: &Evidence, address: IpAddr) -> Option<Cause> {
     let line =
         evidence.line(&["cannot bind socket (permission denied)", "cannot bind socket (cannot assign"])?;
+
     let (code, what, hint) = if line.to_lowercase().contains("permission denied") {
         evidence.observed.system.selinux.as_ref().filter(|mode| *mode == "Enforcing")?;
         (
@@ -181,7 +191,9 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         )
     } else {
-        line.contains(&format!("[{}:", balancer.address)).then_some(())?;
+        if !line.contains(&format!("[{address}:")) {
+            return None;
+        }
         (
             "vip.not-bindable",
             choose(

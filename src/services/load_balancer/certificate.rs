@@ -180,6 +180,7 @@ fn wrong_date(
     let first = first_to_expire(chain)?;
     let start = server.tbs_certificate().validity().not_before.to_unix_duration();
     let severity = if deployed { Severity::Warning } else { Severity::Blocked };
+
     let what = if first == server {
         tr!("The certificate in {}", "{} 中的证书", file.display())
     } else {
@@ -195,6 +196,7 @@ fn wrong_date(
         "把续期后的证书及其证书链写入 {}，再执行 `kuboard-ha up`",
         source.display()
     );
+
     if now < start {
         let message = tr!(
             "The certificate in {} is not valid before {}. {REFUSED}",
@@ -208,6 +210,7 @@ fn wrong_date(
         );
         return Some(Finding::cluster(severity, DATE, message).hint(hint));
     }
+
     let Some(left) = expiry(first).checked_sub(now) else {
         let message =
             tr!("{what} expired on {}. {REFUSED}", "{what}已于 {} 过期。{REFUSED}", day(expiry(first)));

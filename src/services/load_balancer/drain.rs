@@ -190,8 +190,11 @@ fn ending(replica: &HostName, at_once: bool) -> Procedure {
 /// address at once. It then starts as a standby, so nothing is left to undo.
 pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) {
     let inventory = builder.inventory;
-    let balancer = inventory.load_balancer.as_ref().filter(|balancer| balancer.hosts.len() > 1);
-    let Some(balancer) = balancer.filter(|_| holds_address(builder.observed, host)) else { return };
+    let Some(balancer) = &inventory.load_balancer else { return };
+    if balancer.hosts.len() < 2 || !holds_address(builder.observed, host) {
+        return;
+    }
+
     builder.stage(STAGE, choose("Load balancer", "负载均衡"));
     let mut job = builder.job("balancer.hand-over", STAGE, host);
     job.after(after);
@@ -199,6 +202,7 @@ pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, 
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     let reason = Reason::Needed(tr!("a standby takes the address", "由备用主机接管地址"));
     job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason.clone(), Risk::Restart, limits::UNIT);
+
     let args = [
         ("address", balancer.address.to_string()),
         ("hex", hex(balancer.address)),
@@ -237,28 +241,27 @@ pub(crate) fn resume(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let inventory = builder.inventory;
     let Some(wanted) = &inventory.load_balancer else { return };
     builder.stage(STAGE, choose("Load balancer", "负载均衡"));
+
     let mut resumed = Vec::new();
-    for balancer in wanted.hosts.iter().filter(|_| inventory.kuboard.hosts.contains(host)) {
+    let balancers = if inventory.kuboard.hosts.contains(host) { &wanted.hosts[..] } else { &[] };
+    for balancer in balancers {
         let Some(observed) = builder.observed.host(balancer) else { continue };
         let mut job = builder.job("balancer.resume", STAGE, balancer);
         if haproxy_answers(observed) || balancer == host {
             let reason = Reason::Needed(tr!("its checks must pass", "它的健康检查必须通过"));
-            job.wait(
-                ResourceId::new("drain", host),
-                uses_replica("balancer.uses-replica", inventory, host),
-                reason,
-                limits::UNIT,
-            );
+            let probe = uses_replica("balancer.uses-replica", inventory, host);
+            job.wait(ResourceId::new("drain", host), probe, reason, limits::UNIT);
         }
         if drained(observed).contains(host) {
             end(&mut job, host, Reason::Needed(tr!("the replica works", "副本可用")));
         }
         resumed.push(job.done());
     }
+
     // With `kuboard.audit: strict`, HAProxy refuses requests until its own check of QuestDB passes.
     let has_audit_log = inventory.strict_audit_log().is_some_and(|log| log.host == *host);
     let witness = wanted.hosts.iter().find(|balancer| builder.observed.host(balancer).is_some());
-    if let Some(witness) = witness.filter(|_| has_audit_log) {
+    if has_audit_log && let Some(witness) = witness {
         await_answer(builder, wanted, witness, &resumed);
     }
 }

@@ -85,22 +85,23 @@ pub(super) struct ForwardedPort {
 /// The forwarded ports.
 pub(super) fn forwarded_ports(inventory: &Inventory) -> Vec<ForwardedPort> {
     let lists = forward::lists(inventory);
-    let machine = |machine: &Machine| Replica {
-        name: machine_name(machine),
-        address: bracketed(machine.address),
-        port: machine.port,
-    };
-    let port = |(number, machines): (u16, &[Machine])| ForwardedPort {
-        number,
-        is_apiserver: machines.iter().all(|machine| machine.port == APISERVER_PORT),
-        machines: machines.iter().map(machine).collect(),
-        lists: lists
-            .iter()
-            .filter(|list| list.socket.port() == number)
-            .map(|list| list.admitted.clone())
-            .collect(),
-    };
-    inventory.forwarded_ports().into_iter().map(port).collect()
+    let mut ports = Vec::new();
+    for (number, machines) in inventory.forwarded_ports() {
+        let servers = machines.iter().map(|machine| Replica {
+            name: machine_name(machine),
+            address: bracketed(machine.address),
+            port: machine.port,
+        });
+        let lists = lists.iter().filter(|list| list.socket.port() == number);
+
+        ports.push(ForwardedPort {
+            number,
+            is_apiserver: machines.iter().all(|machine| machine.port == APISERVER_PORT),
+            machines: servers.collect(),
+            lists: lists.map(|list| list.admitted.clone()).collect(),
+        });
+    }
+    ports
 }
 
 /// The name of a machine in HAProxy's configuration: `master-1:6443`.

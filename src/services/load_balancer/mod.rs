@@ -107,54 +107,58 @@ fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding 
 /// Applies the effects of a step. Any balancer may take a free floating address, and this predicts the first one.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     drain::effects(step, host, facts);
-    if let Some(observed) = facts.host_mut(host) {
-        served::effects(step, observed);
+    if let Some(predicted) = facts.host_mut(host) {
+        served::effects(step, predicted);
     }
+
     let Some(balancer) = &inventory.load_balancer else { return };
     match &step.action {
         Action::Await(probe) if probe.name == LIVE => {
-            if let Some(observed) = balancer_facts(facts, balancer, host) {
-                observed.healthy = Observed::Known(true);
-                observed.configuration = probe.args.get("digest").cloned();
+            if let Some(predicted) = balancer_facts(facts, balancer, host) {
+                predicted.healthy = Observed::Known(true);
+                predicted.configuration = probe.args.get("digest").cloned();
             }
         }
         Action::Await(probe) if probe.name == ALONE => {
             let keeps = probe.spares_last() && address::holders(facts, balancer).len() == 1;
-            if !keeps && let Some(observed) = balancer_facts(facts, balancer, host) {
-                observed.holds_address = false;
+            if !keeps && let Some(predicted) = balancer_facts(facts, balancer, host) {
+                predicted.holds_address = false;
             }
         }
         Action::Await(probe) if probe.name == ANSWERS => {
             if address::holders(facts, balancer).is_empty() {
                 assign_address(facts, balancer, None);
             }
-            if let Some(observed) = balancer_facts(facts, balancer, host) {
-                observed.answers = Observed::Known(true);
+            if let Some(predicted) = balancer_facts(facts, balancer, host) {
+                predicted.answers = Observed::Known(true);
             }
         }
+
         Action::Call(call) if call.name == RETIRE && call.args["units"].contains(KEEPALIVED) => {
-            let Some(observed) = facts.host_mut(host) else { return };
-            observed.addresses.retain(|held| held.ip != balancer.address);
+            let Some(predicted) = facts.host_mut(host) else { return };
+            predicted.addresses.retain(|held| held.ip != balancer.address);
             if address::holders(facts, balancer).is_empty() {
                 assign_address(facts, balancer, None);
             }
         }
+
         // Only `down` disables it on a balancer, and it does so on all of them.
         Action::Unit { unit, change: UnitChange::DisableNow, .. }
             if unit == KEEPALIVED && !balancer.is_local() =>
         {
-            if let Some(observed) = balancer_facts(facts, balancer, host) {
-                (observed.holds_address, observed.answers) = (false, Observed::Known(false));
+            if let Some(predicted) = balancer_facts(facts, balancer, host) {
+                (predicted.holds_address, predicted.answers) = (false, Observed::Known(false));
             }
         }
         Action::Unit { unit, change: UnitChange::DisableNow, .. } if unit == HAPROXY => {
-            if let Some(observed) = balancer_facts(facts, balancer, host) {
-                observed.healthy = Observed::Known(false);
+            if let Some(predicted) = balancer_facts(facts, balancer, host) {
+                predicted.healthy = Observed::Known(false);
             }
         }
+
         Action::Unit { unit, change, .. } if unit == KEEPALIVED && releases_address(*change) => {
             let held = balancer_facts(facts, balancer, host)
-                .is_some_and(|observed| std::mem::take(&mut observed.holds_address));
+                .is_some_and(|predicted| std::mem::take(&mut predicted.holds_address));
             if held {
                 assign_address(facts, balancer, Some(host));
             }
@@ -169,8 +173,10 @@ fn balancer_facts<'f>(
     balancer: &LoadBalancer,
     host: &HostName,
 ) -> Option<&'f mut BalancerFacts> {
-    let ours = balancer.hosts.contains(host);
-    facts.host_mut(host).filter(|_| ours).map(|observed| observed.balancer.get_or_insert_default())
+    if !balancer.hosts.contains(host) {
+        return None;
+    }
+    Some(facts.host_mut(host)?.balancer.get_or_insert_default())
 }
 
 /// Whether Keepalived releases the address during this change.

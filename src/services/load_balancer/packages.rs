@@ -21,6 +21,7 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
             .filter(|(_, _, is_used)| *is_used)
             .map(|(name, unit, _)| (name, unit))
             .collect();
+
     if balancer.packages == Packages::Install {
         let names: Vec<&str> = needed.iter().map(|(name, _)| *name).collect();
         let why = match needed.as_slice() {
@@ -33,6 +34,7 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         }
         return job.done();
     }
+
     let missing: Vec<&str> = needed
         .into_iter()
         .filter(|(name, unit)| {
@@ -43,7 +45,9 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         })
         .map(|(name, _)| name)
         .collect();
-    if let Some(observed) = job.host().filter(|_| !missing.is_empty()) {
+    if !missing.is_empty()
+        && let Some(observed) = job.host()
+    {
         let names = missing.join(" ");
         let message = tr!(
             "Not installed: {names}. load_balancer.packages: present forbids installing packages.",
@@ -65,7 +69,10 @@ fn own_replica(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostNa
     let mut balancers = balancer.hosts.iter().filter_map(|host| builder.observed.host(host));
     let is_new = !builder.milestone(Milestone::StoreStarting).is_empty()
         && !balancers.any(|observed| observed.has_written(HAPROXY_CFG));
-    let keys = (builder.inventory.kuboard.hosts.len() > 1).then_some(KUBOARD_KEYS_JOB);
+    if !is_new {
+        return Vec::new();
+    }
 
-    keys.into_iter().chain([RUN_JOB]).filter(|_| is_new).map(|name| JobId::new(name, host)).collect()
+    let keys = (builder.inventory.kuboard.hosts.len() > 1).then_some(KUBOARD_KEYS_JOB);
+    keys.into_iter().chain([RUN_JOB]).map(|name| JobId::new(name, host)).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::facts::model::{Address, HostFacts};
+use crate::facts::model::HostFacts;
 use crate::inventory::model::Host;
 
 /// The interfaces for adverts and for the floating address.
@@ -21,12 +21,14 @@ pub(super) struct Placement {
 /// The interfaces for `floating`; `None` if no interface has the host's own address.
 pub(super) fn place(observed: &HostFacts, host: &Host, floating: IpAddr) -> Option<Placement> {
     let own = observed.addresses.iter().find(|address| address.ip == host.address)?;
-    let others = || observed.addresses.iter().filter(|address| address.ip != floating);
-    let fits = |address: &&Address| address.holds(floating);
+    let mut fitting =
+        observed.addresses.iter().filter(|address| address.ip != floating && address.holds(floating));
     let found = match &host.interface {
-        Some(named) => others().filter(|address| &address.interface == named).find(fits),
-        None => Some(own).filter(fits).or_else(|| others().find(fits)),
+        Some(named) => fitting.find(|address| &address.interface == named),
+        None if own.holds(floating) => Some(own),
+        None => fitting.next(),
     };
+
     let device = host.interface.clone();
     Some(Placement {
         interface: own.interface.clone(),

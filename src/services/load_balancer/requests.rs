@@ -127,6 +127,7 @@ fn read(output: &str, facts: &mut HostFacts) {
     let mut observed = BalancerFacts::default();
     let (mut adverts, mut listened) = (BTreeSet::new(), false);
     let mut columns = Vec::new();
+
     for line in output.lines() {
         match line.split_once(' ') {
             Some(("holds", value)) => observed.holds_address = value == "yes",
@@ -138,6 +139,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             }
             Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = entrance(value),
             Some(("verdict", value)) => facts.health.balancer = verdict(value),
+
             Some(("listened", _)) => listened = true,
             Some(("advert", value)) => adverts.extend(advert(value)),
             Some(("peer", value)) => {
@@ -150,6 +152,7 @@ fn read(output: &str, facts: &mut HostFacts) {
                 observed.neighbour = None;
                 facts.capabilities.balancer.has_proxy_arp = true;
             }
+
             Some(("machine", row)) => match row.strip_prefix("# ") {
                 Some(names) => columns = names.split(',').collect(),
                 None => match server(&columns, row) {
@@ -172,6 +175,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             _ => {}
         }
     }
+
     if listened {
         observed.adverts = Observed::Known(adverts.into_iter().collect());
     }

@@ -135,12 +135,14 @@ fn configure(
     if place.is_none() && !balancer.is_local() {
         return Ok(()); // reported by `address::find`
     }
+
     // After a reload, Keepalived stays the holder and would take the new address from the standby. After a restart it is a standby.
     let holds_previous =
         builder.observed.host(host).is_some_and(|observed| address::holds_previous(observed, balancer));
     let change = if holds_previous { UnitChange::Restart } else { UnitChange::Reload };
     let before = if progress.serving { progress.jobs.clone() } else { Vec::new() };
     let replica = if switch::awaits_replica(builder) { builder.first_replica.clone() } else { None };
+
     let mut job = builder.job(HAPROXY_JOB, STAGE, host);
     job.after([packages]).after(keys.get(host)).after(&before).after(&replica);
     if inventory.uses_haproxy() {
@@ -151,16 +153,18 @@ fn configure(
     }
     progress.changed |= !job.is_empty();
     let id = job.done();
+
     for former in std::mem::take(&mut progress.former) {
         let before: Vec<JobId> = keys.values().chain([&id]).cloned().collect();
         progress.stopped.push(departed::retire(builder, &former, &before));
         progress.changed = true;
     }
+
     let mut job = builder.job("balancer.keepalived", STAGE, host);
     job.after([&id]).after(&progress.stopped);
-    match place.filter(|_| !balancer.is_local()) {
-        Some(place) => keepalived(&mut job, wanted, &place, change)?,
-        None => unused(&mut job, KEEPALIVED, files::KEEPALIVED_CONF),
+    match place {
+        Some(place) if !balancer.is_local() => keepalived(&mut job, wanted, &place, change)?,
+        _ => unused(&mut job, KEEPALIVED, files::KEEPALIVED_CONF),
     }
     progress.changed |= !job.is_empty();
     progress.jobs.extend([id, job.done()]);
@@ -181,6 +185,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     if !wanted.balancer.is_local() {
         job.sysctl(files::SYSCTL, &[(files::nonlocal_bind(wanted.balancer.address), "1")]);
     }
+
     if let Some(certificate) = wanted.certificate() {
         job.file(certificate);
     }
@@ -193,6 +198,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         job.no_file(files::CERTIFICATE, choose("the inventory has no certificate", "清单中没有证书"));
     }
     job.enabled(HAPROXY);
+
     let observed = job.host().and_then(|observed| observed.balancer.as_ref());
     let live = observed.and_then(|observed| observed.healthy.known()).copied();
     let is_postponed = job.host().is_some_and(earlier_plans::keeps_haproxy);
@@ -201,6 +207,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     let earlier = !is_postponed
         && observed
             .is_some_and(|observed| observed.configuration.as_ref().is_some_and(|runs| *runs != digest));
+
     let repair = match live {
         Some(false) => {
             Some((UnitChange::Restart, choose("it runs but does not answer", "它在运行，但没有响应")))
@@ -214,6 +221,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         )),
         _ => None,
     };
+
     let changed = run(job, HAPROXY, &wanted.haproxy_stamp(), UnitChange::Reload, repair);
     if changed || live != Some(true) {
         let args = [
@@ -263,6 +271,7 @@ fn run(
     let Some(observed) = job.host() else { return false };
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
     let state = observed.units.get(unit).and_then(Option::as_ref);
+
     let (change, reason, risk) = match state {
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
             Observed::Known(Some(_)) if !observed.runs_with(unit, &stamp) => (
@@ -287,6 +296,7 @@ fn run(
         ),
         _ => (UnitChange::Restart, Reason::Differs(tr!("does not run", "没有运行")), Risk::None),
     };
+
     job.unit(unit, change, &stamp, reason, risk, limits::UNIT);
     true
 }
@@ -297,6 +307,7 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
     if balancer.is_local() {
         return;
     }
+
     let holders = address::holders(&builder.facts, balancer);
     for host in &holders {
         // VRRP decides which one keeps the address. It may also have moved between the observations of two hosts.
@@ -313,35 +324,40 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
         job.wait(ResourceId::new("vip", balancer.address), probe, reason, limits::QUICK);
         job.done();
     }
+
     let refusal_expected = strict_audit::is_refusal_expected(builder);
-    let answers = |builder: &PlanBuilder<'_>, host: &HostName, or_refuses: bool| {
-        let observed = builder.facts.host(host).and_then(|observed| observed.balancer.as_ref());
-        observed.is_some_and(|observed| {
-            observed.answers == Observed::Known(true) || or_refuses && observed.refuses
-        })
-    };
+
     // An unreachable balancer may hold the address. One that the user left out holds it only if the address answers.
     let mut unreachable = balancer.hosts.iter().filter(|host| builder.observed.host(host).is_none());
     let left_out = |host: &HostName| builder.observed.without.contains(host);
     let elsewhere = unreachable
         .any(|host| !left_out(host) || hosts.iter().any(|observed| answers(builder, observed, true)));
     let no_holder = holders.is_empty() && !elsewhere;
+
     let mut after = progress.jobs.clone();
     // An address that answers has only moved during the observation.
     if no_holder && !progress.changed && !hosts.iter().any(|host| answers(builder, host, true)) {
         after.extend(hosts.first().map(|host| restart_keepalived(builder, balancer, host)));
     }
+
     let observer = observer(builder, hosts);
     let unconfirmed: Vec<HostName> = hosts
         .iter()
         .filter(|host| progress.changed || no_holder || !answers(builder, host, refusal_expected))
         .cloned()
         .collect();
-    let observer = observer.filter(|_| !unconfirmed.is_empty());
+    let observer = if unconfirmed.is_empty() { None } else { observer };
     after.extend(builder.milestone(Milestone::ReplicaReady));
     for host in unconfirmed.iter().chain(&observer).filter(|host| !progress.answered.contains(host)) {
         await_answer(builder, balancer, host, &after);
     }
+}
+
+/// Whether the floating address answers requests from `host`. With `or_refuses`, the error of a strict audit counts too.
+fn answers(builder: &PlanBuilder<'_>, host: &HostName, or_refuses: bool) -> bool {
+    let predicted = builder.facts.host(host).and_then(|predicted| predicted.balancer.as_ref());
+    predicted
+        .is_some_and(|balancer| balancer.answers == Observed::Known(true) || (or_refuses && balancer.refuses))
 }
 
 /// Adds the job that waits until the floating address answers requests from `host`.
@@ -356,6 +372,7 @@ pub(super) fn await_answer(
     job.after(after);
     let tls = balancer.tls.as_ref().map(|_| TLS_PORT.to_string()).unwrap_or_default();
     let public = Public::of(job.inventory(), balancer);
+
     let (title, reason) = match public.kind {
         "kuboard" => (
             choose("gets an answer from Kuboard at", "能访问 Kuboard 的地址"),
@@ -363,6 +380,7 @@ pub(super) fn await_answer(
         ),
         _ => (choose("can connect to", "能连接"), choose("clients use this address", "客户端使用这个地址")),
     };
+
     let args = [
         ("address", balancer.address.to_string()),
         ("kind", public.kind.to_owned()),

@@ -46,12 +46,16 @@ pub(super) fn template_value(inventory: &Inventory) -> Value {
 /// Reports that users get no answer until the host of QuestDB is back.
 pub(super) fn find(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
-    let Some(questdb) = inventory.strict_audit_log().filter(|_| is_refusal_expected(builder)) else { return };
+    let Some(questdb) = inventory.strict_audit_log() else { return };
+    if !is_refusal_expected(builder) {
+        return;
+    }
     let mut balancers =
         inventory.hosts.keys().filter_map(|host| builder.observed.host(host)?.balancer.as_ref());
     if !balancers.any(|balancer| balancer.refuses) {
         return;
     }
+
     let host = &questdb.host;
     let message = tr!(
         "Users get error 503 until QuestDB on {host} works again, because kuboard.audit is `strict`.",
@@ -108,8 +112,11 @@ pub(crate) fn ends(inventory: &Inventory, facts: &Facts) -> bool {
 }
 
 fn last_users<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
-    let balancer = inventory.load_balancer.as_ref().filter(|_| inventory.strict_audit_log().is_none());
-    let hosts = balancer.into_iter().flat_map(|balancer| &balancer.hosts);
+    if inventory.strict_audit_log().is_some() {
+        return Vec::new();
+    }
+
+    let hosts = inventory.load_balancer.iter().flat_map(|balancer| &balancer.hosts);
     hosts.filter(|host| facts.host(host).and_then(health_page).is_some()).collect()
 }
 

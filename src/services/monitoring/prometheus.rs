@@ -32,16 +32,18 @@ struct ScrapeTarget {
 
 /// The job of a service; `None` without targets. Unreachable hosts are targets too, so that they raise alerts.
 fn job(service: Service, inventory: &Inventory, facts: &Facts) -> Option<ScrapeJob> {
-    let has_metrics = |host: &&HostName| {
-        let lacks_exporter = facts.host(host).is_some_and(HostFacts::lacks_haproxy_exporter);
-        inventory.monitored_services(host).contains(&service)
-            && !(service == Service::LoadBalancer && lacks_exporter)
-    };
-    let target = |host: &HostName| {
-        let address = SocketAddr::new(inventory.address(host), inventory.metrics_port(host)?);
-        Some(ScrapeTarget { host: host.clone(), address })
-    };
-    let targets: Vec<_> = service.hosts(inventory).iter().filter(has_metrics).filter_map(target).collect();
+    let mut targets = Vec::new();
+    for host in service.hosts(inventory) {
+        let lacks_exporter = service == Service::LoadBalancer
+            && facts.host(host).is_some_and(HostFacts::lacks_haproxy_exporter);
+        let has_metrics = inventory.monitored_services(host).contains(&service) && !lacks_exporter;
+
+        if has_metrics && let Some(port) = inventory.metrics_port(host) {
+            let address = SocketAddr::new(inventory.address(host), port);
+            targets.push(ScrapeTarget { host: host.clone(), address });
+        }
+    }
+
     let name = format!("{}-{}", exporter_name(service), inventory.cluster);
     (!targets.is_empty()).then(|| ScrapeJob { name, path: metrics_path(service), targets })
 }

@@ -176,8 +176,8 @@ impl Commands {
         let rule = format!("{} accept", nftables_matches(opening));
         self.lines.push(format!("nft insert rule {} {rule}", names.join(" ")));
 
-        let file =
-            rules.nftables_file.as_deref().filter(|_| rules.declares.contains(&format!("table {table}")));
+        let is_declared = rules.declares.contains(&format!("table {table}"));
+        let file = if is_declared { rules.nftables_file.as_deref() } else { None };
         let source =
             file.unwrap_or(choose("the file or program that creates this table", "创建该表的文件或程序"));
         let place = tr!(
@@ -193,7 +193,8 @@ impl Commands {
     fn iptables(&mut self, opening: &Opening, program: &str, chain: &str, rules: &Ruleset) {
         // A rule for a chain that the file lacks would keep the whole file from loading.
         let is_declared = rules.declares.contains(&format!(":{chain}")) && !program.ends_with("-legacy");
-        self.insert(opening, program, chain, rules.iptables_file.as_deref().filter(|_| is_declared));
+        let file = if is_declared { rules.iptables_file.as_deref() } else { None };
+        self.insert(opening, program, chain, file);
         self.flushes_docker |= rules.iptables_file.is_some();
     }
 

@@ -70,13 +70,15 @@ fn outcome(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) ->
 
 /// Without Docker's rules, the packets of a container take another way than after their return.
 fn is_detour(facts: &Facts, connection: &Connection<'_>) -> bool {
-    let sender = connection.from.host().filter(|_| matches!(connection.from, Origin::Replica(_)));
-    let receiver = connection.to.filter(|_| connection.is_published).map(|(_, host)| host);
-    sender
-        .into_iter()
-        .chain(receiver)
-        .filter_map(|host| facts.host(host))
-        .any(|observed| observed.health.lacks_docker_rules)
+    let mut hosts = Vec::new();
+    if matches!(connection.from, Origin::Replica(_)) {
+        hosts.extend(connection.from.host());
+    }
+    if connection.is_published {
+        hosts.extend(connection.to.map(|(_, host)| host));
+    }
+
+    hosts.into_iter().filter_map(|host| facts.host(host)).any(|observed| observed.health.lacks_docker_rules)
 }
 
 /// Whether a test took the way of this connection, as far as it could.

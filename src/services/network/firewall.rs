@@ -98,7 +98,8 @@ fn add_unexplained<'f>(
     let is_suspect = opening.hook == Hook::Input && !arrival.passes_for_certain();
 
     let host = blocked.entry(arrival.host).or_default();
-    host.openings.add(Filter::assumed(arrival.observed).filter(|_| is_suspect), opening);
+    let filter = if is_suspect { Filter::assumed(arrival.observed) } else { None };
+    host.openings.add(filter, opening);
     host.is_unexplained = true;
     host.stake = host.stake.max(connection.stake(paths.inventory));
     host.harm = host.harm.max(if is_new(paths.inventory, paths.facts, connection) {

@@ -207,7 +207,11 @@ pub(crate) fn is_testable(
     connection: &Connection<'_>,
     client: &HostName,
 ) -> bool {
-    let Some((_, host)) = connection.to.filter(|_| connection.is_public) else { return true };
+    if !connection.is_public {
+        return true;
+    }
+    let Some((_, host)) = connection.to else { return true };
+
     let paths = Paths::new(inventory, facts);
     let test = Connection {
         from: Origin::Host(client),

@@ -199,7 +199,9 @@ fn foreign_servers<'i>(
         let machines = inventory.forwarded_ports().into_iter().flat_map(|(_, machines)| machines);
         all.extend(machines.map(|machine| (Origin::Host(host), (machine.address, machine.port).into())));
     }
-    if let Some(observed) = facts.host(host).filter(|_| inventory.kuboard.hosts.contains(host)) {
+    if inventory.kuboard.hosts.contains(host)
+        && let Some(observed) = facts.host(host)
+    {
         let members = inventory.external_etcd.iter().flat_map(|etcd| &etcd.endpoints);
         all.extend(members.map(|member| (Origin::Host(host), *member)));
         all.extend(

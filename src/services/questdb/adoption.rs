@@ -24,6 +24,7 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
     if observed.manifest.contains_key(&Service::Questdb.adopted()) {
         return None;
     }
+
     let known = FORMATS.iter().find(|(version, _)| *version == questdb.version).map(|(_, format)| *format);
     let is_newer = match (&found.format, known) {
         (Some(format), Some(known)) => numbers(format) > numbers(known),
@@ -39,6 +40,7 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
             tr!("a newer version than {} wrote its data", "它的数据是比 {} 更新的版本写入的", questdb.version)
         })
     };
+
     if let Some(why) = why {
         let message = tr!(
             "`up --adopt` cannot take over QuestDB with the data in {}: {why}.",

@@ -10,6 +10,7 @@ use crate::services::questdb::names::UNIT;
 /// The cause. The texts are from QuestDB 6.6 and Java.
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let heap = inventory.questdb.as_ref().map_or(0, |questdb| questdb.heap >> 20);
+
     if evidence.says(&[
         "after the password: it is wrong there",
         "refused the login:",
@@ -28,6 +29,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if evidence.says(&["invalid maximum heap size", "invalid initial heap size"]) {
         return Some(heap_cause(tr!("Java rejects a heap of {heap} MiB.", "Java 不接受 {heap} MiB 的堆。")));
     }
@@ -38,6 +40,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             "QuestDB 无法以 {heap} MiB 的堆启动。"
         )));
     }
+
     if evidence.says(&[
         "unsupportedclassversionerror",
         "unrecognized option: --add-exports",
@@ -52,6 +55,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if let Some(line) = evidence.line(&["invalid configuration value", "serverconfigurationexception"]) {
         let what = plain(line.split_once("Exception: ").map_or(line, |(_, rest)| rest));
         return Some(Cause::new(
@@ -63,6 +67,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if let Some(line) = evidence.line(&["metadata version does not match", "incompatible version"]) {
         return Some(Cause::new(
             "questdb.version",

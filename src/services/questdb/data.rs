@@ -161,17 +161,19 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     if !at.has_data() {
         return None;
     }
+
     let (dir, wanted) = (at.dir(), at.questdb.version.as_str());
     let format = at.observed.questdb.as_ref().and_then(|facts| facts.format.as_deref());
     let known = FORMATS.iter().find(|(version, _)| *version == wanted).map(|(_, format)| *format);
     let served = VERSION.of(at.observed);
     let served = served.as_deref();
     let older = served.is_some_and(|served| numbers(wanted) < numbers(served));
-    let by = served.filter(|_| older).map(|served| format!("QuestDB {served}"));
+    let by = if older { served.map(|served| format!("QuestDB {served}")) } else { None };
     let too_new = match (format, known) {
         (Some(format), Some(known)) => numbers(format) > numbers(known),
         _ => older,
     };
+
     if too_new {
         let by = by.unwrap_or_else(|| {
             tr!(
@@ -189,6 +191,7 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             tr!("set questdb.version to the version that wrote it", "把 questdb.version 设为写入数据的版本");
         return Some((Severity::Blocked, "questdb.newer-data", message, hint));
     }
+
     let served = served.filter(|served| numbers(served) < numbers(wanted))?;
     let message = tr!(
         "QuestDB {wanted} may convert the audit log of version {served} at its first start. Version {served} cannot read it \
@@ -220,7 +223,10 @@ fn moved(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
 
 fn missing(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let dir = at.dir();
-    at.observed.manifest.get(SERVED).filter(|_| !at.has_data())?;
+    if at.has_data() || !at.observed.manifest.contains_key(SERVED) {
+        return None;
+    }
+
     let message = tr!(
         "The audit log in {dir}/db is missing. Its disk may not be mounted.",
         "{dir}/db 中的审计日志不见了。它的磁盘可能没有挂载。"
@@ -238,12 +244,15 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     if at.has_data() || at.is_claimed() {
         return None;
     }
+
     let (dir, host, inventory) = (at.dir(), &at.questdb.host, at.builder.inventory);
     let others = inventory.hosts.keys().filter(|other| *other != host);
     let unreachable = others.clone().find(|other| at.builder.observed.host(other).is_none());
     let previous = others
         .clone()
         .find_map(|old| Some((old, at.builder.observed.host(old)?.manifest.get(SERVED)?.clone())));
+    let mut replicas = inventory.kuboard.hosts.iter().filter_map(|replica| at.builder.observed.host(replica));
+
     let (message, hint) = if let Some((old, old_dir)) = previous {
         (
             tr!(
@@ -256,12 +265,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
                 WayOut::set("questdb.host", old)
             ),
         )
-    } else if !inventory
-        .kuboard
-        .hosts
-        .iter()
-        .any(|replica| at.builder.observed.host(replica).is_some_and(has_audit_log))
-    {
+    } else if !replicas.any(has_audit_log) {
         return None;
     } else if let Some(old) = unreachable {
         (
@@ -287,6 +291,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             ),
         )
     };
+
     Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint + off_site_hint(inventory)))
 }
 

@@ -10,34 +10,36 @@ use crate::services::questdb::requests::READY;
 
 /// Applies the effects of a step.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
-    let Some(observed) = facts.host_mut(host) else { return };
-    super::retention::effects(step, observed);
-    super::restore::effects(step, observed);
+    let Some(predicted) = facts.host_mut(host) else { return };
+    super::retention::effects(step, predicted);
+    super::restore::effects(step, predicted);
+
     match &step.action {
         Action::Package { names } if names.iter().any(|name| name == JAVA_PACKAGE) => {
-            observed.questdb.get_or_insert_default().java = Some(JAVA_NEEDED);
+            predicted.questdb.get_or_insert_default().java = Some(JAVA_NEEDED);
         }
         Action::Unit { unit, change: UnitChange::Start | UnitChange::Restart, .. } if unit == UNIT => {
-            let questdb = observed.questdb.get_or_insert_default();
+            let questdb = predicted.questdb.get_or_insert_default();
             questdb.has_data = true;
             questdb.data_owner = Some(OWNER.to_owned());
         }
         Action::Unit { unit, change: UnitChange::DisableNow, .. } if unit == UNIT => {
-            observed.questdb.get_or_insert_default().login = Observed::Known(false);
+            predicted.questdb.get_or_insert_default().login = Observed::Known(false);
         }
+
         Action::SetAside { path }
             if inventory.questdb.as_ref().is_some_and(|questdb| questdb.data_dir == *path) =>
         {
-            let questdb = observed.questdb.get_or_insert_default();
+            let questdb = predicted.questdb.get_or_insert_default();
             (questdb.has_data, questdb.unreadable) = (false, false);
         }
         Action::Call(call) if call.name == COPY => {
-            let questdb = observed.questdb.get_or_insert_default();
+            let questdb = predicted.questdb.get_or_insert_default();
             questdb.has_data = true;
             questdb.data_owner = Some(OWNER.to_owned());
         }
         Action::Await(probe) if probe.name == READY => {
-            observed.questdb.get_or_insert_default().login = Observed::Known(true);
+            predicted.questdb.get_or_insert_default().login = Observed::Known(true);
         }
         _ => {}
     }

@@ -25,11 +25,13 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
         }
         return None;
     }
+
     builder.stage(STAGE, "QuestDB");
     let prepared = prepare(builder, questdb);
     let mut job = builder.job("questdb.import", STAGE, &questdb.host);
     job.after([&prepared]);
     job.stage_artifact(database);
+
     let args = [
         ("sha256", database.sha256.to_string()),
         ("data_dir", questdb.data_dir.clone()),

@@ -166,6 +166,7 @@ fn start(
     let probe = ready(builder.inventory);
     let mut job = builder.job("questdb.start", STAGE, &questdb.host);
     job.after(before);
+
     let fresh = job.host().is_some_and(|host| !host.manifest.contains_key(CLAIMED));
     let first_start_failed = job.host().is_some_and(|host| data::first_start_failed(questdb, host));
     if fresh {
@@ -179,6 +180,7 @@ fn start(
             ),
         );
     }
+
     // Recorded before the unit is enabled: after that, a boot can start QuestDB, and the data that it creates is ours.
     job.record(CLAIMED, &questdb.data_dir);
     adoption::copy_data(&mut job, questdb);
@@ -190,6 +192,7 @@ fn start(
     if first_start_failed {
         discard_failed_start(&mut job, &questdb.data_dir);
     }
+
     let changed = run(&mut job, starts_empty);
     let questdb_facts = job.host().and_then(|host| host.questdb.as_ref());
     let answers = questdb_facts.is_some_and(|questdb| questdb.login == Observed::Known(true));
@@ -198,13 +201,10 @@ fn start(
     {
         let reason =
             Reason::Needed(tr!("it must accept a login and answer a query", "它必须接受登录并返回查询结果"));
-        job.wait(
-            ResourceId::new("questdb", "login"),
-            probe,
-            reason,
-            if changed { limits::READY } else { limits::RECOVERY },
-        );
+        let limit = if changed { limits::READY } else { limits::RECOVERY };
+        job.wait(ResourceId::new("questdb", "login"), probe, reason, limit);
     }
+
     job.record(SERVED, &questdb.data_dir);
     adoption::finish(&mut job);
     job.done()

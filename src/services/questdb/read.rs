@@ -30,9 +30,11 @@ pub fn read(output: &str, facts: &mut HostFacts) {
 
 /// Reads the output of `probe_manual.sh`.
 pub fn read_manual(output: &str, facts: &mut HostFacts) {
-    let lines = || output.lines().filter_map(|line| line.split_once(' '));
-    let value =
-        |wanted: &str| lines().find(|(name, _)| *name == wanted).map(|(_, value)| value.trim().to_owned());
+    let lines: Vec<(&str, &str)> = output.lines().filter_map(|line| line.split_once(' ')).collect();
+    let value = |wanted: &str| {
+        lines.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value.trim().to_owned())
+    };
+
     let found = value("directory").map(|data_dir| ManualQuestdb { data_dir, format: value("format") });
     facts.questdb.get_or_insert_default().by_hand = found;
 }

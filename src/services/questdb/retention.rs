@@ -100,7 +100,7 @@ fn expired(observed: &HostFacts) -> Option<u64> {
 /// How many records a step deletes at most; `None` if it is another step, or they could not be counted.
 pub(crate) fn records_to_delete(step: &Step) -> Option<u64> {
     let Action::Call(call) = &step.action else { return None };
-    call.args.get(RECORDS).filter(|_| call.name == NAME)?.parse().ok()
+    if call.name == NAME { call.args.get(RECORDS)?.parse().ok() } else { None }
 }
 
 /// The records that have returned are gone after the deletion.
@@ -127,7 +127,9 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
 
     builder.stage(STAGE, "QuestDB");
     let mut job = builder.job(NAME, STAGE, &questdb.host);
-    if let Some(ready) = ready(inventory).filter(|_| database.login != Observed::Known(true)) {
+    if database.login != Observed::Known(true)
+        && let Some(ready) = ready(inventory)
+    {
         let reason = Reason::Needed(tr!("only QuestDB can delete records", "只有 QuestDB 能删除记录"));
         job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, limits::INSTALL);
         job.wait(ResourceId::new("questdb", "login"), ready, reason, limits::INSTALL);

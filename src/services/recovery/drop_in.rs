@@ -1,7 +1,5 @@
 //! What each unit needs to start again without a person, and the drop-in that says so.
 
-use std::net::IpAddr;
-
 use minijinja::context;
 
 use crate::facts::model::HostFacts;
@@ -91,16 +89,20 @@ impl Unit {
         }
         mounts.sort();
         mounts.dedup();
+
         let target = |path: &String| Some(routes.route(path).real).filter(|real| real != path);
         let writable: Vec<String> =
             self.written(inventory).iter().filter_map(target).map(|real| word(&format!("-{real}"))).collect();
-        let floating = inventory.load_balancer.as_ref().map(|balancer| balancer.address);
-        let address = floating.filter(|_| self == units::KEEPALIVED).as_ref().map(IpAddr::to_string);
+        let address = match &inventory.load_balancer {
+            Some(balancer) if self == units::KEEPALIVED => balancer.address.to_string(),
+            _ => String::new(),
+        };
+
         let values = context! {
             mounts => mounts.join(" "),
             is_daemon => self == units::ETCD || !self.pause().is_empty(),
             pause => self.pause(),
-            address => address.unwrap_or_default(),
+            address,
             own_address => self.own_address(),
             verdicts => VERDICT_DIRECTORY.trim_start_matches("/run/"),
             uses_home => self == units::BACKUP && paths.iter().any(|path| is_in_home(observed, path)),

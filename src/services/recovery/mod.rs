@@ -97,26 +97,28 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
 
 fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
     let inventory = job.inventory();
-    let Some(observed) = job.host() else { return Ok(()) };
+    let Some(predicted) = job.host() else { return Ok(()) };
     let mut used = possible_units(inventory, job.host_name());
-    used.retain(|unit| unit.is_used(observed));
+    used.retain(|unit| unit.is_used(predicted));
+
     let mut wanted = Vec::new();
     for unit in &used {
-        wanted.push((unit.drop_in.to_owned(), unit.drop_in(inventory, observed)?));
+        wanted.push((unit.drop_in.to_owned(), unit.drop_in(inventory, predicted)?));
     }
     if !used.is_empty() {
         wanted.push((SCRIPT.to_owned(), Content::text(include_str!("await_disks.sh"))));
         let unit = render(units::DISKS.template, &context! { script => SCRIPT })?;
         wanted.push((UNIT_FILE.to_owned(), unit));
     }
-    wanted.retain(|(path, content)| !is_there(observed, path, content));
+    wanted.retain(|(path, content)| !is_there(predicted, path, content));
+
     let unused = restarted().filter(|unit| !used.contains(unit));
     let left: Vec<String> =
-        unused.map(|unit| unit.drop_in.to_owned()).filter(|path| observed.has_written(path)).collect();
-    let state = |unit: &str| observed.units.get(unit).and_then(Option::as_ref);
-    let is_unread = used.iter().filter_map(|unit| state(unit.name)).any(|state| state.needs_reload);
-    let is_disabled = !used.is_empty() && !state(UNIT).is_some_and(|state| state.enabled);
-    let is_first = left.is_empty() && !observed.has_written(UNIT_FILE);
+        unused.map(|unit| unit.drop_in.to_owned()).filter(|path| predicted.has_written(path)).collect();
+    let is_unread = used.iter().filter_map(|unit| predicted.unit(unit.name)).any(|state| state.needs_reload);
+    let is_disabled = !used.is_empty() && !predicted.unit(UNIT).is_some_and(|state| state.enabled);
+    let is_first = left.is_empty() && !predicted.has_written(UNIT_FILE);
+
     for (path, content) in wanted {
         write(job, &path, content);
     }
@@ -124,8 +126,10 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
         let reason = Reason::Differs(tr!("the host no longer runs this service", "这台主机不再运行这项服务"));
         job.step(ResourceId::new("file", &path), Action::Remove { path }, reason, Risk::None, limits::QUICK);
     }
+
     if !job.is_empty() || is_unread || is_disabled {
-        let first_for: Vec<&str> = used.iter().filter(|_| is_first).map(|unit| unit.name).collect();
+        let first_for: Vec<&str> =
+            if is_first { used.iter().map(|unit| unit.name).collect() } else { Vec::new() };
         apply(job, if used.is_empty() { "" } else { UNIT }, &first_for);
     }
     Ok(())

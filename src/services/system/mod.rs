@@ -114,14 +114,16 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
 
 /// A boolean that a user has set may not survive a boot, so the first run sets it in any case.
 fn allow_haproxy(job: &mut JobBuilder<'_, '_>) {
-    let Some(observed) = job.host().filter(|_| runs_haproxy(job.inventory(), job.host_name())) else {
+    if !runs_haproxy(job.inventory(), job.host_name()) {
         return;
-    };
-    let Some(&is_on) = observed.capabilities.selinux_booleans.get(HAPROXY_BOOLEAN) else { return };
-    let is_recorded = observed.manifest.contains_key(SELINUX_BOOLEAN);
+    }
+    let Some(predicted) = job.host() else { return };
+    let Some(&is_on) = predicted.capabilities.selinux_booleans.get(HAPROXY_BOOLEAN) else { return };
+    let is_recorded = predicted.manifest.contains_key(SELINUX_BOOLEAN);
     if is_on && is_recorded {
         return;
     }
+
     if !is_recorded {
         job.record(SELINUX_BOOLEAN, if is_on { "1" } else { "0" });
     }

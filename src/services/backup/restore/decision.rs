@@ -118,6 +118,7 @@ fn start<'d, 'a: 'd>(
         source @ RestoreSource::Kuboard { .. } => (OperationKind::Migration, source.name()),
         source => (OperationKind::Restore, source.name()),
     };
+
     let journal = &history.journal;
     let was_restored =
         journal.done().any(|record| record.subject == subject || record.backup.as_deref() == Some(subject));
@@ -125,6 +126,7 @@ fn start<'d, 'a: 'd>(
     let is_stopped =
         Shutdown::of(builder.observed).is_some_and(|down| down.record.kind != OperationKind::Deletion);
     let is_repeated = was_restored && !request.again && journal.unfinished().is_none() && !history.is_lost();
+
     if is_repeated && (is_stopped || has_data(builder, history) == Some(true)) {
         // Success would hide that the missing users are not back.
         let compared = history.find(subject).zip(history.present());
@@ -136,6 +138,7 @@ fn start<'d, 'a: 'd>(
     if is_repeated && may_lose_work(builder, history) {
         return Err(present::unread());
     }
+
     let (host, data) = locate(builder, history, &request.source)?;
     let record = OperationRecord::new(kind, subject, &request.id, journal.next_sequence());
     checked(builder, history, Replacement { record, host, data })
@@ -152,6 +155,7 @@ fn locate<'d, 'a: 'd>(
     if is_external && set_up.is_empty() {
         return Err(objects::not_set_up());
     }
+
     match source {
         RestoreSource::Backup(name) => {
             let (host, backup) = history.find(name).ok_or_else(|| findings::not_found(name))?;
@@ -164,7 +168,7 @@ fn locate<'d, 'a: 'd>(
             if etcd::replaced_members(builder, &history.journal).contains(&host) {
                 return Err(findings::outdated_member(host));
             }
-            let name = backup.as_ref().filter(|_| etcd::has_data(builder, host));
+            let name = if etcd::has_data(builder, host) { backup.as_ref() } else { None };
             Ok((host, NewData::OfMember(name.ok_or_else(|| findings::empty_member(host))?)))
         }
         RestoreSource::File(archive) | RestoreSource::Kuboard { archive, .. } => {

@@ -46,6 +46,7 @@ pub(super) fn announce(
             record.subject
         ),
     };
+
     if inventory.kuboard.is_present() {
         message.push_str(choose(" Logins fail during the restore.", "恢复期间无法登录。"));
     }
@@ -61,9 +62,10 @@ pub(super) fn announce(
             other.content()
         ));
     }
+
     let mut hints = Vec::new();
     let is_empty = history.present().is_some_and(|present| present.lineage == 0);
-    if let Some(undo) = record.undo.as_ref().filter(|_| !is_empty) {
+    if !is_empty && let Some(undo) = &record.undo {
         hints.push(tr!("the replaced data is saved first, if it is readable. To undo the restore:\n  kuboard-ha up --restore {undo}", "被替换的数据如果可读，会先保存。撤销这次恢复：\n  kuboard-ha up --restore {undo}"
         ));
     }
@@ -73,8 +75,9 @@ pub(super) fn announce(
     }
     let hint = (!hints.is_empty()).then(|| hints.join("\n"));
     builder.find(Finding { hint, ..Finding::cluster(Severity::Warning, BACKUP_RESTORE, message) });
-    if inventory.etcd.is_present() && (!inventory.kuboard.is_present() || !inventory.etcd.clients.is_empty())
-    {
+
+    let has_other_clients = !inventory.kuboard.is_present() || !inventory.etcd.clients.is_empty();
+    if inventory.etcd.is_present() && has_other_clients {
         let message = choose(
             "The revision of etcd goes back to that of the backup, so watches of other clients can miss changes.",
             "etcd 的 revision 会退回到备份时的值，其他客户端的 watch 可能漏掉变更。",
@@ -85,6 +88,7 @@ pub(super) fn announce(
             "恢复前停止这些客户端，恢复后再启动",
         )));
     }
+
     if let NewData::InFile(archive) = data {
         changed_secrets(builder, record, archive);
     }

@@ -59,16 +59,20 @@ pub(super) fn replace(
     if let NewData::InFile(BackupArchive { audit_log: Some(database), .. }) = data {
         checked.extend(questdb::import(builder, database));
     }
+
     let stopped = save_and_stop(builder, present.as_ref(), checked);
     let begun = builder.journal("restore.begin", STAGE, std::slice::from_ref(&record), &stopped);
     let replaced = match &unpacked {
         Some(unpacked) => etcd::restore(builder, host, unpacked, &begun),
         None => objects::replace(builder, host, data.name(), &begun),
     };
+
     let mut job = builder.job("restore.compare", STAGE, host);
     job.after([&replaced]);
     // Only a migration has counted its users for this inventory.
-    if let Some(backup) = data.backup().filter(|_| record.kind == OperationKind::Migration) {
+    if record.kind == OperationKind::Migration
+        && let Some(backup) = data.backup()
+    {
         compare(&mut job, backup);
     }
     let compared = job.done();

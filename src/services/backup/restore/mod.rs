@@ -73,6 +73,7 @@ pub fn restore(builder: &mut PlanBuilder<'_>) {
 /// name. A repetition becomes a plain `up`, with the finding that says so.
 pub(crate) fn resolve(inventory: &Inventory, facts: &Facts, goal: Goal) -> (Goal, Option<Finding>) {
     let Some(mut request) = goal.restore() else { return (goal, None) };
+
     // The decision adds no step, so it needs no effects.
     let builder = PlanBuilder::new(inventory, facts, |_, _, _, _| {}, &goal);
     let history = data_history(inventory, facts);
@@ -83,7 +84,10 @@ pub(crate) fn resolve(inventory: &Inventory, facts: &Facts, goal: Goal) -> (Goal
         RestoreDecision::Finish(record, _) => record.backup,
         _ => history.newest().map(|(_, backup)| backup.name.clone()),
     };
-    if let Some(name) = newest.filter(|_| request.source.name() == NEWEST) {
+
+    if request.source.name() == NEWEST
+        && let Some(name) = newest
+    {
         request.source = RestoreSource::Backup(name);
     }
     (Goal::ReplaceData(Box::new(request)), None)

@@ -76,6 +76,7 @@ pub(super) fn replace(
         if is_rotated(builder, &id) || builder.observed.supplied.contains_key(&id) {
             continue;
         }
+
         let sequence =
             builder.last_rotation(&id, Journal::hosts(inventory)).map_or(1, |last| last.sequence + 1);
         let record = OperationRecord::new(OperationKind::Rotation, id.as_str(), &restore.id, sequence);
@@ -86,16 +87,15 @@ pub(super) fn replace(
         });
         copies.insert(id, copy.clone());
     }
+
     let mut jobs = Vec::new();
     for host in inventory.hosts.keys() {
         let mut job = builder.job("restore.secrets", STAGE, host);
         job.after(after);
         job.restored_secrets(from, &copies);
         for rotation in &rotations {
-            if job
-                .host()
-                .is_some_and(|observed| observed.secrets.contains_key(&SecretId::new(&rotation.subject)))
-            {
+            let id = SecretId::new(&rotation.subject);
+            if job.host().is_some_and(|predicted| predicted.secrets.contains_key(&id)) {
                 job.operation(rotation);
             }
         }

@@ -54,17 +54,19 @@ impl DownPlanner<'_, '_> {
 /// The directories that have data of this cluster, by the records of the host.
 fn data_directories(job: &mut JobBuilder<'_, '_>) -> Vec<DataDirectory> {
     let inventory = job.inventory();
-    let Some(observed) = job.host() else { return Vec::new() };
+    let Some(predicted) = job.host() else { return Vec::new() };
+
     let mut directories = Vec::new();
-    if observed.secrets.contains_key(&SecretId::new(SecretId::AGENT_KEY)) {
+    if predicted.secrets.contains_key(&SecretId::new(SecretId::AGENT_KEY)) {
         let path = inventory.kuboard.data_dir.clone();
         directories.push(DataDirectory { service: "kuboard", title: "Kuboard", path, user: "" });
     }
-    if let Some(path) = observed.manifest.get(questdb::CLAIMED).cloned() {
+    if let Some(path) = predicted.manifest.get(questdb::CLAIMED).cloned() {
         directories.push(DataDirectory { service: "questdb", title: "QuestDB", path, user: questdb::USER });
     }
+
     let path = inventory.etcd.data_dir.clone();
-    match etcd_data(inventory, observed) {
+    match etcd_data(inventory, predicted) {
         EtcdData::None => {}
         EtcdData::Ours => {
             directories.push(DataDirectory { service: "etcd", title: "etcd", path, user: etcd::USER });
@@ -178,20 +180,22 @@ fn delete_state(job: &mut JobBuilder<'_, '_>) {
     );
 }
 
-pub(super) fn effects(call: &Procedure, observed: &mut HostFacts) {
+pub(super) fn effects(call: &Procedure, predicted: &mut HostFacts) {
     match call.name {
         DATA => {
-            observed.directories.insert(call.args["directory"].clone(), None);
-            observed.users.remove(&call.args["user"]);
-            if let Some(questdb) = observed.questdb.as_mut().filter(|_| call.args["service"] == "questdb") {
+            predicted.directories.insert(call.args["directory"].clone(), None);
+            predicted.users.remove(&call.args["user"]);
+            if call.args["service"] == "questdb"
+                && let Some(questdb) = &mut predicted.questdb
+            {
                 (questdb.has_data, questdb.has_tables, questdb.data_owner) = (false, false, None);
             }
         }
         STATE => {
-            observed.manifest.clear();
-            observed.secrets.clear();
-            observed.backups.backups.clear();
-            observed.leftovers.has_lock = false;
+            predicted.manifest.clear();
+            predicted.secrets.clear();
+            predicted.backups.backups.clear();
+            predicted.leftovers.has_lock = false;
         }
         _ => {}
     }

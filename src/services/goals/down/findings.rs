@@ -26,12 +26,18 @@ impl DownPlanner<'_, '_> {
         let mut findings: Vec<Finding> =
             facts.hosts.keys().filter_map(|host| self.unreachable(host)).collect();
         findings.extend(self.hosts.iter().flat_map(|host| self.about_host(host)));
+
         // A running member with another address looks like an unfinished change.
-        findings.extend(self.unfinished().filter(|_| !etcd::report_changes(self.builder, etcd::Fixed::All)));
+        if let Some(unfinished) = self.unfinished()
+            && !etcd::report_changes(self.builder, etcd::Fixed::All)
+        {
+            findings.push(unfinished);
+        }
         findings.extend(self.missing_hosts());
         if !self.builder.busy().is_empty() {
             findings.extend([self.forwarded_ports(), self.no_backup(), self.remains()].into_iter().flatten());
         }
+
         for finding in findings {
             self.builder.find(finding);
         }
@@ -198,6 +204,7 @@ impl DownPlanner<'_, '_> {
                 ),
             ),
         ];
+
         let outside: Vec<&str> =
             outside.iter().filter(|(exists, _)| *exists).map(|(_, what)| *what).collect();
         let stay = if outside.is_empty() {
@@ -205,6 +212,7 @@ impl DownPlanner<'_, '_> {
         } else {
             tr!(" These stay: {}.", "这些会保留：{}。", outside.join("; "))
         };
+
         let message = tr!(
             "This deletes the data, the secrets and all backups on the hosts.{stay}",
             "这会删除主机上的数据、密钥和全部备份。{stay}"

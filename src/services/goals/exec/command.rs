@@ -47,14 +47,18 @@ impl CommandState {
         let (head, output) = text.split_once("output\n")?;
         let has = |word: &str| head.lines().any(|line| line == word);
         let is_truncated = has("truncated");
-        let whole_lines = output.split_once('\n').map(|(_, rest)| rest).filter(|rest| !rest.is_empty());
+        let kept = match output.split_once('\n') {
+            Some((_, whole_lines)) if is_truncated && !whole_lines.is_empty() => whole_lines,
+            _ => output,
+        };
+
         Some(Self {
             has_started: has("started"),
             is_running: has("running"),
             status: head.lines().find_map(|line| line.strip_prefix("status ")?.parse().ok()),
             has_rebooted: has("rebooted"),
             is_shutting_down: has("shutting-down"),
-            output: mask_addresses(&mask_variables(whole_lines.filter(|_| is_truncated).unwrap_or(output))),
+            output: mask_addresses(&mask_variables(kept)),
             is_truncated,
         })
     }

@@ -49,7 +49,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>, request: &ExecRequest, part: E
         }
         ExecPart::Run(hosts) => {
             for host in hosts {
-                let quorum = etcd::others_are_healthy(builder, host).filter(|_| request.is_rolling);
+                let quorum = if request.is_rolling { etcd::others_are_healthy(builder, host) } else { None };
                 let mut job = builder.job(RUN, STAGE, host);
                 if let Some(quorum) = quorum {
                     job.guard(choose("the other etcd members are healthy", "其他 etcd 成员都健康"), quorum);
@@ -111,6 +111,7 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
             "要稍后再处理这台主机，请用 --on 指定其他主机",
         )));
     }
+
     if let Some(own) = &request.own_host {
         let message = choose(
             "kuboard-ha runs on this host, so its turn is the last. If the command reboots it, this run ends there, and its services return by themselves.",
@@ -121,6 +122,7 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
             "重启之后请检查集群：\n  kuboard-ha status",
         )));
     }
+
     let has_replica = request.hosts.iter().any(|host| inventory.kuboard.hosts.contains(host));
     let has_balancers = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.hosts.is_empty());
     if has_replica && !has_balancers && inventory.kuboard.hosts.len() > 1 {

@@ -35,9 +35,10 @@ pub(crate) fn decide(
     let journal = &history.journal;
     let backup = old.and_then(|observed| saved(host, observed));
     let is_this = |record: &OperationRecord| {
-        record.kind == OperationKind::Migration && record.subject == host.as_str()
-            || backup.is_some_and(|backup| record.backup.as_ref() == Some(&backup.name))
+        let names_host = record.kind == OperationKind::Migration && record.subject == host.as_str();
+        names_host || backup.is_some_and(|backup| record.backup.as_ref() == Some(&backup.name))
     };
+
     let proceed =
         if journal.unfinished().is_some() { MigrationDecision::Resume } else { MigrationDecision::Start };
     let is_in_use = etcd::is_in_use(inventory, facts);
@@ -45,6 +46,7 @@ pub(crate) fn decide(
     let is_format_2 = backup.is_some_and(|backup| backup.identity.is_none()) && is_in_use;
     let was_migrated =
         journal.done().any(is_this) || is_format_2 && journal.done().any(OperationRecord::is_format_2);
+
     if was_migrated && !again {
         // After a rollback, both sides have changes that the other one lacks.
         let runs_again = old.and_then(|observed| observed.existing.as_ref()).is_some_and(|old| old.running);
@@ -53,6 +55,7 @@ pub(crate) fn decide(
     if journal.unfinished().is_some_and(is_this) || !is_in_use {
         return proceed;
     }
+
     // The host may have had another name in the first command, or the cluster was restored on new hosts and lost the record.
     let may_be_repeated = is_format_2
         || journal.done().any(|record| record.kind == OperationKind::Migration || backup.is_some());

@@ -21,10 +21,12 @@ pub(super) fn usable<'o>(
     let blocked = |code, message: String, hint: String| {
         Err(Finding::on(host, Severity::Blocked, code, message).hint(hint))
     };
+
     let Some(found) = &observed.existing else { return Err(not_found(host)) };
     if let Some(finding) = other_installation(host, found) {
         return Err(finding);
     }
+
     if !found.is_single() {
         if !found.has_external_etcd() && found.members.is_empty() {
             return Err(not_found(host));
@@ -40,6 +42,7 @@ pub(super) fn usable<'o>(
         );
         return blocked("moving.not-single", message, hint);
     }
+
     let Some(folder) = &found.folder else {
         let message = tr!(
             "The folder with the data of Kuboard was not found, or its name has unusual characters.",
@@ -52,17 +55,16 @@ pub(super) fn usable<'o>(
         .to_owned();
         return blocked("moving.not-found", message, hint);
     };
+
     if inventory.kuboard.hosts.contains(host) && inventory.kuboard.data_dir == *folder {
         let message = tr!(
             "kuboard.data_dir is {folder}, the folder of the present Kuboard, which is only read.",
             "kuboard.data_dir 是 {folder}，即现有 Kuboard 的目录，而该目录只会被读取。"
         );
-        return blocked(
-            "moving.same-folder",
-            message,
-            tr!("set kuboard.data_dir to another directory", "把 kuboard.data_dir 设为其他目录"),
-        );
+        let hint = tr!("set kuboard.data_dir to another directory", "把 kuboard.data_dir 设为其他目录");
+        return blocked("moving.same-folder", message, hint);
     }
+
     if let Some(version) = old_version(found) {
         let message = tr!(
             "Kuboard {version} is too old: its data has another form.",
@@ -70,6 +72,7 @@ pub(super) fn usable<'o>(
         );
         return blocked("moving.too-old", message, upgrade_hint(found, &inventory.kuboard.image));
     }
+
     let copied = if found.needs_copy { found.etcd_bytes + found.audit_bytes } else { 0 };
     let needed = copied + 2 * found.etcd_bytes + (256 << 20);
     if found.free_bytes < needed {
@@ -79,14 +82,14 @@ pub(super) fn usable<'o>(
             size(needed),
             size(found.free_bytes)
         );
-        return blocked(
-            "moving.no-space",
-            message,
-            tr!("free some space on this host", "请在这台主机上腾出空间"),
-        );
+        let hint = tr!("free some space on this host", "请在这台主机上腾出空间");
+        return blocked("moving.no-space", message, hint);
     }
+
     // Last, so that nobody stops the pod for a migration that is then refused.
-    if let Some(pod) = found.pod.as_ref().filter(|_| found.container.is_none()) {
+    if found.container.is_none()
+        && let Some(pod) = &found.pod
+    {
         let message = tr!(
             "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.",
             "这里的 Kuboard 是 Kubernetes 的静态 Pod，kuboard-ha 不会停止它。"
@@ -100,11 +103,8 @@ pub(super) fn usable<'o>(
     }
     if found.running && found.container.is_none() {
         let message = tr!("The static pod of Kuboard still runs.", "Kuboard 的静态 Pod 仍在运行。");
-        return blocked(
-            "moving.static-pod",
-            message,
-            tr!("wait a moment, then run the same command again", "稍等片刻，再次执行同一条命令"),
-        );
+        let hint = tr!("wait a moment, then run the same command again", "稍等片刻，再次执行同一条命令");
+        return blocked("moving.static-pod", message, hint);
     }
     Ok(found)
 }
@@ -212,6 +212,7 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
             container.image
         ));
     }
+
     message.push_str(choose(" moves to the new cluster: ", "将迁移到新集群："));
     if let (Some(users), Some(clusters)) = (found.users, found.clusters) {
         message.push_str(&tr!("{users} users, {clusters} clusters, ", "{users} 个用户，{clusters} 个集群，"));
@@ -222,6 +223,7 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
         size(found.etcd_bytes),
         size(found.audit_bytes)
     ));
+
     if found.running {
         message.push_str(choose(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.", "从容器停止到新集群提供服务，约 2 分钟内无法登录。"));
     }

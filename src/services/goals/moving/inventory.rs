@@ -79,8 +79,9 @@ impl HandBuilt {
             if found.container.is_none() {
                 continue;
             }
+
             let is_disabled = found.env.get("KUBOARD_DISABLE_AUDIT").is_some_and(|value| value == "true");
-            if let Some(address) = found.questdb.as_deref().and_then(address).filter(|_| !is_disabled) {
+            if !is_disabled && let Some(address) = found.questdb.as_deref().and_then(address) {
                 cluster.questdb = Some(address);
             }
             let replicas = found.env.get("KUBOARD_AGENT_ENDPOINT").map(String::as_str).unwrap_or_default();
@@ -91,6 +92,7 @@ impl HandBuilt {
             }
             cluster.replica.get_or_insert_with(|| (machine.login.to_owned(), found.clone()));
         }
+
         for (address, number) in cluster.replicas.clone().into_iter().zip(1..) {
             cluster.add(address, &format!("kuboard-{number}"));
         }
@@ -194,6 +196,7 @@ impl InventoryText {
         self.row(&line, &format!("{login}, which runs Kuboard now"));
         self.row("  kuboard-2: 192.0.2.12", "CHANGE to the IP address of your second host");
         self.row("  kuboard-3: 192.0.2.13", "CHANGE to the IP address of your third host");
+
         self.line("\nload_balancer:");
         self.row("  address: 192.0.2.10", "CHANGE to a free IP address in the network of the hosts");
         let endpoint =
@@ -203,6 +206,7 @@ impl InventoryText {
         if !url_changes {
             self.balancer_port(endpoint);
         }
+
         self.line("  hosts: [kuboard-1, kuboard-2, kuboard-3]\n\nkuboard:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]");
         if url_changes {
             self.row(
@@ -219,6 +223,7 @@ impl InventoryText {
             self.row("  data_dir: /var/lib/kuboard-replica", "the old Kuboard has the default directory");
         }
         self.kuboard(login, found);
+
         self.line(&format!(
             "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n  tls: all\n\nquestdb:\n  host: kuboard-1",
             catalog::newest_etcd()
@@ -230,16 +235,18 @@ impl InventoryText {
         self.line("hosts:");
         for (address, name) in &cluster.names {
             let mut origins = Vec::new();
-            let mut add = |is_one: bool, origin| {
-                if is_one {
-                    origins.push(origin);
-                }
-            };
-            add(cluster.members.contains(address), "etcd's member list");
-            add(cluster.replicas.contains(address), "KUBOARD_AGENT_ENDPOINT");
-            add(cluster.questdb == Some(*address), "KUBOARD_QUEST_DB_URI");
+            if cluster.members.contains(address) {
+                origins.push("etcd's member list");
+            }
+            if cluster.replicas.contains(address) {
+                origins.push("KUBOARD_AGENT_ENDPOINT");
+            }
+            if cluster.questdb == Some(*address) {
+                origins.push("KUBOARD_QUEST_DB_URI");
+            }
             self.row(&format!("  {name}: {address}"), &origins.join(", "));
         }
+
         let Some((login, found)) = &cluster.replica else { return };
         let endpoint = found.env.get("KUBOARD_ENDPOINT").cloned().unwrap_or_default();
         let balancer = WebUrl::parse(&endpoint).ok().and_then(|url| url.address);
@@ -252,6 +259,7 @@ impl InventoryText {
             }
             self.balancer_port(endpoint.trim_end_matches('/'));
         }
+
         self.line("\nkuboard:");
         self.row(&format!("  hosts: {}", cluster.list(&cluster.replicas)), "KUBOARD_AGENT_ENDPOINT");
         if !endpoint.is_empty() {
@@ -264,12 +272,14 @@ impl InventoryText {
             self.row("  audit: disabled", "no KUBOARD_QUEST_DB_URI, or KUBOARD_DISABLE_AUDIT");
         }
         self.kuboard(login, found);
+
         self.line("\netcd:");
         self.row(&format!("  hosts: {}", cluster.list(&cluster.members)), "etcd's member list");
         if let Some(version) = &cluster.etcd_version {
             self.row(&format!("  version: {version}"), "the version that runs");
         }
         self.row("  # tls: all", "set it after the adoption: it keeps other users from the kubeconfigs");
+
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");
             self.row(&format!("  host: {host}"), "KUBOARD_QUEST_DB_URI");
@@ -290,6 +300,7 @@ impl InventoryText {
             (None, Some(pod)) => format!("the pod in {}", pod.manifest),
             (None, None) => return,
         };
+
         let image = found.image().unwrap_or_default();
         let repository =
             image.split('@').next().and_then(|name| name.rsplit_once(':')).map(|(repository, _)| repository);
@@ -303,6 +314,7 @@ impl InventoryText {
                 &format!("{origin} has {image}; the default is the newest tested version"),
             ),
         }
+
         if let Some(port) = found.http_port().filter(|port| *port != 80) {
             self.row(&format!("  http_port: {port}"), "the published port of the container");
         }
@@ -311,11 +323,13 @@ impl InventoryText {
         if let Some(port) = agent_port.filter(|port| *port != 10081) {
             self.row(&format!("  agent_port: {port}"), "KUBOARD_AGENT_SERVER_TCP_PORT");
         }
+
         let variables = variables(found);
         let secrets: Vec<_> = found.secrets.iter().filter(|name| !is_owned_variable(name)).collect();
         if variables.is_empty() && secrets.is_empty() {
             return;
         }
+
         self.row("  env:", &format!("the environment of {origin} on {login}"));
         for (name, value) in variables {
             self.line(&format!("    {}: {}", quoted(name), quoted(value)));

@@ -112,6 +112,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
     if container.is_none() && saved(host, observed).is_some() {
         return;
     }
+
     // A user who confirmed that the container stops has seen this.
     if container.is_some() || !observed.manifest.contains_key(MIGRATED_CONTAINER) {
         builder.find(findings::announcement(host, found));
@@ -119,6 +120,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
             builder.find(kuboard::udp_agents(host));
         }
     }
+
     let Some((programs, installed)) = install_etcd(builder, host) else { return };
     if let Some(container) = container {
         // The last writes of the running Kuboard are saved after it has stopped.
@@ -129,6 +131,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
         builder.end_part(Rest::CheckedLater);
         return copy(builder, host, found);
     }
+
     let users = backup::users_prefix(builder.inventory).to_owned();
     let mut job = builder.job("moving.save", STAGE, host);
     job.after([&installed]);

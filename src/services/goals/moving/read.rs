@@ -23,6 +23,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "restart" if is_plain(value) => value.clone_into(&mut container.restart),
             "port" if value.contains("/udp ") => found.publishes_udp = true,
             "port" => container.ports.extend(port(value)),
+
             "running" => found.running = value == "true",
             "needs-copy" => found.needs_copy = true,
             "runtime" => found.runtime = serde_json::from_value(value.into()).ok(),
@@ -34,6 +35,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             "env" => found.env.extend(variable(value)),
             "secret" if is_plain(value) => drop(found.secrets.insert(value.to_owned())),
             "questdb" if is_plain(value) => found.questdb = Some(value.to_owned()),
+
             "etcd" => found.etcd_bytes = number(),
             "audit" => found.audit_bytes = number(),
             "free" => found.free_bytes = number(),
@@ -46,6 +48,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
             _ => {}
         }
     }
+
     if container.name.is_empty() {
         let ExistingContainer { image, ports, .. } = container;
         found.pod_settings = manifest.map(|manifest| ExistingPod { manifest, image, ports });
@@ -56,6 +59,7 @@ pub(super) fn read(output: &str, facts: &mut HostFacts) {
         // This is the replica of kuboard-ha.
         found.runtime = None;
     }
+
     let exists = found.container.is_some()
         || found.pod.is_some()
         || found.written > 0
