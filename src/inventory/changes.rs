@@ -33,7 +33,7 @@ impl InventoryChange {
     }
 }
 
-/// What a value means for the hosts. The order of a list and a place on this machine show in the changes of a plan, if they matter.
+/// Returns the part of a value that matters to the hosts. The order of a list and a path on this machine show in the changes of a plan, if they matter.
 fn for_cluster(key: &str, value: &str) -> Option<String> {
     let mut names = key.rsplit('.');
     let (name, section) = (names.next()?, names.next().unwrap_or_default());
@@ -43,7 +43,11 @@ fn for_cluster(key: &str, value: &str) -> Option<String> {
         (_, "url") => !value.starts_with("http://") && !value.starts_with("https://"),
         _ => value.starts_with("{ file: ") || value.starts_with("{ env: "),
     };
-    let items: BTreeSet<&str> = value.trim_matches(['[', ']']).split(", ").filter(|_| !is_local).collect();
+    if is_local {
+        return Some(String::new());
+    }
+
+    let items: BTreeSet<&str> = value.trim_matches(['[', ']']).split(", ").collect();
     Some(Vec::from_iter(items).join(", "))
 }
 

@@ -1,7 +1,6 @@
 //! Which ports of the floating address need HAProxy.
 
 use super::model::{Inventory, Machine};
-use crate::resource::HostName;
 
 impl Inventory {
     /// The ports whose machines are the balancer hosts themselves. They answer at the floating address without HAProxy, which could not
@@ -10,14 +9,17 @@ impl Inventory {
         let Some(balancer) = self.load_balancer.as_ref().filter(|balancer| !balancer.hosts.is_empty()) else {
             return Vec::new();
         };
-        let listens = |host: &HostName, port: u16, machines: &[Machine]| {
-            let address = self.address(host);
-            machines.iter().any(|machine| machine.address == address && machine.port == port)
-        };
-        let is_direct = |(port, machines): &(&u16, &Vec<Machine>)| {
-            balancer.hosts.iter().all(|host| listens(host, **port, machines))
-        };
-        balancer.forward.iter().filter(is_direct).map(|(port, _)| *port).collect()
+
+        let mut ports = Vec::new();
+        for (&port, machines) in &balancer.forward {
+            let mut addresses = balancer.hosts.iter().map(|host| self.address(host));
+            if addresses
+                .all(|own| machines.iter().any(|machine| machine.address == own && machine.port == port))
+            {
+                ports.push(port);
+            }
+        }
+        ports
     }
 
     /// The ports that HAProxy forwards, with the machines behind them.

@@ -81,12 +81,14 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
         "write a kubeconfig that contains everything, on a machine where kubectl works:\n  {CONTENT}"
     );
     let other = |what: &str| ValueError::new(format!("{file} {what}"), &rewrite);
+
     let hint = "write the path of a kubeconfig on this machine";
     let text =
         context.read_file(path, &format!("cannot read {file}"), hint).map_err(|error| match error.hint {
             Some(own) if own != hint => ValueError::new(error.message, format!("{own}\nor {rewrite}")),
             _ => error,
         })?;
+
     let malformed = |what: &str| match first_in_layout(&text) {
         Some((line, message)) => other(&format!("cannot be read: {message} (line {line})")),
         None => other(what),
@@ -99,6 +101,7 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
             "has a placeholder in `{key}`: `kubectl config view` hides this value without `--raw`"
         )));
     }
+
     let pem = |section: &Node, key: &str| -> Result<Option<String>, ValueError> {
         if let Some(data) = value(section, &format!("{key}-data")) {
             let text = embedded(data).filter(|text| text.contains("-----BEGIN "));
@@ -108,6 +111,7 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
         let failure = format!("{file} names {named} as `{key}`, which cannot be read");
         context.read_file(&beside(path, named), &failure, &rewrite).map(Some)
     };
+
     if value(cluster, "proxy-url").is_some() {
         return Err(ValueError::new(
             format!("{file} uses `proxy-url`, which kuboard-ha does not support"),
@@ -116,12 +120,14 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
     }
     let server_name = value(cluster, "tls-server-name").map(str::to_owned);
     let server = value(cluster, "server").ok_or_else(|| other("has no `server`"))?.to_owned();
+
     let mut lines = Vec::new();
     if let Some(ca) = pem(cluster, "certificate-authority")? {
         lines.push(("certificate-authority-data", BASE64_STANDARD.encode(ca)));
     } else if value(cluster, "insecure-skip-tls-verify").is_some_and(is_true) {
         lines.push(("insecure-skip-tls-verify", "true".to_owned()));
     }
+
     let (certificate, user) = credentials(path, user, &pem, context)?;
     let other_contexts = other_contexts(&tree);
     Ok(Access { server, server_name, certificate, other_contexts, cluster: lines, user })
@@ -171,6 +177,7 @@ fn credentials(
             format!("{file} gets its credentials from a program (`{key}`), which Kuboard does not have");
         return Err(ValueError::new(message, CREDENTIALS_HINT));
     }
+
     let token = match (value(user, "token"), value(user, "tokenFile")) {
         (Some(token), _) => Some(token.to_owned()),
         (None, Some(named)) => {
@@ -179,12 +186,15 @@ fn credentials(
         }
         (None, None) => None,
     };
+
     let key_pair = key_pair(&file, user, pem);
     let Some(token) = token else { return key_pair };
     let token = token.trim();
-    if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte)) {
+    let is_plain = token.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte));
+    if token.is_empty() || !is_plain {
         return Err(ValueError::new(format!("the token in {file} is not valid"), CREDENTIALS_HINT));
     }
+
     // Kuboard needs the certificate. The token is enough to log in, so an unusable certificate only leads to advice.
     let (certificate, mut lines) = key_pair.unwrap_or_default();
     lines.push(("token", Secret::new(yaml_text(token))));

@@ -74,6 +74,7 @@ impl LayoutState {
         if self.text_block.is_some_and(|key| indent > key) {
             return None;
         }
+
         if line.margin.contains('\t') && (self.brackets == 0 || line.number >= error_line) {
             let last = self.levels.last().map_or(0, |(indent, _)| *indent);
             return Some(Mistake::Tab { indent: if self.expects_child { last + 2 } else { last } });
@@ -81,6 +82,7 @@ impl LayoutState {
         if self.brackets > 0 {
             return None;
         }
+
         let is_item = is_item(line.content);
         if !is_item && let Some((colon, rest)) = entry(line.content) {
             // `http://…` and `fd00::1` are values, not keys.
@@ -91,11 +93,14 @@ impl LayoutState {
             // This line continues the value above.
             return None;
         }
+
         let is_open = self.levels.iter().any(|(level, _)| *level == indent);
         let goes_deeper = self.levels.last().is_none_or(|(level, _)| indent > *level);
-        if is_open || goes_deeper && (self.expects_child || self.levels.is_empty()) {
+        let may_go_deeper = self.expects_child || self.levels.is_empty();
+        if is_open || goes_deeper && may_go_deeper {
             return None;
         }
+
         let same_kind = self.levels.iter().rev().filter(|(_, list)| *list == is_item);
         let (nearest, _) = same_kind.min_by_key(|(level, _)| level.abs_diff(indent))?;
         Some(Mistake::Indentation { indent: *nearest })
@@ -106,25 +111,30 @@ impl LayoutState {
         if self.text_block.is_some_and(|key| indent > key) {
             return;
         }
+
         self.text_block = None;
         if self.brackets > 0 {
             self.brackets = brackets(self.brackets, line.content);
             return;
         }
+
         let is_item = is_item(line.content);
         let content = line.content.trim_start_matches(['-', ' ']);
         let entry = entry(content);
         if !is_item && entry.is_none() {
             return;
         }
+
         self.levels.retain(|(level, _)| *level <= indent);
         if self.levels.last().is_none_or(|(level, _)| *level < indent) {
             self.levels.push((indent, is_item));
         }
+
         let value = entry.map_or(content, |(_, rest)| rest.trim_start());
         if is_item && entry.is_some() {
             self.levels.push((indent + line.content.len() - content.len(), false));
         }
+
         self.expects_child = value.is_empty() || value.starts_with('#');
         if value.starts_with(['|', '>']) {
             self.text_block = Some(indent);
@@ -140,6 +150,7 @@ impl Mistake {
         // The line may contain a password.
         let masked = mask::masked(text, &[]);
         let shown = masked.get(content_start..content_start + line.content.len()).unwrap_or_default();
+
         let (from, message, written) = match self {
             Self::Tab { indent } => (
                 line.start,
@@ -157,6 +168,7 @@ impl Mistake {
                 " ".repeat(*indent) + shown,
             ),
         };
+
         let written: String = written.chars().take(LONGEST).collect();
         let place = Position {
             line: line.number,

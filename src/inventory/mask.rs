@@ -145,12 +145,13 @@ fn secrets_in_text(text: &[u8]) -> Vec<Range<usize>> {
         let rest = &text[at..];
         let length = rest.iter().position(|byte| is_line_end(*byte)).unwrap_or(rest.len());
         let line = &rest[..length];
+
         if key_column.is_some_and(|column| continues_value(line, column)) {
             spans.push(at + indent(line)..at + length);
         } else {
             let value = value_start(line).filter(|value| !names_source(&line[*value..]));
-            let comment = line[indent(line)..].starts_with(b"#");
-            key_column = value.filter(|_| !comment).map(|_| column(line));
+            let is_comment = line[indent(line)..].starts_with(b"#");
+            key_column = (value.is_some() && !is_comment).then(|| column(line));
             spans.extend(value.map(|value| at + value..at + length));
         }
         at += length + 1;

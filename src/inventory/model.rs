@@ -60,12 +60,12 @@ impl Inventory {
 
     /// QuestDB, if the audit log is enabled.
     pub fn audit_log(&self) -> Option<&Questdb> {
-        self.questdb.as_ref().filter(|_| self.kuboard.audit != Audit::Disabled)
+        if self.kuboard.audit == Audit::Disabled { None } else { self.questdb.as_ref() }
     }
 
     /// QuestDB, if the balancer refuses requests while it is down.
     pub fn strict_audit_log(&self) -> Option<&Questdb> {
-        self.questdb.as_ref().filter(|_| self.kuboard.audit == Audit::Strict)
+        if self.kuboard.audit == Audit::Strict { self.questdb.as_ref() } else { None }
     }
 
     /// The address on which the host's services listen.

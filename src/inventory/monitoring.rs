@@ -21,9 +21,15 @@ pub struct Monitoring {
 impl Inventory {
     /// The services on `host` that publish metrics; none without `monitoring`.
     pub(crate) fn monitored_services(&self, host: &HostName) -> Vec<Service> {
-        let has_metrics = |service: &Service| *service != Service::LoadBalancer || self.uses_haproxy();
-        let services = MEASURED.into_iter().filter(|_| self.monitoring.is_some()).filter(has_metrics);
-        services.filter(|service| service.hosts(self).contains(host)).collect()
+        if self.monitoring.is_none() {
+            return Vec::new();
+        }
+
+        MEASURED
+            .into_iter()
+            .filter(|service| *service != Service::LoadBalancer || self.uses_haproxy())
+            .filter(|service| service.hosts(self).contains(host))
+            .collect()
     }
 
     /// The port of the metrics proxy on `host`, if the host has one.

@@ -27,6 +27,7 @@ struct OpenBlock {
 pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
     let mut open: Option<OpenBlock> = None;
     let mut follows_complete = false;
+
     for (line, number) in text.lines().map(str::trim_end).zip(1..) {
         let found = |cause: String, hint| Some(PemFlaw { cause, hint, follows_complete });
         let content = line.trim_start();
@@ -39,6 +40,7 @@ pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
             block.has_data |= !content.is_empty() && !content.contains(':');
             continue;
         };
+
         if content != line {
             return found(
                 format!("line {number} is indented"),
@@ -52,6 +54,7 @@ pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
             }
             _ => return found(format!("line {number} does not end after its BEGIN or END"), OWN_LINES),
         };
+
         match open.take() {
             Some(block) if content.starts_with(BEGIN) => return found(without_end(&block), COPY_AGAIN),
             Some(_) => follows_complete |= label.ends_with(kind),
@@ -59,6 +62,7 @@ pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
             None => return found(format!("the END in line {number} has no BEGIN"), OWN_LINES),
         }
     }
+
     match open {
         Some(block) => Some(PemFlaw { cause: without_end(&block), hint: COPY_AGAIN, follows_complete }),
         None if follows_complete => None,

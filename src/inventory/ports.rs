@@ -98,10 +98,13 @@ pub fn ports(inventory: &Inventory, host: &HostName) -> Vec<Port> {
     Service::on(inventory, host).into_iter().flat_map(|service| ports_of(service, inventory, host)).collect()
 }
 
-/// Where a service on `host` serves its metrics to the metrics proxy; `None` if it publishes none.
+/// Returns the address at which a service on `host` serves its metrics to the metrics proxy; `None` if it publishes none.
 pub(crate) fn metrics_source(service: Service, inventory: &Inventory, host: &HostName) -> Option<SocketAddr> {
-    let port =
-        inventory.metrics_port(host).filter(|_| inventory.monitored_services(host).contains(&service))?;
+    let port = inventory.metrics_port(host)?;
+    if !inventory.monitored_services(host).contains(&service) {
+        return None;
+    }
+
     Some(match service {
         // QuestDB serves its health page and its metrics at one address.
         Service::Questdb if inventory.strict_audit_log().is_some() => {
@@ -135,6 +138,7 @@ pub fn ports_of(service: Service, inventory: &Inventory, host: &HostName) -> Vec
 fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Vec<Port> {
     let own = inventory.address(host);
     let port = |number, address, callers, key| Port { service, number, address, callers, key, name: None };
+
     match service {
         Service::Etcd => {
             let etcd = &inventory.etcd;
@@ -171,6 +175,7 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             let Some(balancer) = &inventory.load_balancer else { return Vec::new() };
             let callers = if balancer.is_local() { Callers::SameHost } else { Callers::Anyone };
             let public = |number, key| port(number, balancer.address, callers, key);
+
             let mut ports = Vec::new();
             if inventory.kuboard.is_present() {
                 ports.push(public(balancer.port, "load_balancer/port"));
@@ -179,6 +184,7 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
                     ..public(TLS_PORT, "load_balancer/port")
                 }));
             }
+
             let forwarded = inventory.forwarded_ports();
             ports.extend(forwarded.iter().map(|(number, _)| public(*number, "load_balancer/forward")));
             if inventory.uses_haproxy() {

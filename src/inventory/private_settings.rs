@@ -63,6 +63,6 @@ impl Inventory {
 
     /// For how many days audit records are kept; `None` is forever.
     pub(crate) fn audit_retention(&self) -> Option<usize> {
-        self.private().audit_days.filter(|_| self.questdb.is_some())
+        self.questdb.as_ref().and(self.private().audit_days)
     }
 }

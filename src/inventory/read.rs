@@ -54,6 +54,7 @@ impl<'a> SectionReader<'a> {
                         );
                         continue;
                     }
+
                     let scalar = matches!(entry.value.shape, Shape::Scalar(_));
                     if !entry.is_unset {
                         reading.report.mark(&here, if scalar { entry.value.place } else { entry.key_place });
@@ -81,6 +82,7 @@ impl<'a> SectionReader<'a> {
                 ),
             ),
         }
+
         Self { path: path.to_owned(), reading, entries, requested: RefCell::default() }
     }
 
@@ -125,19 +127,7 @@ impl<'a> SectionReader<'a> {
 
     /// One of a fixed set of words.
     pub fn choice<T: Copy>(&self, key: &'static str, words: &[(&str, T)], default: T) -> T {
-        let unknown = |text: &str| {
-            let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
-            let hint = closest(text, known.iter().copied()).map_or_else(
-                || tr!("write {}", "请写 {}", listed(&known)),
-                |word| tr!("did you mean `{word}`?", "是不是想写 `{word}`？"),
-            );
-            ValueError::new(tr!("unknown value `{text}`", "未知的值 `{text}`"), hint)
-        };
-        let parse = |text: &str| {
-            let found = words.iter().find(|(word, _)| *word == text);
-            found.map(|(_, meaning)| *meaning).ok_or_else(|| unknown(text))
-        };
-        self.value_or(key, parse, default)
+        self.value_or(key, |text| meaning(words, text), default)
     }
 
     /// The mapping at a key.
@@ -234,11 +224,13 @@ impl<'a> SectionReader<'a> {
         let requested = self.requested.borrow();
         let report = self.reading.report;
         for entry in self.entries.iter().filter(|entry| !requested.contains(&entry.key.as_str())) {
-            let similar = closest(&entry.key, requested.iter().copied()).filter(|_| !entry.key.contains('.'));
+            let similar =
+                if entry.key.contains('.') { None } else { closest(&entry.key, requested.iter().copied()) };
             let hint = similar
                 .map(|word| tr!("did you mean `{word}`?", "是不是想写 `{word}`？"))
                 .or_else(|| misplaced::place_of(&shown(&entry.key), &self.path, report))
                 .unwrap_or_else(|| tr!("valid keys: {}", "可用的键：{}", requested.join(", ")));
+
             let place = if self.path.is_empty() {
                 String::new()
             } else {
@@ -249,6 +241,7 @@ impl<'a> SectionReader<'a> {
                 Shape::Null => tr!("unknown key{place}", "未知的键{place}"),
                 _ => tr!("unknown key `{}`{place}", "未知的键 `{}`{place}", shown(&entry.key)),
             };
+
             match similar.map(|word| self.at(word)).filter(|path| !report.is_set(path)) {
                 Some(path) => report.mistyped(&path, entry.key_place, message, hint),
                 None => report.problem(key_of(&self.at(&entry.key)), message, hint),
@@ -306,6 +299,7 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
         reading.report.problem_with_secret(path, message, form);
         return None;
     }
+
     let section = SectionReader::open(reading, node, path);
     let env = section.value("env", |text| Ok(text.to_owned())).filter(|name| {
         let named = scalar::env_name(name).is_ok();
@@ -324,6 +318,7 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
         }
         named
     });
+
     let file = section.value("file", |text| scalar::path(text).map(|text| reading.context.resolve(text)));
     let source = match (env, file) {
         (Some(_), Some(_)) => {
@@ -338,11 +333,25 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
         (None, Some(file)) => Some(SecretSource::File(file)),
         (None, None) => None,
     };
+
     section.report_unknown_keys();
     if source.is_none() {
         reading.report.problem(path, tr!("{} has no source", "{} 没有来源", title(path)), form);
     }
     source
+}
+
+fn meaning<T: Copy>(words: &[(&str, T)], text: &str) -> Result<T, ValueError> {
+    if let Some((_, meaning)) = words.iter().find(|(word, _)| *word == text) {
+        return Ok(*meaning);
+    }
+
+    let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
+    let hint = closest(text, known.iter().copied()).map_or_else(
+        || tr!("write {}", "请写 {}", listed(&known)),
+        |word| tr!("did you mean `{word}`?", "是不是想写 `{word}`？"),
+    );
+    Err(ValueError::new(tr!("unknown value `{text}`", "未知的值 `{text}`"), hint))
 }
 
 /// The path as the user would write it: `etcd.hosts[2]`.

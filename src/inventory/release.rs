@@ -105,7 +105,8 @@ pub(crate) fn docker_artifact(inventory: &Inventory, arch: Arch) -> Result<Artif
 
 /// The archives that a host keeps if it has one of them. There are none if the inventory names one.
 pub(crate) fn kept_docker_artifacts(inventory: &Inventory, arch: Arch) -> impl Iterator<Item = Artifact> {
-    let versions = docker_versions().filter(|_| !inventory.private().names_docker);
+    let may_keep = !inventory.private().names_docker;
+    let versions = may_keep.then(docker_versions).into_iter().flatten();
     versions.filter_map(move |version| docker_release(inventory, version, arch).ok())
 }
 

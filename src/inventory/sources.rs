@@ -110,12 +110,12 @@ impl Inventory {
 
     /// The downloads of etcd, QuestDB and Docker; those that the file omits are added without an address.
     fn downloads(&mut self) -> [Option<&mut Download>; 3] {
-        let none = || Download { url: None, sha256: BTreeMap::new() };
-        let docker = || DockerArchive { version: DOCKER_VERSION.to_owned(), download: none() };
+        const UNSET: Download = Download { url: None, sha256: BTreeMap::new() };
+        let docker = DockerArchive { version: DOCKER_VERSION.to_owned(), download: UNSET };
         [
-            Some(self.etcd.download.get_or_insert_with(none)),
-            self.questdb.as_mut().map(|questdb| questdb.download.get_or_insert_with(none)),
-            Some(&mut self.kuboard.docker_archive.get_or_insert_with(docker).download),
+            Some(self.etcd.download.get_or_insert(UNSET)),
+            self.questdb.as_mut().map(|questdb| questdb.download.get_or_insert(UNSET)),
+            Some(&mut self.kuboard.docker_archive.get_or_insert(docker).download),
         ]
     }
 

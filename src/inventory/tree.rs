@@ -234,35 +234,36 @@ fn resolve(raw: Spanned<Raw>, body: &str, shift: usize) -> Result<Node, Problem>
         Raw::List(items) => {
             Shape::List(items.into_iter().map(|item| resolve(item, body, shift)).collect::<Result<_, _>>()?)
         }
-        Raw::Map(entries) => Shape::Map(
-            entries
-                .into_iter()
-                .map(|(key, value)| {
-                    let key = resolve(key, body, shift)?;
-                    let Shape::Scalar(text) = key.shape else {
-                        let error = ValueError::new(
-                            tr!(
-                                "a key must be a single value, not {}",
-                                "键必须是单个值，不能是{}",
-                                key.kind()
-                            ),
-                            choose(
-                                "write `key: value`; put a value that contains `{`, `[` or `: ` in quotes",
-                                "请写成 `key: value`；含有 `{`、`[` 或 `: ` 的值要加引号",
-                            ),
-                        );
-                        return Err(key.place.problem(error, false));
-                    };
-                    let value = resolve(value, body, shift)?;
-                    let source = body.get(value.place.start - shift..value.place.end - shift);
-                    let is_unset =
-                        matches!((&value.shape, source), (Shape::Null, Some("null" | "Null" | "NULL" | "~")));
-                    Ok(MapEntry { key: text, key_place: key.place, value, is_unset })
-                })
-                .collect::<Result<_, _>>()?,
-        ),
+        Raw::Map(entries) => {
+            let entries = entries.into_iter().map(|(key, value)| resolve_entry(key, value, body, shift));
+            Shape::Map(entries.collect::<Result<_, _>>()?)
+        }
     };
     Ok(Node { place, shape })
+}
+
+fn resolve_entry(
+    key: Spanned<Raw>,
+    value: Spanned<Raw>,
+    body: &str,
+    shift: usize,
+) -> Result<MapEntry, Problem> {
+    let key = resolve(key, body, shift)?;
+    let Shape::Scalar(text) = key.shape else {
+        let error = ValueError::new(
+            tr!("a key must be a single value, not {}", "键必须是单个值，不能是{}", key.kind()),
+            choose(
+                "write `key: value`; put a value that contains `{`, `[` or `: ` in quotes",
+                "请写成 `key: value`；含有 `{`、`[` 或 `: ` 的值要加引号",
+            ),
+        );
+        return Err(key.place.problem(error, false));
+    };
+
+    let value = resolve(value, body, shift)?;
+    let source = body.get(value.place.start - shift..value.place.end - shift);
+    let is_unset = matches!((&value.shape, source), (Shape::Null, Some("null" | "Null" | "NULL" | "~")));
+    Ok(MapEntry { key: text, key_place: key.place, value, is_unset })
 }
 
 fn place(location: serde_saphyr::Location, body: &str, shift: usize) -> Position {
@@ -290,9 +291,11 @@ fn offset(body: &str, line: usize, column: usize) -> usize {
 
 fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nodes: usize) -> ParseError {
     use serde_saphyr::Error;
+
     let place = error.location().map_or(Position { line: 1, column: 1, ..Position::default() }, |location| {
         place(location, body, shift)
     });
+
     let error = match error.without_snippet() {
         Error::Eof { .. } => ValueError::new(
             choose("the file is empty", "文件是空的"),
@@ -342,6 +345,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
                 let place = Position { start: place.start + shift, end: place.end + shift, ..place };
                 return ParseError::Invalid(place.problem(error, false));
             }
+
             let error = ValueError::new(
                 tr!("invalid YAML: {}", "不是有效的 YAML：{}", first_line(&other.to_string())),
                 choose(

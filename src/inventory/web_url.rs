@@ -43,6 +43,7 @@ impl<'t> WebUrl<'t> {
         if !["http", "https"].contains(&scheme) {
             return Err(UrlError::Scheme(scheme));
         }
+
         let (authority, rest) = after.split_at(after.find(['/', '?', '#']).unwrap_or(after.len()));
         if authority.contains('@') {
             return Err(UrlError::Login);
@@ -50,11 +51,13 @@ impl<'t> WebUrl<'t> {
         if authority.parse::<Ipv6Addr>().is_ok() {
             return Err(UrlError::Brackets(authority));
         }
+
         let url = Url::parse(text).map_err(|error| match error {
             ParseError::InvalidPort => UrlError::Port(authority),
             _ => UrlError::Host(authority),
         })?;
         let port = url.port_or_known_default().filter(|port| *port > 0).ok_or(UrlError::Port(authority))?;
+
         let before_port = authority.strip_suffix(&format!(":{port}"));
         let written = before_port.unwrap_or(authority);
         let in_brackets = written.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));

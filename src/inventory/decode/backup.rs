@@ -18,6 +18,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
     let copy_to = section.section("copy_to").and_then(off_site_folder);
     let audit_log = section.flag("audit_log", false);
     let settings = BackupSettings { every, keep, encrypt_to, copy_to, audit_log };
+
     if settings.encrypt_to.is_some() && settings.recipient().is_none() {
         // It may be the private key.
         reading.report.problem_with_secret(
@@ -38,6 +39,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
             "write a key that `age-keygen` creates without `-pq`, or remove `copy_to`",
         );
     }
+
     if settings.encrypt_to.as_deref() == Some(EXAMPLE_KEY) {
         reading.report.advise(
             section.at("encrypt_to"),
@@ -52,6 +54,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
             ),
         );
     }
+
     section.report_unknown_keys();
     settings
 }
@@ -69,20 +72,21 @@ fn off_site_folder(section: SectionReader<'_>) -> Option<OffSiteFolder> {
     Some(OffSiteFolder { rclone: rclone?, config: config? })
 }
 
-/// `s3:bucket/kuboard`. Without a name, as in `:s3,secret_access_key=…:bucket`, it would contain passwords.
+/// Parses a remote such as `s3:bucket/kuboard`. Without a name, as in `:s3,secret_access_key=…:bucket`, it would contain passwords.
 fn storage(text: &str) -> Result<String, ValueError> {
     let text = scalar::line(text)?;
-    let is_name = |name: &str| {
-        let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.');
-        name.starts_with(|first: char| first.is_ascii_alphanumeric()) && name.bytes().all(allowed)
-    };
     match text.split_once(':') {
-        Some((name, _)) if is_name(name) => Ok(text.trim_end_matches('/').to_owned()),
+        Some((name, _)) if is_storage_name(name) => Ok(text.trim_end_matches('/').to_owned()),
         _ => Err(ValueError::new(
             "the value has no name of a storage",
             "write the name of a storage in the configuration of rclone, and a folder: `s3:bucket/kuboard`",
         )),
     }
+}
+
+fn is_storage_name(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.'))
 }
 
 /// The hours in `6h` or `1d`.

@@ -22,15 +22,9 @@ pub(super) fn balancer(
         "write the floating address of `load_balancer.hosts`, or the address of your own balancer",
         "请填写 `load_balancer.hosts` 的浮动地址，或自备负载均衡的地址",
     );
-    let network = "write an address in the network of the balancer";
-    let parse = |text: &str| {
-        if let Some(loopback) = text.parse().ok().filter(IpAddr::is_loopback) {
-            return Ok(loopback); // the rules decide whether it is useful
-        }
-        let own = |error: ValueError| ValueError { hint: Some(network.to_owned()), ..error };
-        scalar::address(text).map_err(|error| if text.parse::<IpAddr>().is_ok() { own(error) } else { error })
-    };
-    let address = section.required_value("address", parse, hint).unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+    let address = section.required_value("address", parse_address, hint);
+    let address = address.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+
     let balancer = LoadBalancer {
         address,
         port: section.value_or("port", scalar::port, 80),
@@ -47,8 +41,20 @@ pub(super) fn balancer(
         virtual_router_id: section.value_or("virtual_router_id", scalar::router_id, router_id_of(address)),
         packages: section.choice("packages", &PACKAGES, Packages::Install),
     };
+
     section.report_unknown_keys();
     balancer
+}
+
+fn parse_address(text: &str) -> Result<IpAddr, ValueError> {
+    match text.parse::<IpAddr>() {
+        // The validation decides whether a loopback address is useful.
+        Ok(address) if address.is_loopback() => Ok(address),
+        Ok(_) => scalar::address(text).map_err(|error| {
+            ValueError::new(error.message, "write an address in the network of the balancer")
+        }),
+        Err(_) => scalar::address(text),
+    }
 }
 
 pub(super) fn failover(section: &SectionReader<'_>) -> Failover {

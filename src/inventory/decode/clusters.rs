@@ -24,14 +24,12 @@ pub(super) fn clusters(
         if let Err(error) = scalar::cluster(&entry.key) {
             reading.report.refuse(key_of(&path), error);
         }
+
         let cluster = SectionReader::open(reading, &entry.value, &path);
         let source = cluster.required("kubeconfig", FORM);
-        let parse = |text: &str| {
-            let file = reading.context.resolve(scalar::path(text)?);
-            (!reading.skips(&file)).then(|| kubeconfig::read(&file, reading.context)).transpose()
-        };
-        let access = source.required_value("file", parse, FORM).flatten();
+        let access = source.required_value("file", |text| read_kubeconfig(reading, text), FORM).flatten();
         source.report_unknown_keys();
+
         let apiservers = match cluster.list("apiservers") {
             Some(texts) => listed(reading, &texts, &format!("{path}/apiservers")),
             None => match access.as_ref().map(server) {
@@ -45,6 +43,7 @@ pub(super) fn clusters(
             },
         };
         cluster.report_unknown_keys();
+
         if access.is_none() && !reading.requires_files {
             let unread =
                 KubernetesCluster { apiservers, certificate: None, kubeconfig: Secret::new(String::new()) };
@@ -62,6 +61,15 @@ pub(super) fn clusters(
         }
     }
     clusters
+}
+
+/// Returns `None` if this command does not need the file.
+fn read_kubeconfig(reading: Reading<'_>, text: &str) -> Result<Option<kubeconfig::Access>, ValueError> {
+    let file = reading.context.resolve(scalar::path(text)?);
+    if reading.skips(&file) {
+        return Ok(None);
+    }
+    kubeconfig::read(&file, reading.context).map(Some)
 }
 
 fn advise_context(reading: Reading<'_>, name: &str, path: &str) {

@@ -24,7 +24,7 @@ pub(super) fn download(reading: Reading<'_>, section: SectionReader<'_>) -> Down
     Download { url, sha256 }
 }
 
-/// `http(s)://…`, or the absolute path of a file on this machine.
+/// Parses `http(s)://…`, or the absolute path of a file on this machine.
 fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
     let mut rest = text;
     while let Some((_, after)) = rest.split_once('{') {
@@ -41,6 +41,7 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
             "write placeholders as `{version}` and `{arch}`",
         ));
     }
+
     let example = text.replace("{version}", "v1").replace("{arch}", "amd64");
     let is_plain = !text.contains([' ', '"', '\'', '\\', '`', '$']);
     match WebUrl::parse(&example) {

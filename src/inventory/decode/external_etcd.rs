@@ -42,6 +42,7 @@ fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAdd
         }
         Some(_) => {}
     }
+
     let texts = texts.unwrap_or_default();
     let mut endpoints = Vec::new();
     for (index, text) in texts.iter().enumerate() {

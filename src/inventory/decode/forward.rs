@@ -67,6 +67,7 @@ fn machines(
             return Vec::new();
         }
     };
+
     let mut machines: Vec<Machine> = Vec::new();
     for (index, item) in items.iter().enumerate() {
         let here = format!("{path}/{index}");
@@ -74,6 +75,7 @@ fn machines(
         let Some(machine) = scalar_at(reading, item, &here, |text| machine(text, port, all)) else {
             continue;
         };
+
         if machines.contains(&machine) {
             let message = format!("port {port} lists `{}` twice", machine.name);
             reading.report.problem(here, message, "remove one of them");

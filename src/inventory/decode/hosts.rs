@@ -118,12 +118,14 @@ fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Ho
             ssh: ssh(defaults, &SshKeys::default(), address.to_string()),
         };
     }
+
     let section = SectionReader::open(reading, node, path);
     let hint =
         choose("write the IP address on which other hosts reach it", "请填写其他主机访问它所用的 IP 地址");
     let address = section.required_value("address", scalar::host_address, hint).unwrap_or(BROKEN);
     let agent_address = section.value("agent_address", scalar::endpoint);
     let interface = section.value("interface", scalar::interface);
+
     let mut own = SshKeys::default();
     let mut ssh_host = None;
     if let Some(below) = section.section("ssh") {
@@ -132,6 +134,7 @@ fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Ho
         below.report_unknown_keys();
     }
     section.report_unknown_keys();
+
     Host {
         address,
         agent_address: agent_address.unwrap_or_else(|| address.to_string()),

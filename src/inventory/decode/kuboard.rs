@@ -28,6 +28,7 @@ pub(super) fn kuboard(
     let replicas = hosts::names(reading, &section, "hosts", all);
     let url = section.value("url", scalar::line);
     let http_port = section.value_or("http_port", scalar::port, 80);
+
     let kuboard = Kuboard {
         url: url.unwrap_or_else(|| default_url(&replicas, all, balancer, http_port)),
         image: section.value_or("image", scalar::line, "eipwork/kuboard:v3.5.2.9".to_owned()),
@@ -44,6 +45,7 @@ pub(super) fn kuboard(
         docker_archive: section.section("docker_archive").and_then(|below| docker_archive(reading, below)),
         hosts: replicas,
     };
+
     if kuboard.memory_limit.is_some_and(|bytes| bytes < 256 << 20) {
         reading.report.problem(
             "kuboard/memory_limit",
@@ -51,6 +53,7 @@ pub(super) fn kuboard(
             choose("write `256MiB` or more, for example `2GiB`", "至少 `256MiB`，例如 `2GiB`"),
         );
     }
+
     section.report_unknown_keys();
     kuboard
 }

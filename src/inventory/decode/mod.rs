@@ -32,24 +32,29 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
         "例如写 `cluster: kuboard`；主机上会有一个同名目录",
     );
     let cluster = root.required_value("cluster", scalar::cluster, hint).unwrap_or_default();
+
     let defaults = hosts::defaults(reading, root.section("ssh"));
     let hint = choose(
         "write each host with its address, as in `hosts: { etcd1: 10.99.16.11 }`",
         "请写出每台主机及其地址，例如 `hosts: { etcd1: 10.99.16.11 }`",
     );
     let hosts = hosts::hosts(reading, &root.required("hosts", hint), &defaults);
+
     let etcd = root.section_or_empty("etcd");
     let external_etcd = external_etcd::external_etcd(reading, &etcd);
     let etcd = etcd::etcd(reading, etcd, &hosts);
     let etcd = Optional::new(etcd, root.node("etcd").is_some() && external_etcd.is_none());
+
     let questdb = root.section("questdb");
     let audit_days = questdb
         .as_ref()
         .and_then(|section| section.value("retention", |text| backup::period("audit records", text)));
     let questdb = questdb.map(|section| questdb::questdb(reading, section, &hosts));
+
     let load_balancer = root.section("load_balancer");
     let failover = load_balancer.as_ref().map(balancer::failover).unwrap_or_default();
     let load_balancer = load_balancer.map(|section| balancer::balancer(reading, section, &hosts));
+
     let kuboard = root.section_or_empty("kuboard");
     let hardening =
         kuboard.choice("hardening", &[("on", Hardening::On), ("off", Hardening::Off)], Hardening::On);
@@ -57,6 +62,7 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let mut kuboard = Optional::new(kuboard, root.node("kuboard").is_some());
     kuboard.private =
         PrivateSettings { audit_days, failover, hardening, names_docker: kuboard.docker_archive.is_some() };
+
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
     let backup = backup::backup(reading, root.section_or_empty("backup"));
     let monitoring = root.section("monitoring").map(|section| monitoring::monitoring(reading, section));
@@ -67,6 +73,7 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let mirror = root.choice("mirror", &[("none", None), ("cn", Some(Mirror::Cn))], None);
     let accept = accept::accept(reading, &root);
     root.report_unknown_keys();
+
     let mut inventory = Inventory {
         cluster,
         hosts,

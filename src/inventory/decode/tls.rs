@@ -27,57 +27,64 @@ pub(super) fn pem(
     section: &SectionReader<'_>,
     key: &'static str,
 ) -> Option<(PathBuf, String)> {
-    let parse = |text: &str| {
-        let path = reading.context.resolve(scalar::path(text)?);
-        if reading.skips(&path) {
-            return Ok((path, String::new()));
-        }
+    let hint = "write the path of the PEM chain on this machine";
+    section.required_value(key, |text| read_certificates(reading, &section.at(key), text), hint)
+}
+
+/// Reads the file that `text` names. Advice about it is reported at `key_path`.
+fn read_certificates(
+    reading: Reading<'_>,
+    key_path: &str,
+    text: &str,
+) -> Result<(PathBuf, String), ValueError> {
+    let path = reading.context.resolve(scalar::path(text)?);
+    if reading.skips(&path) {
+        return Ok((path, String::new()));
+    }
+
+    let hint = choose(
+        "write the path of a PEM file on this machine; a relative path starts at the inventory's folder",
+        "请填写本机上 PEM 文件的路径；相对路径从清单所在的目录算起",
+    );
+    let pem = reading.context.read_file(&path, &tr!("cannot read `{text}`", "无法读取 `{text}`"), hint)?;
+
+    if pem.contains("PRIVATE KEY-----") {
         let hint = choose(
-            "write the path of a PEM file on this machine; a relative path starts at the inventory's folder",
-            "请填写本机上 PEM 文件的路径；相对路径从清单所在的目录算起",
+            "move the key to a separate file and name that file under `key`; the certificate is public",
+            "证书是公开的：请把私钥移到单独的文件，并写在 `key` 下",
         );
-        let pem =
-            reading.context.read_file(&path, &tr!("cannot read `{text}`", "无法读取 `{text}`"), hint)?;
-        if pem.contains("PRIVATE KEY-----") {
-            let hint = choose(
-                "move the key to a separate file and name that file under `key`; the certificate is public",
-                "证书是公开的：请把私钥移到单独的文件，并写在 `key` 下",
-            );
-            return Err(ValueError::new(
-                tr!("`{text}` also contains a private key", "`{text}` 中还含有私钥"),
-                hint,
-            ));
+        return Err(ValueError::new(
+            tr!("`{text}` also contains a private key", "`{text}` 中还含有私钥"),
+            hint,
+        ));
+    }
+    if pem.contains("-----BEGIN PKCS7-----") {
+        let hint = tr!(
+            "convert it, with the server's certificate first:\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
+            "请转换它，并把服务器证书放在最前面：\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
+            word(text)
+        );
+        return Err(ValueError::new(tr!("`{text}` is in the format P7B", "`{text}` 是 P7B 格式"), hint));
+    }
+    if !pem.contains("-----BEGIN CERTIFICATE-----") {
+        let hint = choose(
+            "write a PEM file with the server's certificate first (`-----BEGIN CERTIFICATE-----`), then its chain",
+            "PEM 文件应先放服务器证书（`-----BEGIN CERTIFICATE-----`），再放证书链",
+        );
+        return Err(ValueError::new(
+            tr!("`{text}` contains no PEM certificate", "`{text}` 中没有 PEM 证书"),
+            hint,
+        ));
+    }
+
+    if let Some(PemFlaw { cause, hint, follows_complete }) = flaw(&pem, "CERTIFICATE") {
+        if !follows_complete {
+            return Err(ValueError::new(format!("`{text}` is not valid PEM: {cause}"), hint));
         }
-        if pem.contains("-----BEGIN PKCS7-----") {
-            let hint = tr!(
-                "convert it, with the server's certificate first:\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
-                "请转换它，并把服务器证书放在最前面：\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
-                word(text)
-            );
-            return Err(ValueError::new(tr!("`{text}` is in the format P7B", "`{text}` 是 P7B 格式"), hint));
-        }
-        if !pem.contains("-----BEGIN CERTIFICATE-----") {
-            let hint = choose(
-                "write a PEM file with the server's certificate first (`-----BEGIN CERTIFICATE-----`), then its chain",
-                "PEM 文件应先放服务器证书（`-----BEGIN CERTIFICATE-----`），再放证书链",
-            );
-            return Err(ValueError::new(
-                tr!("`{text}` contains no PEM certificate", "`{text}` 中没有 PEM 证书"),
-                hint,
-            ));
-        }
-        if let Some(PemFlaw { cause, hint, follows_complete }) = flaw(&pem, "CERTIFICATE") {
-            if !follows_complete {
-                return Err(ValueError::new(format!("`{text}` is not valid PEM: {cause}"), hint));
-            }
-            // HAProxy starts with the certificates before the flaw, so a cluster may run with this file.
-            let message = tr!(
-                "not all certificates in {text} can be read: {cause}",
-                "{text} 中有证书无法读取：{cause}"
-            );
-            reading.report.advise(section.at(key), "inventory.incomplete-pem", message, hint);
-        }
-        Ok((path, pem))
-    };
-    section.required_value(key, parse, "write the path of the PEM chain on this machine")
+        // HAProxy starts with the certificates before the flaw, so a cluster may run with this file.
+        let message =
+            tr!("not all certificates in {text} can be read: {cause}", "{text} 中有证书无法读取：{cause}");
+        reading.report.advise(key_path, "inventory.incomplete-pem", message, hint);
+    }
+    Ok((path, pem))
 }

@@ -89,22 +89,26 @@ pub(super) fn choose(installation: &Installation) -> Result<Balancing<'_>, Probl
 
 /// Adds groups such as `k8s_masters` and `new-master` to the control plane, but not `mysql_master`.
 pub(super) fn guess_control_plane(mut installation: Installation) -> Installation {
-    const ROLES: &str = "master masters controlplane controlplanes plane planes";
-    const OTHERS: &str = "control k8s kube kubernetes k3s rke other others new add additional extra first init join main primary secondary backup node nodes";
-    let is_among = |list: &str, word: &str| {
-        list.split(' ').any(|known| known == word.trim_end_matches(char::is_numeric))
-    };
-    let suggests = |group: &str| {
-        group.split('-').any(|word| is_among(ROLES, word))
-            && group.split('-').all(|word| is_among(ROLES, word) || is_among(OTHERS, word))
-    };
     for machine in installation.machines.iter_mut().filter(|machine| !machine.is_in(CONTROL_PLANE)) {
-        if let Some(group) = machine.groups.iter().find(|group| suggests(group)).cloned() {
+        if let Some(group) = machine.groups.iter().find(|group| suggests_control_plane(group)).cloned() {
             installation.guessed_groups.insert(group);
             machine.groups.insert("master".into());
         }
     }
     installation
+}
+
+fn suggests_control_plane(group: &str) -> bool {
+    const ROLES: &str = "master masters controlplane controlplanes plane planes";
+    const OTHERS: &str = "control k8s kube kubernetes k3s rke other others new add additional extra first init join main primary secondary backup node nodes";
+
+    group.split('-').any(|word| is_among(ROLES, word))
+        && group.split('-').all(|word| is_among(ROLES, word) || is_among(OTHERS, word))
+}
+
+/// Whether `list` has the word, without a number at its end.
+fn is_among(list: &str, word: &str) -> bool {
+    list.split(' ').any(|known| known == word.trim_end_matches(char::is_numeric))
 }
 
 /// The machines that the file intends as the balancer, and why.

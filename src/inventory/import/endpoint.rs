@@ -23,10 +23,11 @@ pub(super) fn endpoint(installation: &Installation, machines: &[&ListedMachine])
     let Some(keys) = machines.first().map(|machine| machine.keys) else {
         return ClusterEndpoint { address: None, comment: UNKNOWN.to_owned(), port: None };
     };
+
     let named = keys.endpoints.iter().find(|names| first(names.address).or(first(names.port)).is_some());
     let internal = first(keys.internal_balancer);
     let has_kube_vip = internal.as_ref().is_some_and(|kind| kind.is_true() || &*kind.text == "kube-vip");
-    let of_kube_vip = first(keys.kube_vip_address).filter(|_| has_kube_vip);
+    let of_kube_vip = if has_kube_vip { first(keys.kube_vip_address) } else { None };
     let given = named.and_then(|names| first(names.address));
 
     let (address, mut comment) = match given.as_ref().or(of_kube_vip.as_ref()) {
@@ -49,6 +50,7 @@ pub(super) fn endpoint(installation: &Installation, machines: &[&ListedMachine])
         },
         None => in_certificate(installation, machines[0]).unwrap_or_else(|| (None, UNKNOWN.to_owned())),
     };
+
     if let Some(internal) = internal.filter(|kind| &*kind.text == "haproxy") {
         comment = format!("{comment}. To give it to the installer, remove {}", internal.key);
     }

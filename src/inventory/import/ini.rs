@@ -20,10 +20,12 @@ enum SectionKind {
 pub(super) fn read(text: &str) -> Result<Installation, Problem> {
     let mut file = GroupedMachines::new(&ANSIBLE);
     let (mut group, mut kind) = (UNGROUPED.to_owned(), SectionKind::Hosts);
+
     for (line, number) in text.lines().map(str::trim).zip(1..) {
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
+
         if let Some((name, kind_name)) = section(line) {
             kind = match kind_name {
                 None => SectionKind::Hosts,
@@ -50,6 +52,7 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
             }
         }
     }
+
     file.installation()
 }
 

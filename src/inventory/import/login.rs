@@ -119,19 +119,22 @@ fn values(
     let setting = |names, name| host.setting(names).or_else(|| option(&arguments, name));
 
     let user = setting(keys.user, "user").map(|user| plain(&user, CHANGE, "your login", scalar::user));
-    let default_user = keys.default_user.filter(|_| !host.is_local());
+    let default_user = if host.is_local() { None } else { keys.default_user };
     let user = user
         .transpose()?
         .or(default_user.map(|user| LoginValue::known(user, "the default of the installer")));
+
     let port = setting(keys.port, "port")
         .map(|port| {
             plain(&port, SSH_PORT, "the SSH port", |text| scalar::port(text).map(|port| port.to_string()))
         })
         .transpose()?
         .filter(|port| &*port.text != SSH_PORT);
+
     let identity = identity(host, setting(keys.identity_file, "identityfile").as_ref())?;
     let (password, sudo_password) = passwords(host, user.as_ref().is_some_and(|user| &*user.text == "root"));
     let jump = jump(&arguments, bastion, identity.as_ref().map(|file| &*file.text))?;
+
     let config_file = option(&arguments, "-F").map(|file| path(&file)).transpose()?;
     let host_keys = option(&arguments, "stricthostkeychecking")
         .filter(|checking| {
@@ -203,12 +206,13 @@ fn passwords(host: &ListedMachine, is_root: bool) -> (Option<LoginValue>, Option
         Some(LoginValue { text, form: LoginForm::Variable(variable), comment: key.to_owned() })
     };
     let password = secret(host.keys.password, "SSH_PASSWORD");
-    let mut sudo = secret(host.keys.sudo_password, "SUDO_PASSWORD").filter(|_| !is_root);
+    let mut sudo = if is_root { None } else { secret(host.keys.sudo_password, "SUDO_PASSWORD") };
     if let (Some(sudo), Some(password)) = (&mut sudo, &password)
         && sudo.text == password.text
     {
         sudo.form = password.form;
     }
+
     if let Some(method) =
         host.setting(host.keys.become_method).filter(|method| !method.text.ends_with("sudo"))
     {

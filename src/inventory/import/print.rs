@@ -33,6 +33,7 @@ pub(super) fn inventory(
     let hosts = balancer_hosts(balancing)?;
     let used = balancing.forwards.iter().filter(|forward| !forward.is_optional);
     let title = used.map(|forward| forward.title).collect::<Vec<_>>().join(" and ");
+
     let cluster = installation.cluster.as_deref().filter(|name| scalar::cluster(name).is_ok());
     let mut text = format!("cluster: {}\n\n", quoted(cluster.unwrap_or(CLUSTER)));
     text.push_str(&ssh(file, &logins, hosts.len()));
@@ -41,6 +42,7 @@ pub(super) fn inventory(
     for (machine, host) in balancing.hosts.iter().zip(&hosts) {
         text.push_str(&host_lines(machine, host, &logins)?);
     }
+
     text.push_str("\nload_balancer:\n");
     // CHANGE is not a valid address, so `check` refuses the inventory until the user replaces it.
     let address = balancing.endpoint.address.map_or_else(|| CHANGE.to_owned(), |ip| ip.to_string());
@@ -50,6 +52,7 @@ pub(super) fn inventory(
         &format!("  hosts: [{}]", names.iter().copied().map(quoted).collect::<Vec<_>>().join(", ")),
         &(balancing.reason.clone() + &guess(installation)),
     ));
+
     text.push_str(&match installation.unread_from {
         Some(line) => {
             row("  forward:", &format!("CHANGE if a port is missing: {file} cannot be read from line {line}"))
@@ -60,6 +63,7 @@ pub(super) fn inventory(
     for forward in &balancing.forwards {
         text.push_str(&forward_line(forward, &names)?);
     }
+
     Ok(format!("# A floating address for {title}, made from {file}.\n#\n{}\n{text}", steps(&text)))
 }
 

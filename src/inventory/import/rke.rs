@@ -16,11 +16,13 @@ pub(super) fn has_nodes(tree: &FileValue) -> bool {
 
 pub(super) fn read(tree: &FileValue) -> Result<Installation, Problem> {
     let shared = tree.only(&["ssh_key_path", "ssh_agent_auth", "authentication"]);
+
     let mut machines = Vec::new();
     for (node, number) in nodes(tree).iter().zip(1..) {
         HOSTS.check(number, node.line)?;
         let name = name(node, number)?;
         let mut machine = ListedMachine::new(&name, node.line, &RKE, vec![node.clone(), shared.clone()]);
+
         for role in node.names_at("role") {
             if !ROLES.contains(&&*role.key) {
                 let hint = "write `controlplane`, `etcd` or `worker`";
@@ -34,6 +36,7 @@ pub(super) fn read(tree: &FileValue) -> Result<Installation, Problem> {
         }
         machines.push(machine);
     }
+
     // `rke config` writes this section with empty values.
     let bastion = tree.get(&["bastion_host"]).filter(|bastion| bastion.text_at(&["address"]).is_some());
     Ok(Installation {

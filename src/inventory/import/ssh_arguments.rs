@@ -26,10 +26,12 @@ impl SshArguments {
         let mut words = words.into_iter();
         while let Some(word) = words.next() {
             // Flags may follow the destination, but not the command.
-            let Some(flags) = word.strip_prefix('-').filter(|_| arguments.operands.len() < 2) else {
+            let has_command = arguments.operands.len() >= 2;
+            let (Some(flags), false) = (word.strip_prefix('-'), has_command) else {
                 arguments.operands.push(word);
                 continue;
             };
+
             let Some(place) = flags.find(|flag| WITH_VALUE.contains(flag)) else { continue };
             let (flag, attached) = flags[place..].split_at(1);
             let value = if attached.is_empty() { words.next()? } else { attached.to_owned() };

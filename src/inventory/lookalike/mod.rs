@@ -30,6 +30,7 @@ pub(super) fn explain_syntax(text: &str, error: Problem) -> Vec<Problem> {
         tree::parse(&trial).map_or_else(|next| next.line > error.line, |_| true)
     };
     let cause = lines.iter().rev().filter(|line| line.number <= error.line).take(MOST_TRIALS).find(is_cause);
+
     let is_wrong = |line: &MarkedLine, mark: &Lookalike| {
         mark.place != MarkPlace::Value || cause.is_some_and(|cause| cause.number == line.number)
     };
@@ -46,12 +47,15 @@ pub(super) fn explain(text: &str, tree: &Node, mut others: Vec<Problem>) -> Vec<
     if lines.is_empty() {
         return others;
     }
+
     let mut edges = Vec::new();
     changed_edges(tree, &mut edges);
     edges.sort_unstable();
+
     let caused = others.iter().filter(|problem| is_caused(text, problem));
     let refused: BTreeMap<usize, usize> =
         caused.map(|problem| (problem.span.start, problem.span.end)).collect();
+
     let is_layout = |mark: &Lookalike| !others.is_empty() && mark.place == MarkPlace::Layout;
     let is_wrong = |_: &MarkedLine, mark: &Lookalike| {
         is_layout(mark)
@@ -60,10 +64,12 @@ pub(super) fn explain(text: &str, tree: &Node, mut others: Vec<Problem>) -> Vec<
             || refused.range(..=mark.at).next_back().is_some_and(|(_, end)| mark.at < *end)
     };
     let mut found = problems(text, &others, &lines, &is_wrong);
+
     // With a wrong layout, keys belong to other mappings than they seem to, so the other problems mislead.
     let has_wrong_layout = lines.iter().flat_map(|line| &line.marks).any(is_layout) && !found.is_empty();
     let is_explained = |problem: &Problem| found.iter().any(|own| problem.span.contains(&own.span.start));
     others.retain(|problem| problem.secret || !has_wrong_layout && !is_explained(problem));
+
     found.append(&mut others);
     found.sort_by_key(|problem| (problem.line, problem.column));
     found
@@ -118,14 +124,18 @@ fn problems(
         let (wrong, rest): (Vec<_>, Vec<_>) = visible.partition(|mark| is_wrong(line, mark));
         let first = *wrong.first()?;
         let mut replaced = wrong;
-        replaced.extend(rest.into_iter().filter(|_| !line.has_prose));
+        if !line.has_prose {
+            replaced.extend(rest);
+        }
         replaced.sort_by_key(|mark| mark.at);
+
         let written: String = corrected(&shown, line, &replaced).trim_end().chars().take(LONGEST).collect();
         let hint = if written.is_empty() {
             choose("remove it", "请删除它").to_owned()
         } else {
             tr!("write `{written}`", "请写 `{written}`")
         };
+
         let column = text[line.span.start..first.at].chars().count() + 1;
         let place =
             Position { line: line.number, column, start: first.at, end: first.at + first.found.len_utf8() };

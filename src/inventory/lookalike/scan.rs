@@ -118,6 +118,7 @@ impl LineScan {
     fn advance(&mut self, c: char, at: usize, rest: &str) -> bool {
         let replacement = ascii(c);
         let plain = replacement.as_ref().map_or(Some(c), |ascii| ascii.chars().next());
+
         if let Some((sign, is_ascii)) = self.quote {
             let closes = c == sign || !is_ascii && plain == Some(sign);
             if closes {
@@ -131,10 +132,12 @@ impl LineScan {
             }
             return true;
         }
+
         match replacement {
             Some(ascii) => self.mark(c, ascii, at, rest),
             None => self.has_prose |= !c.is_ascii(),
         }
+
         let Some(plain) = plain else { return true };
         match plain {
             '#' if self.code.is_empty() || self.code.ends_with([' ', '\t']) => return false,
@@ -155,6 +158,7 @@ impl LineScan {
             '-' if self.last.is_none() => self.is_in_value = true,
             _ => {}
         }
+
         self.code.push(plain);
         if !plain.is_whitespace() {
             self.last = Some(plain);

@@ -21,6 +21,7 @@ pub(crate) fn path(text: &str) -> Parsed<&str> {
 /// A folder on the hosts.
 pub(crate) fn directory(text: &str) -> Parsed<String> {
     let refuse = |why: &str, hint: &str| Err(ValueError::new(format!("`{text}` {why}"), hint));
+
     if !text.starts_with('/') {
         return refuse(
             choose("is not an absolute path", "不是绝对路径"),
@@ -42,6 +43,7 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
             ),
         );
     }
+
     let under = |top: &str| text == top || text.strip_prefix(top).is_some_and(|rest| rest.starts_with('/'));
     if ["/tmp", "/run", "/var/run", "/var/tmp", "/dev", "/proc", "/sys"].into_iter().any(under) {
         return refuse(
@@ -67,5 +69,6 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
             choose("use a folder inside it, as in `/var/lib/NAME`", "请使用它的子目录，例如 `/var/lib/NAME`"),
         );
     }
+
     Ok(text.to_owned())
 }

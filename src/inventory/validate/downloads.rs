@@ -14,6 +14,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     let etcd = &inventory.etcd;
     let newest = catalog::Minor::of(&etcd.version).unwrap_or(catalog::Minor::V3_5).newest().to_string();
     check_digest("etcd", |arch| release::etcd_artifact(etcd, arch), Some(newest), report);
+
     if let Some(via) = &etcd.upgrade_via {
         let path = "etcd/upgrade_via";
         let refusals = ARCHES.map(|arch| release::intermediate_etcd(etcd, arch)?.err());
@@ -26,6 +27,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         check_download("etcd/download", download, inventory.transfer, report);
         advise_own_build(inventory, download, report);
     }
+
     if let Some(questdb) = &inventory.questdb {
         check_digest("questdb", |arch| release::questdb_artifact(questdb, arch), None, report);
         if let Some(download) = &questdb.download {
@@ -36,12 +38,14 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             check_pull("questdb/download", download, inventory.transfer, report);
         }
     }
+
     if let Some(archive) = &inventory.kuboard.docker_archive {
         let path = "kuboard/docker_archive";
         let other = Some(catalog::DOCKER_VERSION.to_owned());
         check_digest(path, |arch| release::docker_artifact(inventory, arch), other, report);
         check_download(path, &archive.download, inventory.transfer, report);
     }
+
     if let Some(archive) = &inventory.kuboard.image_archive {
         let path = "kuboard/image_archive";
         if archive.url.is_none() {

@@ -84,6 +84,7 @@ fn members(count: usize, report: &Report) {
                     "{count} 个 etcd 成员并不比 {fewer} 个更安全：两者都只能容忍 {loss} 个故障"
                 ),
             };
+
             let hint = match count {
                 2 => choose(
                     "use 3 members to survive the loss of one, or a single member",
@@ -124,6 +125,7 @@ fn version(version: &str, report: &Report) {
         );
         return;
     }
+
     let numbers: Vec<&str> = version.split('.').collect();
     let plain =
         numbers.len() == 3 && numbers.iter().all(|n| crate::inventory::scalar::whole::<u32>(n).is_some());
@@ -140,6 +142,7 @@ fn version(version: &str, report: &Report) {
         );
         return;
     }
+
     if catalog::Minor::of(version).is_none() {
         report.problem(
             path,
@@ -151,6 +154,7 @@ fn version(version: &str, report: &Report) {
         );
         return;
     }
+
     let Some(advisory) = catalog::advisory(version) else { return };
     if advisory.refused {
         let message = tr!(

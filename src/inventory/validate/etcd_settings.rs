@@ -104,6 +104,7 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         Some(Minor::V3_6) => "3.6",
         Some(Minor::V3_5) | None => "3.5",
     };
+
     for (name, value) in &etcd.settings {
         let path = format!("etcd/settings/{name}");
         let key = key_of(&path);
@@ -115,10 +116,12 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             report.problem(key, format!("`{name}` is not an etcd setting"), hint);
             continue;
         };
+
         if let Some((why, hint)) = refusal(setting) {
             report.problem(key, format!("`{name}` cannot be set here: {why}"), hint);
             continue;
         }
+
         let former = RENAMED.contains(&setting).then(|| format!("EXPERIMENTAL_{setting}"));
         if let Some((message, hint)) = former.as_ref().and_then(|former| misnamed(etcd, name, former)) {
             report.problem(key, message, hint);
@@ -133,9 +136,12 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             report.problem(key, format!("etcd {minor} has no setting `{name}`"), hint);
             continue;
         };
-        if NEWER.iter().any(|(newer, _)| *newer == setting)
-            && catalog::etcd_patch(&etcd.version).is_some_and(|patch| patch <= 6)
-        {
+
+        let is_too_new = NEWER.iter().any(|(newer, _)| *newer == setting)
+            && catalog::etcd_patch(&etcd.version).is_some_and(|patch| patch <= 6);
+        let is_large_quota = setting == "QUOTA_BACKEND_BYTES"
+            && scalar::whole::<u64>(value).is_some_and(|quota| quota > QUOTA_ADVISED);
+        if is_too_new {
             let hint = format!("write `version: {}`, which has it", catalog::newest_etcd());
             report.problem(key, format!("etcd {} has no setting `{name}`", etcd.version), hint);
         } else if value.is_empty() {
@@ -150,9 +156,7 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
                 format!("{name}: `{value}` is not valid, so etcd would not start"),
                 format!("write {expected}"),
             );
-        } else if setting == "QUOTA_BACKEND_BYTES"
-            && scalar::whole::<u64>(value).is_some_and(|quota| quota > QUOTA_ADVISED)
-        {
+        } else if is_large_quota {
             let message = tr!(
                 "a quota of {value} bytes is above 8 GiB, the maximum that etcd recommends",
                 "{value} 字节的配额超过了 etcd 建议的上限 8 GiB"
@@ -190,8 +194,7 @@ fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
     const TLS: &str = "kuboard-ha manages the certificates of etcd";
     const BLIND: &str = "kuboard-ha could no longer observe etcd";
     const ONE_WAY: &str = "its effect cannot be undone";
-    let ends = |ending: &str| setting.ends_with(ending);
-    let starts = |start: &str| setting.starts_with(start);
+
     Some(match setting {
         "NAME" => (OWNED, "remove it: a member has the name of its host"),
         "HEARTBEAT_INTERVAL" => (OWNED, "write `etcd.heartbeat_interval`"),
@@ -211,20 +214,28 @@ fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
             (BLIND, "remove it: etcd logs to the journal, which rotates its files")
         }
         "VERSION" => (OWNED, "write `etcd.version`"),
-        _ if ends("DATA_DIR") => (OWNED, "write `etcd.data_dir`"),
-        _ if ends("WAL_DIR") => (OWNED, "remove it: the write-ahead log is in `etcd.data_dir`"),
-        _ if ends("CONFIG_FILE") => {
+        _ if setting.ends_with("DATA_DIR") => (OWNED, "write `etcd.data_dir`"),
+        _ if setting.ends_with("WAL_DIR") => (OWNED, "remove it: the write-ahead log is in `etcd.data_dir`"),
+        _ if setting.ends_with("CONFIG_FILE") => {
             (OWNED, "remove it: with a configuration file, etcd ignores all other settings")
         }
-        _ if starts("LISTEN_") || starts("ADVERTISE_") => {
+        _ if setting.starts_with("LISTEN_") || setting.starts_with("ADVERTISE_") => {
             (OWNED, "remove it: it is derived from `hosts`, `etcd.client_port` and `etcd.peer_port`")
         }
-        _ if starts("INITIAL_") => (OWNED, "remove it: it is derived from `etcd.hosts`"),
-        _ if starts("DISCOVERY") || starts("PROXY") => (OWNED, "remove it: `etcd.hosts` lists the members"),
-        _ if ends("_FILE") || ends("AUTO_TLS") || ends("CLIENT_CERT_AUTH") || setting.contains("CERT_") => {
+        _ if setting.starts_with("INITIAL_") => (OWNED, "remove it: it is derived from `etcd.hosts`"),
+        _ if setting.starts_with("DISCOVERY") || setting.starts_with("PROXY") => {
+            (OWNED, "remove it: `etcd.hosts` lists the members")
+        }
+        _ if setting.ends_with("_FILE")
+            || setting.ends_with("AUTO_TLS")
+            || setting.ends_with("CLIENT_CERT_AUTH")
+            || setting.contains("CERT_") =>
+        {
             (TLS, "remove it, and write `etcd.tls`")
         }
-        _ if ends("PEER_SKIP_CLIENT_SAN_VERIFICATION") => (TLS, "remove it, and write `etcd.tls`"),
+        _ if setting.ends_with("PEER_SKIP_CLIENT_SAN_VERIFICATION") => {
+            (TLS, "remove it, and write `etcd.tls`")
+        }
         _ => return None,
     })
 }

@@ -19,6 +19,7 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
             let message = format!("port {port} is forwarded to the load balancer itself");
             report.problem(path, message, "write the addresses of the machines behind it");
         }
+
         // Services such as kube-apiserver listen on all addresses of their host, so HAProxy could not use the same port there.
         let own: Vec<&str> =
             own_hosts(inventory, balancer, *port, machines).into_iter().map(HostName::as_str).collect();
@@ -41,6 +42,7 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
             };
             report.problem(path, message, hint);
         }
+
         if is_direct && NODE_PORTS.contains(port) {
             report.advise(
                 path,

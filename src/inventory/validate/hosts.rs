@@ -92,6 +92,7 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
         if !report.is_set(&path) {
             continue;
         }
+
         let literal = host.agent_address.parse().ok().and_then(scalar::unreachable_reason);
         if let Some(why) = literal {
             let message = tr!(
@@ -116,6 +117,11 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
             report.problem(&path, message, hint);
         }
     }
+
+    shared_agent_addresses(inventory, report);
+}
+
+fn shared_agent_addresses(inventory: &Inventory, report: &Report) {
     let replicas = inventory.kuboard.hosts.iter().filter_map(|name| {
         let host = inventory.host(name)?;
         (!host.address.is_unspecified()).then(|| (name, host.agent_address.clone()))

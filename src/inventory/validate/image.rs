@@ -42,27 +42,14 @@ pub(super) fn check(image: &str, report: &Report) {
 
 /// Returns an error for an image that cannot be used, or advice about a questionable one.
 fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
-    fn fixed_release() -> &'static str {
-        choose(
-            "write a fixed release, as in `eipwork/kuboard:v3.5.2.9`",
-            "请写固定的版本，例如 `eipwork/kuboard:v3.5.2.9`",
-        )
-    }
     let (name, digest) = match image.split_once('@') {
         Some((name, digest)) => (name, Some(digest)),
         None => (image, None),
     };
     let tag = catalog::image_tag(name);
     let repository = catalog::image_repository(name);
-    let is_valid_name = !repository.is_empty()
-        && repository.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && repository.split('/').all(|part| !part.is_empty())
-        && repository.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b"._-/:".contains(&b))
-        && tag.is_none_or(|tag| {
-            (1..=128).contains(&tag.len())
-                && !tag.starts_with(['.', '-'])
-                && tag.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
-        });
+
+    let is_valid_name = is_repository(repository) && tag.is_none_or(is_tag);
     let is_valid_digest =
         digest.is_none_or(|digest| digest.strip_prefix("sha256:").and_then(Sha256Digest::parse).is_some());
     if !is_valid_name || !is_valid_digest {
@@ -75,11 +62,13 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
             ),
         ));
     }
+
     let original = catalog::original_image(image);
     if original != image {
         let message = "this is the name that kuboard-ha gives to an image with a digest on the hosts";
         return Err(ValueError::new(message, format!("write `{original}`")));
     }
+
     let Some(tag) = tag else {
         return match digest {
             Some(_) => Ok(None),
@@ -92,19 +81,14 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
             )),
         };
     };
+
     let Some(numbers) = numbers(tag) else {
         if digest.is_some() {
             return Ok(None);
         }
         let first = tag.split(['-', '_', '.']).next().unwrap_or(tag);
         if MOVING_TAGS.contains(&first) {
-            return Err(ValueError::new(
-                tr!(
-                    "the tag `{tag}` can move: replicas could run different versions",
-                    "标签 `{tag}` 会变动：各副本可能运行不同的版本"
-                ),
-                fixed_release(),
-            ));
+            return Err(moving_tag(tag));
         }
         let message =
             tr!("the tag `{tag}` is not a version of Kuboard", "标签 `{tag}` 不是 Kuboard 的版本号");
@@ -116,6 +100,7 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
             ),
         )));
     };
+
     if numbers[0] != 3 {
         let message = tr!(
             "`{tag}` is Kuboard v{}, but only v3 is supported",
@@ -128,19 +113,40 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
         if digest.is_some() {
             return Ok(None);
         }
-        return Err(ValueError::new(
-            tr!(
-                "the tag `{tag}` can move: replicas could run different versions",
-                "标签 `{tag}` 会变动：各副本可能运行不同的版本"
-            ),
-            fixed_release(),
-        ));
+        return Err(moving_tag(tag));
     }
     if numbers[..4] < FIRST_WITH_REPLICAS[..] {
         let message = tr!("Kuboard {tag} does not support several replicas", "Kuboard {tag} 不支持多副本");
         return Err(ValueError::new(message, choose("use v3.5.1.0 or later", "请使用 v3.5.1.0 或更高版本")));
     }
     Ok(None)
+}
+
+fn is_repository(repository: &str) -> bool {
+    repository.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && repository.split('/').all(|part| !part.is_empty())
+        && repository.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b"._-/:".contains(&b))
+}
+
+fn is_tag(tag: &str) -> bool {
+    (1..=128).contains(&tag.len())
+        && !tag.starts_with(['.', '-'])
+        && tag.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+}
+
+fn moving_tag(tag: &str) -> ValueError {
+    let message = tr!(
+        "the tag `{tag}` can move: replicas could run different versions",
+        "标签 `{tag}` 会变动：各副本可能运行不同的版本"
+    );
+    ValueError::new(message, fixed_release())
+}
+
+fn fixed_release() -> &'static str {
+    choose(
+        "write a fixed release, as in `eipwork/kuboard:v3.5.2.9`",
+        "请写固定的版本，例如 `eipwork/kuboard:v3.5.2.9`",
+    )
 }
 
 /// The numbers at the start of a version tag, as in `v3.5.2.9-arm64`; `None` for other tags.

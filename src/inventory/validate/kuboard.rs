@@ -77,6 +77,7 @@ fn url(inventory: &Inventory, report: &Report) {
             report.problem(path, format!("kuboard.url: {message}"), hint);
             return;
         }
+
         let tls = inventory.load_balancer.as_ref().is_some_and(|balancer| balancer.tls.is_some());
         let managed = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.hosts.is_empty());
         if url.starts_with("https://") && managed && !tls {
@@ -94,6 +95,7 @@ fn url(inventory: &Inventory, report: &Report) {
             );
         }
     }
+
     port(inventory, report);
     if url.starts_with("http://") {
         // `tls` works only with a managed balancer.
@@ -142,6 +144,7 @@ fn port(inventory: &Inventory, report: &Report) {
         );
         return;
     }
+
     let (served, way) = match (&inventory.load_balancer, url.starts_with("https://")) {
         (None, false) => (
             inventory.kuboard.http_port,
@@ -157,6 +160,7 @@ fn port(inventory: &Inventory, report: &Report) {
         // The user's own balancer or proxy answers at the URL.
         _ => return,
     };
+
     if port != served {
         let message = tr!(
             "{url} uses port {port}, but Kuboard is served on port {served}",
@@ -180,10 +184,12 @@ fn url_error(url: &str) -> Option<(String, String)> {
             choose("remove everything before the `@`", "请删除 `@` 之前的内容").to_owned(),
         ));
     }
+
     let parsed = match WebUrl::parse(url) {
         Ok(parsed) => parsed,
         Err(error) => return Some(invalid_url(url, error)),
     };
+
     let host = parsed.host;
     if parsed.rest.ends_with('/') {
         let bare = url.trim_end_matches('/');
@@ -203,6 +209,7 @@ fn url_error(url: &str) -> Option<(String, String)> {
                 .to_owned(),
         ));
     }
+
     let message = match parsed.address.and_then(scalar::unreachable_reason) {
         Some(why) => {
             tr!("other machines cannot reach `{host}`: it is {why}", "其他机器无法访问 `{host}`：它是{why}")
@@ -255,7 +262,10 @@ fn env(kuboard: &Kuboard, report: &Report) {
             report.problem(key_of(&path), message, "remove it: v3 stores its data in etcd");
         } else if let EnvValue::Text(text) = value {
             let upper = name.to_ascii_uppercase();
-            if upper.contains("PASSWORD") || upper.contains("SECRET") {
+            let is_secret = upper.contains("PASSWORD") || upper.contains("SECRET");
+            let may_be_secret = names_secret(name) || has_secret_address(text);
+
+            if is_secret {
                 report.problem_with_secret(
                     path,
                     tr!(
@@ -267,7 +277,7 @@ fn env(kuboard: &Kuboard, report: &Report) {
                         "请写明值的来源：`{name}: {{ env: NAME }}` 或 `{{ file: PATH }}`"
                     ),
                 );
-            } else if (names_secret(name) || has_secret_address(text)) && text != "quest" {
+            } else if may_be_secret && text != "quest" {
                 report.advise(
                     &path,
                     "kuboard.plain-secret",

@@ -40,6 +40,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
         }
         None => "default",
     };
+
     let Some((_, needs)) = TYPES.iter().find(|(known, _)| *known == kind) else {
         let kinds: Vec<&str> = TYPES.iter().map(|(kind, _)| *kind).collect();
         let hint = closest(kind, kinds.iter().copied())
@@ -47,6 +48,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
         report.problem(path, format!("Kuboard has no login type `{kind}`"), hint);
         return;
     };
+
     let mut missing: Vec<&str> = needs
         .iter()
         .filter(|names| !names.iter().any(|name| env.contains_key(*name)))
@@ -55,6 +57,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
     if kind != "default" && !env.contains_key("KUBOARD_ROOT_USER") {
         missing.insert(0, "KUBOARD_ROOT_USER");
     }
+
     for (has, needs) in
         PAIRS.iter().filter(|(has, needs)| env.contains_key(*has) && !env.contains_key(*needs))
     {
@@ -67,6 +70,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
             ),
         );
     }
+
     if !missing.is_empty() {
         report.problem(
             path,

@@ -8,6 +8,7 @@ use crate::inventory::ports::{METRICS_KEY, Port, ports};
 use crate::inventory::problem::Report;
 use crate::inventory::read::title;
 use crate::language::{choose, tr};
+use crate::resource::HostName;
 
 struct PortUse {
     address: IpAddr,
@@ -25,6 +26,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     let is_free = inventory.hosts.values().all(|host| Some(host.address) != floating);
     let is_known =
         |port: &Port| port.service != Service::LoadBalancer || is_readable(port.address) && is_free;
+
     for (host, machine) in inventory.hosts.iter().filter(|(_, machine)| !machine.address.is_unspecified()) {
         let ports = ports(inventory, host).into_iter().filter(is_known).map(|port| PortUse {
             address: port.address,
@@ -41,35 +43,39 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         let mut listeners: Vec<PortUse> = sshd(machine).into_iter().chain(ports).chain(metrics).collect();
         // Ports with their own key come last: the message is attached to the later of two.
         listeners.sort_by_key(|listener| listener.key.contains('/'));
-        for (index, later) in listeners.iter().enumerate() {
-            let clash = |earlier: &&PortUse| {
-                let is_same = (earlier.key, &earlier.name) == (later.key, &later.name);
-                !is_same && earlier.port == later.port && overlap(earlier.address, later.address)
-            };
-            for earlier in listeners[..index].iter().filter(clash) {
-                let key = if report.is_set(later.key) || !report.is_set(earlier.key) {
-                    later.key
-                } else {
-                    earlier.key
-                };
-                let message = tr!(
-                    "port {} is used twice on host `{host}`: by {} and by {}",
-                    "端口 {} 在主机 `{host}` 上被重复使用：{} 和 {}",
-                    later.port,
-                    earlier.name,
-                    later.name
-                );
-                report.problem(
-                    key,
-                    message,
-                    choose(
-                        "change one of the ports, or move one service to another host",
-                        "请修改其中一个端口，或把一个服务移到其他主机",
-                    ),
-                );
-            }
+
+        check_clashes(host, &listeners, report);
+    }
+}
+
+fn check_clashes(host: &HostName, listeners: &[PortUse], report: &Report) {
+    for (index, later) in listeners.iter().enumerate() {
+        for earlier in listeners[..index].iter().filter(|earlier| clash(earlier, later)) {
+            let blames_later = report.is_set(later.key) || !report.is_set(earlier.key);
+            let key = if blames_later { later.key } else { earlier.key };
+
+            let message = tr!(
+                "port {} is used twice on host `{host}`: by {} and by {}",
+                "端口 {} 在主机 `{host}` 上被重复使用：{} 和 {}",
+                later.port,
+                earlier.name,
+                later.name
+            );
+            report.problem(
+                key,
+                message,
+                choose(
+                    "change one of the ports, or move one service to another host",
+                    "请修改其中一个端口，或把一个服务移到其他主机",
+                ),
+            );
         }
     }
+}
+
+fn clash(earlier: &PortUse, later: &PortUse) -> bool {
+    let is_same = (earlier.key, &earlier.name) == (later.key, &later.name);
+    !is_same && earlier.port == later.port && overlap(earlier.address, later.address)
 }
 
 /// The port of sshd; `None` if a router may forward the SSH port from another address.

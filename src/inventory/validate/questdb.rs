@@ -17,6 +17,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             "add `hosts` to `load_balancer`, or write `kuboard: { audit: enabled }`",
         );
     }
+
     let Some(questdb) = &inventory.questdb else {
         if inventory.kuboard.audit != Audit::Disabled {
             report.problem(
@@ -27,6 +28,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         }
         return;
     };
+
     if inventory.kuboard.audit == Audit::Disabled {
         report.advise(
             "questdb",
@@ -38,6 +40,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             ),
         );
     }
+
     if inventory.address(&questdb.host).is_ipv6() {
         report.problem(
             "questdb/host",
@@ -52,10 +55,11 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             "write `256MiB` or more; the default is `1GiB`",
         );
     }
+
     let numbers: Vec<&str> = questdb.version.split('.').collect();
-    if !(2..=4).contains(&numbers.len())
-        || !numbers.iter().all(|n| crate::inventory::scalar::whole::<u32>(n).is_some())
-    {
+    let is_release = (2..=4).contains(&numbers.len())
+        && numbers.iter().all(|n| crate::inventory::scalar::whole::<u32>(n).is_some());
+    if !is_release {
         report.problem(
             "questdb/version",
             format!("`{}` is not a QuestDB release", questdb.version),
@@ -70,6 +74,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
              and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
         );
     }
+
     let arm64 = questdb.download.as_ref().is_some_and(|download| download.sha256.contains_key(&Arch::Arm64));
     if questdb.flavour == QuestdbFlavour::Rt && arm64 {
         report.problem(

@@ -6,6 +6,7 @@ use crate::language::choose;
 
 pub(super) fn check(inventory: &Inventory, report: &Report) {
     let (etcd, kuboard) = (inventory.etcd.is_present(), inventory.kuboard.is_present());
+
     if report.is_set("clusters") && !(etcd && kuboard) {
         let message = "kuboard-ha imports `clusters` only into a Kuboard whose etcd it manages";
         report.problem("clusters", message, "remove `clusters`. You can import them on Kuboard's web page");
@@ -17,6 +18,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         let hint = "remove `audit_log`, or add the section `questdb`";
         report.problem("backup/audit_log", "there is no audit log to back up", hint);
     }
+
     if inventory.external_etcd.is_some() {
         if !kuboard {
             let hint = "list the replica hosts, as in `kuboard: { hosts: [kuboard-1, kuboard-2] }`";
@@ -24,6 +26,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         }
         return;
     }
+
     if kuboard {
         if !etcd {
             let hint = choose(
@@ -41,6 +44,12 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         }
         return;
     }
+
+    check_without_kuboard(inventory, report);
+}
+
+fn check_without_kuboard(inventory: &Inventory, report: &Report) {
+    let etcd = inventory.etcd.is_present();
     let forwards = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.forward.is_empty());
     if !etcd && !forwards {
         let hint = choose(
@@ -51,6 +60,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         report.problem("kuboard", choose("`kuboard` is missing", "缺少 `kuboard`"), hint);
         return;
     }
+
     if etcd {
         report.advise(
             "etcd",
@@ -69,6 +79,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             ),
         );
     }
+
     if inventory.questdb.is_some() {
         let hint = choose("add `kuboard`, or remove `questdb`", "请添加 `kuboard`，或删除 `questdb`");
         report.problem(
@@ -91,6 +102,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             hint,
         );
     }
+
     for key in ["port", "tls"].map(|key| format!("load_balancer/{key}")) {
         if report.is_set(&key) {
             let name = key.replace('/', ".");
