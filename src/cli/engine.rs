@@ -47,16 +47,19 @@ pub fn script(site: &Site, planning: &Planning, host: &HostName) -> String {
     let mut text = format!(
         "# What kuboard-ha would run as root on {host}. Each step runs in its own subshell.\n{RUNTIME}"
     );
+
     for job in planning.plan.jobs.iter().filter(|job| job.host == *host) {
         let script = job_script(job, site.inventory.transfer);
         let after: Vec<_> = job.after.iter().map(ToString::to_string).collect();
         let _ = write!(text, "\n# job {}", script.id);
         let _ =
             if after.is_empty() { writeln!(text) } else { writeln!(text, ", after {}", after.join(", ")) };
+
         for guard in &job.guards {
             let _ = writeln!(text, "# precondition: {}\n( set -eu\n{}\n)", guard.title, guard.test.script());
             text.push_str(&evaluation(&guard.test));
         }
+
         for (step, sent) in job.steps.iter().zip(&script.steps) {
             let sent_text = match &step.action {
                 // The address may contain a token.
@@ -68,6 +71,7 @@ pub fn script(site: &Site, planning: &Planning, host: &HostName) -> String {
                 Action::WriteFile { path, .. } if path == ENV_FILE => mask_written(&sent.text),
                 _ => sent.text.clone(),
             };
+
             let repeated = if sent.waits { "repeated, " } else { "" };
             let limit = sent.limit.as_secs();
             let _ = writeln!(

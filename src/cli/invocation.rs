@@ -123,11 +123,10 @@ impl Invocation {
 }
 
 fn given(command: &ArgMatches, id: &str) -> impl Iterator<Item = String> {
-    let values = command
-        .try_get_raw(id)
-        .ok()
-        .flatten()
-        .filter(|_| command.value_source(id) == Some(ValueSource::CommandLine));
+    let values = match command.try_get_raw(id) {
+        Ok(Some(values)) if command.value_source(id) == Some(ValueSource::CommandLine) => Some(values),
+        _ => None,
+    };
     values.into_iter().flatten().map(|value| word(&value.to_string_lossy()))
 }
 

@@ -93,6 +93,7 @@ pub fn run() -> Exit {
         let answered = askpass::ask(Path::new(&socket), &prompt.to_string_lossy());
         return if answered.unwrap_or(false) { Exit::Ok } else { Exit::Unexpected };
     }
+
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let is_terminal = std::io::stdout().is_terminal() && std::io::stderr().is_terminal();
     let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
@@ -103,6 +104,7 @@ pub fn run() -> Exit {
             return error.kind;
         }
     }
+
     simplify_help(&mut arguments);
     let parsed = program().try_get_matches_from(&arguments).and_then(|matches| {
         invocation::Invocation::of(&matches).select();
@@ -121,6 +123,7 @@ pub fn run() -> Exit {
             return if error.use_stderr() { Exit::Usage } else { Exit::Ok };
         }
     };
+
     let console = Console::new(OutputOptions {
         mode: global.output,
         color: global.color,
@@ -129,6 +132,7 @@ pub fn run() -> Exit {
     });
     let is_chinese = language::is_chinese() && !console.is_json() && !console.is_prometheus();
     set_chinese(is_chinese);
+
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .on_thread_start(move || set_chinese(is_chinese))
@@ -140,6 +144,7 @@ pub fn run() -> Exit {
             return Exit::Unexpected;
         }
     };
+
     let result = runtime.block_on(command.run(&global, &console));
     // A thread may still wait for standard input or ssh.
     runtime.shutdown_background();

@@ -72,23 +72,21 @@ pub fn other_run(outcome: &Outcome) -> Option<CliError> {
 
 /// One error for all hosts that could not be locked. A problem that lasts longer than the other run decides the exit code.
 fn not_locked(errors: &[LeaseError]) -> CliError {
-    let one = |error: &LeaseError| match error {
-        LeaseError::Host { host, source } => CliError::host(host, source),
-        locked => CliError::new(Exit::Locked, locked.to_string()),
-    };
     let line = |error: &LeaseError| match error {
         LeaseError::Host { host, source } if errors.len() > 1 => {
             tr!("cannot use {host}: {source}", "无法使用 {host}：{source}")
         }
-        other => one(other).error,
+        other => lease_error(other).error,
     };
+
     let is_lasting =
         |error: &&LeaseError| matches!(error, LeaseError::Host { source, .. } if !source.kind.is_retryable());
     let is_locked = |error: &&LeaseError| matches!(error, LeaseError::Locked { .. });
     let first = errors.iter().find(is_lasting).or_else(|| errors.iter().find(is_locked));
-    let kind = first.map_or(Exit::Unexpected, |error| one(error).kind);
+    let kind = first.map_or(Exit::Unexpected, |error| lease_error(error).kind);
     let mut all = CliError::new(kind, errors.iter().map(line).collect::<Vec<_>>().join("; "));
-    let mut hints: Vec<String> = errors.iter().flat_map(|error| one(error).hints).collect();
+
+    let mut hints: Vec<String> = errors.iter().flat_map(|error| lease_error(error).hints).collect();
     if errors.iter().any(|error| matches!(error, LeaseError::Locked { .. })) {
         hints.push(
             tr!("wait until the other run ends, then run the same command again. `up --wait 10m` does that for you. To see whether it still runs:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。`up --wait 10m` 会自动等待。查看它是否仍在运行：\n  kuboard-ha status"),
@@ -99,10 +97,18 @@ fn not_locked(errors: &[LeaseError]) -> CliError {
             all.hints.push(hint);
         }
     }
+
     if let [LeaseError::Host { source, .. }] = errors {
         all = all.because(source);
     }
     all
+}
+
+fn lease_error(error: &LeaseError) -> CliError {
+    match error {
+        LeaseError::Host { host, source } => CliError::host(host, source),
+        locked => CliError::new(Exit::Locked, locked.to_string()),
+    }
 }
 
 #[cfg(test)]

@@ -61,6 +61,7 @@ pub(super) fn read_except(
 ) -> Result<Secrets, CliError> {
     let mut secrets = Secrets::default();
     let mut wrong = Vec::new();
+
     for (id, source) in inventory.supplied_secrets().into_iter().filter(|(id, _)| !skipped.contains(id)) {
         let value = read(vault, source, SecretShape::of(&id))
             .and_then(|value| check_secret_value(&id, &value).map(|()| value))
@@ -72,11 +73,13 @@ pub(super) fn read_except(
             Err(why) => wrong.push(format!("{}: {why}", key(&id))),
         }
     }
+
     for (name, cluster) in
         inventory.clusters.iter().filter(|(_, cluster)| !cluster.kubeconfig.reveal().is_empty())
     {
         secrets.supplied.insert(SecretId::kubeconfig(name), cluster.kubeconfig.clone());
     }
+
     let mut login = |name: &HostName, key: &str, source: &Option<SecretSource>| match source {
         None => None,
         Some(source) => match read(vault, source, SecretShape::Line) {
@@ -92,6 +95,7 @@ pub(super) fn read_except(
         let sudo_password = login(name, "sudo_password", &host.ssh.sudo_password);
         secrets.logins.insert(name.clone(), LoginSecrets { password, sudo_password });
     }
+
     if wrong.is_empty() { Ok(secrets) } else { Err(refusal(&wrong)) }
 }
 
@@ -175,6 +179,7 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
             )
         }
     };
+
     let is_line = matches!(shape, SecretShape::Line | SecretShape::AsciiLine);
     let decoded = if is_line { decode_without_guess(&bytes) } else { decode(&bytes) };
     let mut text = decoded.map_err(|error| {
@@ -186,6 +191,7 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
             text.pop();
         }
     }
+
     if text.len() > LARGEST {
         return Err(tr!("{origin} has more than {LARGEST} bytes", "{origin} 超过了 {LARGEST} 字节"));
     }
@@ -202,6 +208,7 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
             flaw.hint
         ));
     }
+
     Ok(Secret::new(text))
 }
 
@@ -209,6 +216,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
     if text.trim().is_empty() {
         return Some(choose("is empty", "是空的"));
     }
+
     if shape == SecretShape::Key {
         return if !text.contains("PRIVATE KEY-----") {
             Some(choose("contains no private key in PEM", "中没有 PEM 格式的私钥"))
@@ -221,6 +229,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
             None
         };
     }
+
     if shape == SecretShape::Rclone {
         return if text.contains("RCLONE_ENCRYPT_V") {
             Some(choose(
@@ -231,6 +240,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
             None
         };
     }
+
     if text.contains(['\n', '\r']) {
         return Some(choose(
             "has more than one line, but a password is one line of text",

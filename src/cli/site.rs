@@ -153,8 +153,8 @@ impl Site {
 
     /// The hosts and the goal of one phase of an operation.
     pub(crate) fn of_phase(&self, phase: &Phase) -> Self {
-        let advice =
-            self.advice.iter().filter(|_| !phase.is_on_old_host()).chain(&phase.findings).cloned().collect();
+        let mut advice = if phase.is_on_old_host() { Vec::new() } else { self.advice.clone() };
+        advice.extend_from_slice(&phase.findings);
         Self { inventory: phase.inventory.clone(), goal: phase.goal.clone(), advice, ..self.clone() }
     }
 
@@ -174,7 +174,7 @@ impl Site {
     /// A command for the user that works on the same inventory: `kuboard-ha up production.yaml`.
     pub fn command(&self, name: &str) -> String {
         let inventory = self.argument.as_deref().map(|path| format!(" {}", path_word(path)));
-        let bundle = self.inventory.bundle.as_ref().filter(|_| matches!(name, "up" | "plan"));
+        let bundle = if matches!(name, "up" | "plan") { self.inventory.bundle.as_ref() } else { None };
         let bundle = bundle.map(|bundle| format!(" --bundle {}", path_word(&bundle.path)));
         format!("kuboard-ha {name}{}{}", inventory.unwrap_or_default(), bundle.unwrap_or_default())
     }

@@ -23,6 +23,7 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
         ErrorKind::MissingRequiredArgument => return exec_without_dashes(arguments),
         _ => return None,
     };
+
     let verb = arguments.iter().find_map(|word| word.to_str().filter(|word| VERBS.contains(word)));
     let json = format!("{} -o json", verb.unwrap_or("status"));
     let (purpose, command) = match word.as_str() {
@@ -68,6 +69,7 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
         }
         _ => return exec_without_dashes(arguments),
     };
+
     Some(unknown(&word).hint(format!("{purpose}\n  kuboard-ha {command}")))
 }
 
@@ -85,9 +87,14 @@ fn first_password() -> String {
 
 /// The tip for `exec uptime`: the program starts at the first word that is no option of `exec` and no inventory.
 fn exec_without_dashes(arguments: &[OsString]) -> Option<CliError> {
+    if arguments.contains(&"--".into()) {
+        return None;
+    }
+
     let words: Vec<String> = arguments.iter().skip(1).map(|given| word(&given.to_string_lossy())).collect();
     let verb =
         words.iter().position(|given| VERBS.contains(&given.as_str())).filter(|at| words[*at] == "exec")?;
+
     let is_valid = |at: &usize| {
         let is_inventory = Path::new(&arguments[at + 1])
             .extension()
@@ -95,7 +102,7 @@ fn exec_without_dashes(arguments: &[OsString]) -> Option<CliError> {
         let line = [&arguments[..=*at], &["--".into()], &arguments[at + 1..]].concat();
         !words[*at].starts_with('-') && !is_inventory && super::program().try_get_matches_from(line).is_ok()
     };
-    let start = (verb + 1..words.len()).find(is_valid).filter(|_| !arguments.contains(&"--".into()))?;
+    let start = (verb + 1..words.len()).find(is_valid)?;
 
     let message = tr!("`exec` needs `--` before the program", "`exec` 需要在程序前加上 `--`");
     let command = format!("kuboard-ha {} -- {}", words[..start].join(" "), words[start..].join(" "));

@@ -68,8 +68,10 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
     if let Some(path) = &args.contained_inventory {
         return print_inventory(path, args.identity.as_deref(), console);
     }
+
     let site = Site::load_available(&args.inventory, console)?;
     say_note(&site, console);
+
     if let Some(folder) = &args.to {
         let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::observation_feed)?;
         platform.options.connect = LIMITS.0;
@@ -77,11 +79,13 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
         let fetched = backup::fetch(&mut platform, &site.inventory, &args.name, folder, args.plain).await;
         return print_copy(&site, &platform.end(fetched)?, console);
     }
+
     if args.list || args.saved.facts.is_some() {
         let planned = observe(site, &args.saved, Vec::new(), Some(LIMITS), global, console).await?;
         let PlannedSite { site, facts, .. } = &planned;
         return print(site, facts, console);
     }
+
     // This command prints no findings, so it must not record them as shown.
     let site = Site { shows_findings: false, ..site };
     let start = Instant::now();
@@ -90,15 +94,18 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
     platform.options.connect = LIMITS.0;
     let ending = backup::take(&mut platform, &site.inventory).await;
     let Ending { phase, outcome, .. } = platform.end(ending)?;
+
     if let Some(error) = other_run(&outcome) {
         return Err(error);
     }
+
     if outcome.is_success() {
         let mut skipped = outcome.planning.findings.clone();
         skipped.retain(|finding| [SKIPPED, HOST_LATE].contains(&finding.code.as_str()));
         console.say(&findings_view(&skipped, console.stderr_canvas()));
         return print(&site, &outcome.facts, console);
     }
+
     console.say(&outcome_view(
         &site.of_phase(&phase),
         &outcome,

@@ -120,13 +120,16 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
     let access = access(inventory, args.plain_http)?;
     let archives = Archives::here().map_err(RunError::from)?;
     let architectures = Vec::from_iter(args.arch.iter().copied().collect::<BTreeSet<Arch>>());
+
     let feed = console.observation_feed();
     let cancel = Cancel::new();
     signals::listen(&cancel, &feed);
+
     let work = async {
         // A wrong path must fail before the downloads, but a run that is killed during them must leave nothing.
         drop(BundleFile::create(&args.to)?);
         let collected = collect(inventory, &architectures, &access, &archives, feed.as_ref()).await?;
+
         feed.clear();
         announce(console, &tr!("writing", "正在写入"), &args.to);
         let (left_out, image_digest) = (collected.left_out.clone(), collected.image_digest.clone());
@@ -144,12 +147,14 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
             packages: packages::possible(inventory),
         })
     };
+
     let document = tokio::select! {
         document = work => document,
         () = cancel.cancelled() => Err(CliError::new(Exit::Interrupted, "interrupted; the same command continues")),
     };
     feed.finish();
     let document = document?;
+
     if console.is_json() {
         console.document(&document)?;
     } else {
@@ -179,6 +184,7 @@ impl BundleDocument {
             format!("{}, {}", counted(self.archives.len(), "archive", "个安装包"), size(self.bytes));
         let mut text =
             format!("{}: {}\n", canvas.paint(Tone::Strong, &self.file), canvas.paint(Tone::Good, &summary));
+
         for BundleEntry { product, version, arch, bytes, .. } in &self.archives {
             let _ = writeln!(text, "  {product:<13}  {version:<8}  {arch}  {:>10}", size(*bytes));
         }
@@ -187,6 +193,7 @@ impl BundleDocument {
                 &canvas.paint(Tone::Warn, canvas.wrapped(&tr!("left out: {reason}", "未包含：{reason}"))),
             );
         }
+
         if !self.packages.is_empty() {
             text.push_str(&tr!(
                 "\nThe hosts also need these packages of their distribution:\n",
@@ -199,6 +206,7 @@ impl BundleDocument {
                 let _ = writeln!(text, "  {:<20}  (with dnf: {rpm_name})", "");
             }
         }
+
         text += &tr!(
             "\nCopy the file, the inventory and this program. Then run:\n  {next}\n",
             "\n复制这个文件、清单和本程序，然后执行：\n  {next}\n"

@@ -64,6 +64,7 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
     if args.offline {
         return offline(site, console);
     }
+
     let planned =
         inspect(site, &args.saved, Vec::new(), Inspection::Sources(args.wait), global, console).await?;
     let (inventory, planning) = (&planned.site.inventory, &planned.planning);
@@ -72,6 +73,7 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
         console.document_with_findings(&document, inventory)?;
         return Ok(base_exit(&planned));
     }
+
     let notices = console.notices(inventory, &planned.facts, planning);
     let (tone, verdict) = match document.verdict {
         CheckVerdict::Ready if let Some(warning) = notices.pressing() => {
@@ -88,14 +90,15 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
             (Tone::Good, tr!("ready for `{}`", "就绪，可以执行 `{}`", planned.site.command("up")))
         }
         CheckVerdict::Blocked => {
-            let blocks = |finding: &&Finding| finding.severity == Severity::Blocked;
-            let number = planning.findings.iter().filter(blocks).count();
+            let number =
+                planning.findings.iter().filter(|finding| finding.severity == Severity::Blocked).count();
             (Tone::Bad, tr!("blocked by {}", "被 {}阻止", counted(number, "finding", "个问题")))
         }
         CheckVerdict::Unknown => {
             (Tone::Warn, tr!("unknown, because a value could not be observed", "未知，因为有的值无法读取"))
         }
     };
+
     print(console, &notices, &inventory.cluster, tone, &verdict)?;
     Ok(base_exit(&planned))
 }

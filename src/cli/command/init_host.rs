@@ -75,8 +75,10 @@ pub(super) async fn run(
     let logins = named_hosts(names)?;
     let settings = login.settings(logins.iter().find_map(|login| login.user.as_deref()));
     let site = site(&logins, &settings, console)?;
+
     let saved = SavedFacts { facts: None, save_facts: None };
     let PlannedSite { facts, .. } = observe(site, &saved, Vec::new(), None, global, console).await?;
+
     let mut machines = Vec::new();
     for (text, login) in names.iter().zip(&logins) {
         match facts.hosts.get(&login.name()) {
@@ -93,6 +95,7 @@ pub(super) async fn run(
             None => {}
         }
     }
+
     let text = if let Some(text) = inventory(&machines, &settings) {
         text
     } else {
@@ -154,14 +157,17 @@ pub(super) fn site(
     for (key, value) in settings {
         let _ = writeln!(text, "  {key}: {value}");
     }
+
     text.push_str("hosts:\n");
     for (login, number) in logins.iter().zip(1..) {
         let user = login.user.as_deref().map(|user| format!(", user: {}", quoted(user))).unwrap_or_default();
         let (name, host) = (login.name(), quoted(&login.host));
         let _ = writeln!(text, "  {name}: {{ address: 198.51.100.{number}, ssh: {{ host: {host}{user} }} }}");
     }
+
     let first = logins.first().map_or_else(|| HostName::new("host"), NamedHost::name);
     let _ = writeln!(text, "etcd: {{ hosts: [{first}] }}");
+
     let mut inventory = engine::load(&text, Path::new("."))
         .map_err(|problems| {
             let error = CliError::new(Exit::Usage, "cannot use these hosts and options");
@@ -169,6 +175,7 @@ pub(super) fn site(
         })?
         .inventory;
     inventory.etcd.hosts.clear();
+
     let site = Site {
         inventory,
         text,

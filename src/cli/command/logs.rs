@@ -64,16 +64,19 @@ pub struct LogsArgs {
 pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
     let site = Site::load_available(&args.inventory, console)?;
     say_note(&site, console);
+
     let default = Duration::from_secs(if args.follow { 60 } else { 3600 });
     let since = args.since.unwrap_or_else(|| now().saturating_sub(default));
     let request = LogRequest { sources: sources(&site.inventory, &args.on)?, since, follow: args.follow };
     let site = with_all_secrets(site, global).await?;
+
     let cancel = Cancel::new();
     signals::listen(&cancel, &Console::silent_feed());
     let options = HostOptions { connect: LIMITS.0, ..options(global, &cancel, Arc::new(Silent)) };
     let (output, events) = tokio::sync::mpsc::channel(QUEUE);
     let printer = LogPrinter::new(console, &request, site.command("up"));
     let printing = tokio::task::spawn_blocking(move || printer.print(events));
+
     let reading = async {
         let read = logs::read(site.target(), options, &request, output).await;
         // The error would show the secret.
@@ -85,6 +88,7 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
         })?;
         std::future::pending().await
     };
+
     tokio::select! {
         biased;
         () = cancel.cancelled() => Ok(Exit::Interrupted),
@@ -94,7 +98,7 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
     }
 }
 
-/// The logs that the names of `--on` stand for; without names, all logs of all hosts.
+/// Returns the logs that the names of `--on` stand for; without names, all logs of all hosts.
 fn sources(
     inventory: &Inventory,
     names: &[String],
@@ -103,6 +107,7 @@ fn sources(
     let has_backups = names.iter().any(|name| name == BACKUP && !is_host(name));
     let services: Vec<String> =
         names.iter().filter(|name| *name != BACKUP && !is_host(name)).cloned().collect();
+
     let selected = if services.is_empty() {
         BTreeMap::new()
     } else {
@@ -113,6 +118,7 @@ fn sources(
             ))
         })?
     };
+
     let mut sources = BTreeMap::new();
     for host in inventory.hosts.keys() {
         let services = selected.get(host).into_iter().flatten().copied();

@@ -23,7 +23,7 @@ mod terminal;
 mod up;
 mod wait;
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -225,10 +225,12 @@ async fn inspect(
         };
         return Ok(PlannedSite { site, facts, planning, contact: Contact::None });
     }
+
     let site = site.with_secrets()?;
     let feed = console.observation_feed();
     let cancel = Cancel::new();
     signals::listen(&cancel, &feed);
+
     let limits = match inspection {
         Inspection::Quick(connect, observe) => Some((connect, observe)),
         Inspection::Status => Some(status::LIMITS),
@@ -245,6 +247,7 @@ async fn inspect(
     if limits.is_some() {
         hosts.disk_speed = DiskSpeed::new(FsyncSource::Metrics);
     }
+
     let observation = async {
         if let Inspection::Network(wait) | Inspection::Sources(wait) = inspection
             && let Some(patience) = &mut wait.patience(console, &feed)
@@ -258,15 +261,18 @@ async fn inspect(
         };
         (facts, findings)
     };
+
     let observed = tokio::select! {
         observed = observation => Ok(observed),
         () = cancel.cancelled() => Err(interrupted()),
     };
     feed.finish();
     let (facts, findings) = observed?;
+
     if let Some(path) = &saved.save_facts {
         save_facts(path, &facts)?;
     }
+
     let mut planning = match inspection {
         Inspection::Sources(_) => site.target().forecast(&facts),
         _ => hosts.plan(&facts),
@@ -277,6 +283,7 @@ async fn inspect(
         Inspection::Status => hosts.contact(&facts, &planning).await,
         _ => Contact::None,
     };
+
     drop(hosts);
     Ok(PlannedSite { site, facts, planning, contact })
 }
@@ -345,11 +352,12 @@ fn load_facts(path: &Path) -> Result<Facts, CliError> {
 
 fn save_facts(path: &Path, facts: &Facts) -> Result<(), CliError> {
     let failed = || CliError::new(Exit::Unexpected, format!("cannot save the facts in {}", path.display()));
+
     // Random, and forgotten at the end of this function.
     let key = RandomState::new();
     let facts = facts.clone().unguessable(&|print| format!("{:016x}", key.hash_one(print)));
     let text = serde_json::to_string_pretty(&facts).map_err(|error| failed().because(&error))?;
-    let open = || OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
-    let write = |mut file: File| file.write_all(text.as_bytes());
-    open().and_then(write).map_err(|error| failed().because(&error))
+
+    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
+    file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| failed().because(&error))
 }

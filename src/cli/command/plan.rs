@@ -69,18 +69,23 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
     if let Some(directory) = &args.monitoring {
         prometheus_files::prepare(directory, &site.inventory.cluster)?;
     }
+
     let planned =
         inspect(site, &args.saved, Vec::new(), Inspection::Network(args.wait), global, console).await?;
     match script_host {
         Some(host) => console.text(&engine::script(&planned.site, &planned.planning, &host))?,
         None => print(&planned, args.diff, console)?,
     }
+
     if let Some(directory) = &args.monitoring {
         prometheus_files::save(directory, &planned, console)?;
     }
-    if let Some(path) = args.out.as_ref().filter(|_| base_exit(&planned) == Exit::Ok) {
+    if let Some(path) = &args.out
+        && base_exit(&planned) == Exit::Ok
+    {
         saved_plan::save(path, &planned, console).await?;
     }
+
     let pending = args.check && !drift(&planned.planning).is_empty();
     Ok(Exit::first_of([base_exit(&planned), if pending { Exit::Pending } else { Exit::Ok }]))
 }

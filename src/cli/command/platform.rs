@@ -116,10 +116,13 @@ impl<'a> SshPlatform<'a> {
 
 impl Platform for SshPlatform<'_> {
     async fn observe(&mut self, phase: &Phase) -> Result<Facts, OperationError> {
-        if let Some(mut facts) = self.facts.clone().filter(|_| self.saved.facts.is_some()) {
+        if self.saved.facts.is_some()
+            && let Some(mut facts) = self.facts.clone()
+        {
             facts.leave_out(&self.options.without);
             return Ok(facts);
         }
+
         let site = self.site.of_phase(phase);
         // A run has one `run-started` event, and this is not the run yet.
         self.feed.clear();
@@ -129,6 +132,7 @@ impl Platform for SshPlatform<'_> {
         if let Some(patience) = &mut self.patience {
             hosts.await_ready(patience).await;
         }
+
         let facts = tokio::select! {
             facts = hosts.observe() => Ok(self.facts.insert(facts).clone()),
             () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),

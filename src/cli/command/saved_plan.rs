@@ -65,6 +65,7 @@ pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) 
         CliError::new(Exit::Usage, tr!("cannot write the plan to {}", "无法把计划写入 {}", path.display()))
             .because(&error)
     })?;
+
     if pulls_tag(planning) && saved.tag.is_none() {
         console.say(&console.stderr_canvas().wrapped(&tr!(
             "\nThe registry does not answer this machine, so the plan names only the tag of the image. To bind its content, add @sha256:DIGEST to kuboard.image.",
@@ -77,6 +78,7 @@ pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) 
             "\n这份计划只是第一部分。执行之后，再为其余部分保存一份计划。"
         ));
     }
+
     let yes = if planning.plan.risk() == Risk::Replace { " --yes" } else { "" };
     console.say(&tr!(
         "\nTo apply this plan:\n  {} --plan {}{yes}\n",

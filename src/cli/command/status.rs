@@ -189,6 +189,7 @@ async fn watch(site: Site, global: &Global, console: &Console) -> Result<Exit, C
     let site = site.with_secrets()?;
     let cancel = Cancel::new();
     signals::listen(&cancel, &console.observation_feed());
+
     let options = HostOptions {
         parallel: global.parallel.get(),
         without: Vec::new(),
@@ -200,10 +201,12 @@ async fn watch(site: Site, global: &Global, console: &Console) -> Result<Exit, C
     };
     let mut hosts = Hosts::new(site.target(), options);
     hosts.disk_speed = DiskSpeed::new(FsyncSource::Metrics);
+
     let redraw = console.redraws();
     if redraw {
         console.result("\x1b[2J")?;
     }
+
     loop {
         let facts = tokio::select! {
             facts = hosts.observe() => facts,

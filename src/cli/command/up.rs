@@ -142,11 +142,13 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         restore::require_managed_etcd(&site.inventory)?;
     }
     let without = args.without.iter().map(|name| site.host(name)).collect::<Result<Vec<_>, _>>()?;
+
     let mut reviewed = args.plan.as_deref().map(saved_plan::load).transpose()?;
     let mut site = args.bundle.open(site, console)?;
     if let Some(reviewed) = &mut reviewed {
         saved_plan::prepare(reviewed, &mut site).await?;
     }
+
     if args.dry_run || args.saved.facts.is_some() {
         let mut planned = dry_run(args, site, without, global, console).await?;
         if let Some(reviewed) = &reviewed {
@@ -155,6 +157,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         plan::print(&planned, false, console)?;
         return Ok(base_exit(&planned));
     }
+
     let trace_file = args.timings.iter().flatten().next().map(|path| trace_file(path)).transpose()?;
     let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::run_feed)?;
     let timings = Arc::new(Timings::new(Arc::clone(&platform.options.events)));
@@ -163,12 +166,14 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     platform.wait_for(args.wait);
     platform.yes = args.yes;
     platform.reviewed = reviewed;
+
     let ending = match args.restore_options() {
         Some(options) => restore::run(&mut platform, &site.inventory, &options).await,
         None => Phase::new(&site.inventory, site.goal.clone()).finish(&mut platform).await,
     };
     let login = platform.login;
     let ending = platform.end(ending);
+
     match (&args.timings, trace_file) {
         (None, _) => {}
         (Some(_), None) => console.say(&timings_view(&timings.report(), console.stderr_canvas())),
@@ -178,6 +183,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
             }
         }
     }
+
     let ending = ending?;
     let exit = report(&site.of_phase(&ending.phase), &ending.outcome, login, console, start)?;
     if let Some(moved) = ending.moved {

@@ -47,12 +47,14 @@ impl<'a> HelpPage<'a> {
 
     pub(super) fn render(mut self, command: &mut Command) -> Self {
         let usage = command.render_usage().to_string().replacen("Usage: ", "", 1);
-        let about = command.get_long_about().filter(|_| self.is_long).or(command.get_about());
+        let long_about = if self.is_long { command.get_long_about() } else { None };
+        let about = long_about.or(command.get_about());
         for paragraph in about.map(ToString::to_string).unwrap_or_default().split("\n\n") {
             let paragraph = self.chinese(paragraph);
             let _ = writeln!(self.text, "{}", self.canvas.wrapped(&paragraph));
         }
         let _ = writeln!(self.text, "{}{usage}", self.canvas.paint(Tone::Strong, "用法："));
+
         let mut sections: Vec<(&str, Vec<(String, String)>)> = Vec::new();
         let mut add = |heading, row| match sections.iter_mut().find(|(known, _)| *known == heading) {
             Some((_, rows)) => rows.push(row),
@@ -62,6 +64,7 @@ impl<'a> HelpPage<'a> {
             let about = inner.get_about().map(ToString::to_string).unwrap_or_default();
             add("Commands", (inner.get_name().to_owned(), self.chinese(&about)));
         }
+
         let mut arguments: Vec<&Arg> = command.get_arguments().filter(|arg| !arg.is_hide_set()).collect();
         arguments.sort_by_key(|arg| (arg.get_help_heading().is_some(), !arg.is_positional()));
         for arg in arguments {
@@ -69,10 +72,13 @@ impl<'a> HelpPage<'a> {
                 arg.get_help_heading().unwrap_or(if arg.is_positional() { "Arguments" } else { "Options" });
             add(heading, (name(arg), self.description(arg)));
         }
+
         for (heading, rows) in sections {
             self.section(heading, &rows);
         }
-        let notes = command.get_after_long_help().filter(|_| self.is_long).or(command.get_after_help());
+
+        let long_notes = if self.is_long { command.get_after_long_help() } else { None };
+        let notes = long_notes.or(command.get_after_help());
         for block in notes.map(ToString::to_string).iter().flat_map(|notes| notes.split("\n\n")) {
             self.notes(block);
         }
@@ -92,6 +98,7 @@ impl<'a> HelpPage<'a> {
         if !arg.get_action().takes_values() {
             return text;
         }
+
         let values = arg.get_possible_values();
         let is_listed = self.is_long && values.iter().any(|value| value.get_help().is_some());
         if !values.is_empty() && !is_listed {
@@ -101,12 +108,18 @@ impl<'a> HelpPage<'a> {
         if let Some(variable) = arg.get_env() {
             let _ = write!(text, "（环境变量：{}）", variable.display());
         }
-        if let Some(default) = arg.get_default_values().first().filter(|_| !arg.is_hide_default_value_set()) {
+
+        if !arg.is_hide_default_value_set()
+            && let Some(default) = arg.get_default_values().first()
+        {
             let _ = write!(text, "（默认：{}）", default.display());
         }
-        for value in values.iter().filter(|_| is_listed) {
-            let meaning = self.chinese(&value.get_help().map(ToString::to_string).unwrap_or_default());
-            let _ = write!(text, "\n- {}：{meaning}", value.get_name());
+
+        if is_listed {
+            for value in &values {
+                let meaning = self.chinese(&value.get_help().map(ToString::to_string).unwrap_or_default());
+                let _ = write!(text, "\n- {}：{meaning}", value.get_name());
+            }
         }
         text
     }

@@ -191,11 +191,13 @@ fn table(backups: &[(HostName, Backup)], facts: &Facts, canvas: &Canvas) -> Stri
     } else {
         tr!("users", "用户 ")
     };
+
     let mut text = tr!(
         "{}  age      size        {content}  clusters  reason\n",
         "{}  距今      大小        {content}  集群      原因\n",
         canvas.cell(None, &tr!("name", "名称"), wide)
     );
+
     for (_, backup) in backups {
         let age = if future.contains(&&backup.name) { tr!("future", "未来") } else { age(backup.age) };
         let row = [

@@ -75,25 +75,12 @@ impl Console {
     /// Checks the streams of this process.
     pub fn new(options: OutputOptions) -> Self {
         let (out, err) = (std::io::stdout().is_terminal(), std::io::stderr().is_terminal());
-        let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-        let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
-        let colour = |terminal| match options.color {
-            ColorMode::Always => true,
-            ColorMode::Never => false,
-            ColorMode::Auto => terminal && !is_dumb && !is_set("NO_COLOR"),
-        };
-        let width = |terminal: bool, term: console::Term| {
-            let given = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-            let observed = terminal.then(|| usize::from(term.size().1));
-            given.or(observed).unwrap_or(Canvas::PLAIN.width).clamp(40, 160)
-        };
-        let canvas =
-            |terminal, term| Canvas { width: width(terminal, term), colour: colour(terminal), terminal };
+
         Self {
             options,
-            stdout: canvas(out, console::Term::stdout()),
-            stderr: canvas(err, console::Term::stderr()),
-            live: err && !is_dumb && options.mode == OutputMode::Auto && !options.quiet,
+            stdout: canvas_of(options.color, out, &console::Term::stdout()),
+            stderr: canvas_of(options.color, err, &console::Term::stderr()),
+            live: err && !is_dumb() && options.mode == OutputMode::Auto && !options.quiet,
             interactive: err && std::io::stdin().is_terminal(),
             has_result: Arc::default(),
         }
@@ -263,4 +250,23 @@ fn complete_findings(document: &mut Value, inventory: &Inventory) {
             finding["accepted"] = true.into();
         }
     }
+}
+
+fn is_dumb() -> bool {
+    std::env::var_os("TERM").is_some_and(|term| term == "dumb")
+}
+
+fn canvas_of(mode: ColorMode, terminal: bool, term: &console::Term) -> Canvas {
+    let forbids_colour = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    let colour = match mode {
+        ColorMode::Always => true,
+        ColorMode::Never => false,
+        ColorMode::Auto => terminal && !is_dumb() && !forbids_colour,
+    };
+
+    let given = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
+    let observed = terminal.then(|| usize::from(term.size().1));
+    let width = given.or(observed).unwrap_or(Canvas::PLAIN.width).clamp(40, 160);
+
+    Canvas { width, colour, terminal }
 }

@@ -82,6 +82,7 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
     let Action::WriteFile { path, content, .. } = &step.action else {
         return None;
     };
+
     let fact = match facts.host(host).and_then(|host| host.files.get(path)) {
         Some(Observed::Known(fact)) => fact.as_ref(),
         _ => None,
@@ -92,6 +93,7 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
     };
     let before = mask_variables(&before);
     let after = alike_masked(&before, &mask_variables(&clean(&content.masked())));
+
     let mut text = String::new();
     let diff = TextDiff::from_lines(before.as_str(), after.as_str());
     if diff.ratio() >= 1.0 {
@@ -100,6 +102,7 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
             "      （内容相同，但权限、属主或密钥不同）\n",
         ));
     }
+
     for group in diff.grouped_ops(2) {
         if let (Some(first), Some(last)) = (group.first(), group.last()) {
             let (old, new) = (
@@ -109,6 +112,7 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
             let place = format!("@@ -{},{} +{},{} @@", old.start + 1, old.len(), new.start + 1, new.len());
             let _ = writeln!(text, "      {}", canvas.paint(Tone::Dim, place));
         }
+
         for change in group.iter().flat_map(|op| diff.iter_changes(op)) {
             let (sign, tone) = match change.tag() {
                 ChangeTag::Delete => ("-", Some(Tone::Bad)),

@@ -45,6 +45,7 @@ pub(super) fn down_view(
     let facts = &outcome.facts;
     let shutdown = Shutdown::of(facts);
     let unreachable: Vec<&HostName> = facts.hosts.keys().filter(|host| facts.host(host).is_none()).collect();
+
     let state = match extent {
         _ if shutdown.is_none() && outcome.changed == 0 => tr!("not installed", "未安装"),
         DownExtent::Stop => tr!("stopped", "已停止"),
@@ -64,12 +65,14 @@ pub(super) fn down_view(
         0 => tr!("nothing changed", "没有变更"),
         changed => tr!("{} in {duration}", "{}，用时 {duration}", counted(changed, "change", "项变更")),
     };
+
     let tone = if unreachable.is_empty() { Tone::Good } else { Tone::Warn };
     let mut text = canvas.wrapped(&tr!(
         "{cluster} is {} on {hosts} ({changes})",
         "{cluster} 在 {hosts}上{}（{changes}）",
         canvas.paint(tone, state)
     ));
+
     let mut row = |label: &str, value: &str| {
         let label = canvas.cell(Some(Tone::Strong), label, 11);
         hang(&mut text, &format!("  {label}  "), value, None, canvas);
@@ -84,6 +87,7 @@ pub(super) fn down_view(
             ),
         );
     }
+
     if extent == DownExtent::DeleteData {
         for (label, is_secret) in [(tr!("secrets", "敏感文件"), true), (tr!("kept", "已保留"), false)]
         {
@@ -102,6 +106,7 @@ pub(super) fn down_view(
             row(&tr!("data", "数据"), &tr!("still in {data}", "仍在 {data} 中"));
         }
     }
+
     if let Some(shutdown) = shutdown {
         if let Some(backup) = last_backup(site, facts, &shutdown) {
             row(&tr!("backup", "备份"), &backup);

@@ -80,6 +80,7 @@ impl EventLines {
 
     fn texts<'e>(&mut self, event: &'e Event) -> (Option<&'e HostName>, Vec<String>) {
         let (normal, verbose) = (!self.quiet, self.verbose);
+
         let (host, text) = match event {
             Event::RunStarted { run, .. } if verbose > 0 => (None, format!("run {run}")),
             Event::HostConnecting { host } if verbose > 1 => (Some(host), "connecting".to_owned()),
@@ -153,6 +154,7 @@ impl EventLines {
             Event::Interrupted { signal } => (None, finishing(signal)),
             _ => return (None, Vec::new()),
         };
+
         (host, vec![text])
     }
 

@@ -17,7 +17,6 @@ use crate::cli::run_error::other_run;
 use crate::cli::site::Site;
 use crate::language::choose;
 use crate::plan::exec::ExecRequest;
-use crate::plan::model::Finding;
 use crate::resource::HostName;
 use crate::run::RunResult;
 use crate::run::operations::exec::{CommandEnd, CommandResult, ExecReport};
@@ -103,13 +102,11 @@ impl<'a> ExecEnding<'a> {
                 elapsed(duration)
             ));
         }
-        let is_shown =
-            |finding: &&Finding| finding.blocks() || outcome.planning.plan.is_empty() && outcome.changed == 0;
-        let findings: Vec<Finding> = observed_only(&outcome.planning.findings, &outcome.facts)
-            .iter()
-            .filter(is_shown)
-            .cloned()
-            .collect();
+
+        let changes_nothing = outcome.planning.plan.is_empty() && outcome.changed == 0;
+        let mut findings = observed_only(&outcome.planning.findings, &outcome.facts);
+        findings.retain(|finding| finding.blocks() || changes_nothing);
+
         let mut text =
             canvas.wrapped(&format!("{cluster}: {}", canvas.paint(Tone::Bad, clean_line(&self.headline()))));
         if self.has_begun() {
@@ -127,6 +124,7 @@ impl<'a> ExecEnding<'a> {
         for hint in self.hints() {
             hang(&mut text, &hint_label(), &clean(hint.trim()), Some(Tone::Good), canvas);
         }
+
         let shown = findings_view(&findings, canvas);
         if has_login(&findings) { text + &shown } else { shown + &text }
     }
@@ -184,7 +182,7 @@ impl<'a> ExecEnding<'a> {
         states
     }
 
-    /// Why a host is not done.
+    /// Says why a host is not done.
     fn why(&self, result: &CommandResult) -> Option<String> {
         Some(match &result.end {
             _ if result.is_done() => return None,
@@ -234,6 +232,7 @@ impl<'a> ExecEnding<'a> {
                 "如需确认，在 `--` 之前加上 `--yes`，再次执行同一条命令"
             ));
         }
+
         let has_stopped = !outcome.is_success()
             || self.error.is_some()
             || !self.hosts(|result| result.is_unverified).is_empty();
@@ -244,6 +243,7 @@ impl<'a> ExecEnding<'a> {
                 "启动服务并恢复流量，但不重复执行命令：\n  {up}"
             ));
         }
+
         let rest = self.hosts(CommandResult::has_not_run);
         // The same command would break the other hosts too.
         let has_broken_a_host = outcome.result == RunResult::Failed && outcome.planning.is_blocked();

@@ -9,7 +9,6 @@ use crate::cli::output::text::{Canvas, Tone, clean, columns, listed};
 use crate::cli::site::Site;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
-use crate::inventory::model::Audit;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::Planning;
 use crate::resource::HostName;
@@ -39,19 +38,24 @@ fn typed(word: &str) -> String {
     if !word.contains(char::is_control) {
         return quote(word);
     }
-    let escaped = |letter: char| match letter {
+
+    format!("$'{}'", word.chars().map(escape).collect::<String>())
+}
+
+fn escape(letter: char) -> String {
+    match letter {
         '\\' | '\'' => format!("\\{letter}"),
         _ if letter.is_control() => letter.to_string().bytes().map(|byte| format!("\\x{byte:02x}")).collect(),
         _ => letter.to_string(),
-    };
-    format!("$'{}'", word.chars().map(escaped).collect::<String>())
+    }
 }
 
-/// What the request does, ending with a line end.
+/// Says what the request does, ending with a line end.
 pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, canvas: &Canvas) -> String {
     let mut hosts = request.hosts.clone();
     hosts.retain(|host| facts.host(host).is_some());
     let command = canvas.paint(Tone::Strong, clean(&command_line(site, request)));
+
     let text = match &hosts[..] {
         [] => tr!("No host is reachable for this command:", "没有可以连接的主机来执行这条命令："),
         [host] if !request.is_rolling => {
@@ -71,6 +75,7 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
             listed(&names(&hosts))
         ),
     };
+
     let mut text = format!("{}  {command}\n", canvas.wrapped(&text));
     if !hosts.is_empty() {
         text += &logins(&site.inventory, request, &hosts)
@@ -80,7 +85,7 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
     text
 }
 
-/// What the command means for users.
+/// Says what the command means for users.
 fn logins(inventory: &Inventory, request: &ExecRequest, hosts: &[HostName]) -> Option<String> {
     if !request.is_rolling {
         return Some(tr!(
@@ -88,8 +93,8 @@ fn logins(inventory: &Inventory, request: &ExecRequest, hosts: &[HostName]) -> O
             "如果它会重启主机或停止服务，用户可能无法登录。--rolling 可以避免这种情况。"
         ));
     }
-    let audit_log = inventory.questdb.as_ref().filter(|_| inventory.kuboard.audit == Audit::Strict);
-    match audit_log.map(|questdb| &questdb.host).filter(|host| hosts.contains(host)) {
+
+    match inventory.strict_audit_log().map(|questdb| &questdb.host).filter(|host| hosts.contains(host)) {
         _ if !inventory.kuboard.is_present() => None,
         Some(host) => Some(tr!("Users cannot log in while {host} is down.", "{host} 停机期间用户无法登录。")),
         None => Some(tr!("Users can log in meanwhile.", "执行期间用户可以登录。")),
@@ -133,6 +138,7 @@ pub(crate) fn outputs<'r>(
             None => groups.push((output, vec![host.clone()])),
         }
     }
+
     let mut text = String::new();
     for ((output, is_truncated), hosts) in groups {
         let lines: Vec<String> = output.lines().map(clean).collect();
@@ -141,6 +147,7 @@ pub(crate) fn outputs<'r>(
         } else {
             String::new()
         };
+
         let head = canvas.paint(Tone::Strong, format!("{}{cut}:", names(&hosts).join(", ")));
         match &lines[..] {
             [line] if !canvas.terminal || columns(&head) + 1 + columns(line) <= canvas.width => {

@@ -63,6 +63,7 @@ impl Feed {
         let (sender, messages) = channel();
         let (ending, ended) = channel();
         let is_chinese = language::is_chinese();
+
         thread::spawn(move || {
             language::set_chinese(is_chinese);
             loop {
@@ -86,9 +87,11 @@ impl Feed {
                 }
                 renderer.tick();
             }
+
             renderer.clear();
             let _ = ending.send(());
         });
+
         Arc::new(Self { sender: Mutex::new(Some(sender)), ended: Mutex::new(ended) })
     }
 

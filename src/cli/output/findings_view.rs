@@ -112,6 +112,7 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
             [] => String::new(),
             hosts => format!("{}: ", names(hosts)),
         };
+
         let message = format!("{place}{}", clean(&shared.finding.message));
         let code = format!("[{}]", shared.finding.code);
         let mut lines = wrap(&message, canvas.width - INDENT);
@@ -121,10 +122,12 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
             }
             _ => lines.push(canvas.paint(Tone::Dim, &code)),
         }
+
         for (number, line) in lines.iter().enumerate() {
             let margin = if number == 0 { label.clone() } else { " ".repeat(INDENT) };
             let _ = writeln!(text, "{margin}{line}");
         }
+
         let document = document(shared.first)
             .map(|_| tr!("`kuboard-ha plan` prints it at the end", "见 `kuboard-ha plan` 输出的末尾"));
         let hint = document.as_deref().or(shared.finding.hint.as_deref());
@@ -150,8 +153,9 @@ pub fn long_hints(findings: &[Finding], canvas: &Canvas) -> String {
 
 /// The hint of a note, if it is a document. Hints of more serious findings always stay with their message.
 fn document(finding: &Finding) -> Option<&str> {
-    let hint = finding.hint.as_deref().filter(|_| finding.severity == Severity::Note)?;
-    (hint.lines().count() > LONGEST_HINT).then_some(hint)
+    let hint = finding.hint.as_deref()?;
+    let is_document = finding.severity == Severity::Note && hint.lines().count() > LONGEST_HINT;
+    is_document.then_some(hint)
 }
 
 fn word(severity: Severity) -> String {
@@ -226,6 +230,7 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
                 && (other.severity, &other.code) == (finding.severity, &finding.code)
                 && (is_equal(other) || for_any_host(other) == for_any_host(finding))
         });
+
         let Some(shared) = same else {
             all.push(SharedFinding {
                 finding: finding.clone(),
@@ -234,11 +239,15 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
             });
             continue;
         };
+
         shared.hosts.extend(&finding.host);
-        if let Some(general) = for_any_host(finding).filter(|_| !is_equal(shared.first)) {
+        if !is_equal(shared.first)
+            && let Some(general) = for_any_host(finding)
+        {
             shared.finding = general;
         }
     }
+
     all.sort_by_key(|shared| (is_login(shared.first), shared.finding.severity, !is_pressing(shared.first)));
     all
 }

@@ -65,6 +65,7 @@ impl JobLines {
             Event::Planned { .. } => return self.unfinished(),
             _ => {}
         }
+
         Vec::new()
     }
 

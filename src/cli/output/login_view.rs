@@ -49,7 +49,9 @@ pub(super) fn observed_only(findings: &[Finding], facts: &Facts) -> Vec<Finding>
         if let Some(example) = example {
             login.hint =
                 Some(format!("{}\n{}", example.message, example.hint.as_deref().unwrap_or_default()));
-        } else if let Some(planned) = planned.filter(|_| !is_blind || login.hint.is_none()) {
+        } else if let Some(planned) = planned
+            && (!is_blind || login.hint.is_none())
+        {
             login.hint.clone_from(&planned.hint);
         }
     }

@@ -18,6 +18,7 @@ impl Moved {
             hang(&mut text, &format!("  {label} "), value, None, canvas);
             text.extend(commands.iter().map(|command| format!("    {command}\n")));
         };
+
         let Backup { users, clusters, .. } = &self.backup;
         let audit_log = if self.has_audit_log {
             tr!(", and the audit log", "；审计日志也已迁移")
@@ -35,6 +36,7 @@ impl Moved {
             ),
             &[],
         );
+
         let url = &inventory.kuboard.url;
         let old_url = self.old_url.as_deref().map(clean_line).unwrap_or_default();
         let moves = old_url.trim_end_matches('/').trim_end_matches(":80") != url.trim_end_matches(":80");
@@ -48,6 +50,7 @@ impl Moved {
             ),
             &[],
         );
+
         if moves && !self.agent_clusters.is_empty() {
             let names: Vec<String> = self.agent_clusters.iter().map(|name| clean_line(name)).collect();
             row(
@@ -64,6 +67,7 @@ impl Moved {
                 &[agent_command(inventory, "NAME")],
             );
         }
+
         let way_back = tr!(
             "run this as root on {}. Changes since the move are then lost",
             "在 {} 上以 root 身份执行下面的命令。迁移之后的修改会丢失",

@@ -18,9 +18,15 @@ const DOMAIN: &str = "lb.kubesphere.local";
 pub fn next_installer(inventory: &Inventory, facts: &Facts) -> Vec<(&'static str, String)> {
     let Some(balancer) = &inventory.load_balancer else { return Vec::new() };
     let waits = |port: u16| balancer.forward.contains_key(&port) && !answers(facts, balancer, port);
-    let is_apiserver = |port: &&u16| balancer.forward[*port].iter().any(|machine| machine.port == APISERVER);
+    let apiserver = balancer
+        .forward
+        .iter()
+        .find(|(_, machines)| machines.iter().any(|machine| machine.port == APISERVER));
+
     let mut lines = Vec::new();
-    if let Some(port) = balancer.forward.keys().find(is_apiserver).copied().filter(|port| waits(*port)) {
+    if let Some((&port, _)) = apiserver
+        && waits(port)
+    {
         lines.extend(kubernetes(balancer, port));
     }
     if waits(RAINBOND) && !balancer.is_local() {
@@ -50,10 +56,12 @@ fn kubernetes(balancer: &LoadBalancer, port: u16) -> Vec<(&'static str, String)>
         );
         return vec![("kubeadm", line)];
     }
+
     let key_of_kubekey =
         format!("controlPlaneEndpoint: {{ domain: {DOMAIN}, address: {address}, port: {port} }}");
     let key_of_kubespray = format!("loadbalancer_apiserver: {{ address: {address}, port: {port} }}");
     let option_of_kubeadm = format!("--control-plane-endpoint={}", SocketAddr::new(address, port));
+
     vec![
         (
             "KubeKey",

@@ -94,6 +94,10 @@ impl<'a> FailureDocument<'a> {
 impl<'a> OutcomeEvent<'a> {
     /// The event for a run that took `elapsed` seconds.
     pub fn new(site: &'a Site, outcome: &'a Outcome, elapsed: f64) -> Self {
+        let first_password =
+            if outcome.is_success() { FirstPassword::of(site, &outcome.facts.without) } else { None };
+        let kuboard = &site.inventory.kuboard;
+
         Self {
             kind: "outcome",
             result: word(outcome.result),
@@ -101,10 +105,8 @@ impl<'a> OutcomeEvent<'a> {
             changed: outcome.changed,
             elapsed,
             cluster: Some(&site.inventory.cluster),
-            url: Some(&site.inventory.kuboard)
-                .filter(|kuboard| kuboard.is_present())
-                .map(|kuboard| kuboard.url.as_str()),
-            first_password: FirstPassword::of(site, &outcome.facts.without).filter(|_| outcome.is_success()),
+            url: kuboard.is_present().then_some(kuboard.url.as_str()),
+            first_password,
             error: error(outcome),
             hints: hints(site, outcome),
             failures: outcome.failed.iter().map(FailureDocument::new).collect(),
@@ -171,7 +173,7 @@ pub fn exit(outcome: &Outcome) -> Exit {
 /// The result of a run that the user did not confirm.
 pub const NOT_CONFIRMED: &str = "not confirmed";
 
-/// What to do next, without repetitions.
+/// Lists what to do next, without repetitions.
 pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
     let mut hints: Vec<String> = Vec::new();
     for hint in outcome.failed.iter().filter_map(|failure| failure.hint.as_ref()) {
@@ -180,6 +182,7 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
         }
     }
     hints.extend(after_bad_image(site, outcome).into_iter().flatten());
+
     if outcome.result == RunResult::NotConverged {
         hints.push(if lost_connection(outcome) {
             tr!(
@@ -201,6 +204,7 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
             )
         });
     }
+
     if outcome.result == RunResult::Declined && !losses(&outcome.planning.plan).is_empty() {
         hints.push(if site.goal == Goal::Converge {
             tr!("to confirm it:\n  {} --yes", "如需确认，执行：\n  {} --yes", site.command("up"))
@@ -211,6 +215,7 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
             )
         });
     }
+
     hints.iter().map(|hint| with_options(hint)).collect()
 }
 

@@ -72,9 +72,13 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
         1 => tr!("1 change was made", "已执行 1 项变更"),
         changes => tr!("{changes} changes were made", "已执行 {changes} 项变更"),
     };
-    if let Some(extent) = site.goal.down().filter(|_| outcome.is_success()) {
+
+    if outcome.is_success()
+        && let Some(extent) = site.goal.down()
+    {
         return down_view(site, extent, outcome, duration, canvas);
     }
+
     match outcome.result {
         RunResult::Unchanged => {
             let hosts = hosts_match(site.inventory.hosts.len() - outcome.facts.without.len());
@@ -99,12 +103,9 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
             text
         }
         RunResult::Blocked => {
-            let blocks = |finding: &&Finding| finding.blocks();
-            let findings: Vec<Finding> = observed_only(&outcome.planning.findings, &outcome.facts)
-                .iter()
-                .filter(blocks)
-                .cloned()
-                .collect();
+            let mut findings = observed_only(&outcome.planning.findings, &outcome.facts);
+            findings.retain(Finding::blocks);
+
             let blocked = canvas.paint(Tone::Bad, tr!("blocked", "被阻止"));
             let ending = match outcome.changed {
                 0 => tr!("{cluster}: {blocked}; {changes}", "{cluster}：{blocked}；{changes}"),
@@ -172,7 +173,8 @@ fn failures(site: &Site, outcome: &Outcome, canvas: &Canvas) -> String {
     let (mut text, printed) = failed_steps(outcome, canvas);
     text += &hint_lines(site, outcome, &printed, canvas);
     let next = site.continues(outcome);
-    let ending = match outcome.failed.first().filter(|_| !outcome.failed.iter().any(has_cause)) {
+    let unexplained = if outcome.failed.iter().any(has_cause) { None } else { outcome.failed.first() };
+    let ending = match unexplained {
         Some(failure) => tr!(
             "no cause was found. To read the logs:\n  {} --on {}\nafter a repair, {next}",
             "没有找到原因。查看日志：\n  {} --on {}\n修复之后，{next}",
@@ -195,17 +197,20 @@ pub(super) fn failed_steps<'o>(outcome: &'o Outcome, canvas: &Canvas) -> (String
     let all = &outcome.failed;
     let (consequences, origins): (Vec<_>, Vec<_>) =
         all.iter().partition(|failure| is_consequence(failure, all));
+
     let mut printed: Vec<&str> = Vec::new();
     for failure in origins.into_iter().chain(consequences) {
         let headline =
             format!("{}: {}: {}", failure.host, clean_line(&failure.title), clean_line(&failure.error));
         hang(&mut text, "  ", &headline, None, canvas);
+
         let is_origin = !is_consequence(failure, all);
         if is_origin {
             for line in new_evidence(&failure.error, &failure.evidence) {
                 hang(&mut text, "    | ", &clean_line(line), Some(Tone::Dim), canvas);
             }
         }
+
         let Some(cause) = &failure.cause else { continue };
         let message = format!("{} [{}]", clean_line(&cause.message), cause.code);
         hang(&mut text, &tr!("    cause: ", "    原因："), &message, None, canvas);
@@ -277,25 +282,16 @@ fn left_out(site: &Site, outcome: &Outcome, canvas: &Canvas) -> String {
 /// `2 of 3 etcd members, QuestDB, 2 Kuboard replicas behind 10.99.16.20`, without the hosts that were left out.
 fn services(site: &Site, without: &BTreeSet<HostName>) -> String {
     let inventory = &site.inventory;
-    let present = |hosts: &[HostName], what: &str, chinese: &str| match hosts
-        .iter()
-        .filter(|host| without.contains(host))
-        .count()
-    {
-        0 => counted(hosts.len(), what, chinese),
-        missing => {
-            tr!("{} of {}", "{1}中的 {0} 个", hosts.len() - missing, counted(hosts.len(), what, chinese))
-        }
-    };
+
     let mut parts = Vec::new();
     if inventory.etcd.is_present() {
-        parts.push(present(&inventory.etcd.hosts, "etcd member", "个 etcd 成员"));
+        parts.push(count_present(without, &inventory.etcd.hosts, "etcd member", "个 etcd 成员"));
     }
     if inventory.questdb.as_ref().is_some_and(|questdb| !without.contains(&questdb.host)) {
         parts.push("QuestDB".to_owned());
     }
     if inventory.kuboard.is_present() {
-        let replicas = present(&inventory.kuboard.hosts, "Kuboard replica", "个 Kuboard 副本");
+        let replicas = count_present(without, &inventory.kuboard.hosts, "Kuboard replica", "个 Kuboard 副本");
         parts.push(match &inventory.load_balancer {
             Some(balancer) => tr!("{replicas} behind {}", "{replicas}，入口为 {}", balancer.address),
             None => replicas,
@@ -305,10 +301,20 @@ fn services(site: &Site, without: &BTreeSet<HostName>) -> String {
             "{} on {}",
             "{}，由 {}提供",
             balancer.address,
-            present(&balancer.hosts, "load balancer", "个负载均衡")
+            count_present(without, &balancer.hosts, "load balancer", "个负载均衡")
         ));
     }
+
     parts.join(&tr!(", ", "，"))
+}
+
+/// Counts the hosts that were not left out, as in `2 of 3 etcd members`.
+fn count_present(without: &BTreeSet<HostName>, hosts: &[HostName], noun: &str, chinese: &str) -> String {
+    let all = counted(hosts.len(), noun, chinese);
+    match hosts.iter().filter(|host| without.contains(host)).count() {
+        0 => all,
+        missing => tr!("{} of {}", "{1}中的 {0} 个", hosts.len() - missing, all),
+    }
 }
 
 fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> String {
@@ -319,6 +325,7 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
         let label = canvas.cell(Some(Tone::Strong), label, wide);
         hang(&mut text, &format!("  {label}  "), value, None, canvas);
     };
+
     if site.inventory.kuboard.is_present() {
         row(&tr!("open", "访问"), &site.inventory.kuboard.url);
         // A restore also brings back the passwords of its time.
@@ -329,6 +336,7 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
     for (installer, line) in &installers {
         row(installer, line);
     }
+
     if let Some(backup) = site.goal.restore().and_then(|request| undo(&site.inventory, facts, &request.id)) {
         let command = format!("{} --restore {}", site.command("up"), backup.name);
         row(
@@ -359,19 +367,20 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
         );
         row(&tr!("audit", "审计"), &text);
     }
+
     // A wrapped command cannot be pasted.
     let label = canvas.cell(Some(Tone::Strong), &tr!("next", "下一步"), wide);
     format!("{text}  {label}  {}\n", site.command("status"))
 }
 
-/// How the administrator signs in.
+/// Says how the administrator signs in.
 fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
     let inventory = &site.inventory;
-    let variable = |name: &str| match inventory.kuboard.env.get(name) {
-        Some(EnvValue::Text(text)) => Some(text.as_str()),
-        _ => None,
+    let user = match inventory.kuboard.env.get("KUBOARD_ROOT_USER") {
+        Some(EnvValue::Text(user)) => user.as_str(),
+        _ => "admin",
     };
-    let user = variable("KUBOARD_ROOT_USER").unwrap_or("admin");
+
     let kind = login_type(inventory);
     if kind != "default" {
         return tr!(
@@ -391,6 +400,7 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
             "用户 {user}，使用恢复的数据中的密码"
         );
     }
+
     match FirstPassword::of(site, without) {
         Some(FirstPassword::Inventory) => {
             tr!("as {user}, with the first password from your inventory", "用户 {user}，使用清单中的初始密码")

@@ -68,6 +68,7 @@ impl Plain {
                     tr!("waiting for another run: {holder}", "正在等待另一次运行：{holder}"),
                 );
             }
+
             Event::StepStarted { job, host, title, .. } => {
                 self.awaited.remove(host.as_str());
                 self.wait_for(job, host, title.clone());
@@ -84,6 +85,7 @@ impl Plain {
             | Event::JobFenced { job, .. } => {
                 self.awaited.remove(job);
             }
+
             Event::HostGathered { host, .. } | Event::HostUnreachable { host, retrying: false, .. } => {
                 self.awaited.retain(|_, awaited| awaited.host != *host);
             }

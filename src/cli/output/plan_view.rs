@@ -141,6 +141,7 @@ impl PlanView<'_> {
                 "{cluster}：{blocked}；不会做任何变更。"
             );
         }
+
         let hosts = self.facts.hosts.len();
         if plan.is_empty() {
             let matching = hosts_match(hosts - self.facts.without.len());
@@ -152,6 +153,7 @@ impl PlanView<'_> {
                 None => tr!("{cluster}: nothing to do, {matching}", "{cluster}：无需变更，{matching}"),
             };
         }
+
         let busy = busy_hosts(plan);
         let steps = counted(plan.step_count(), "step", "个步骤");
         let services: Vec<String> = Service::ALL
@@ -164,6 +166,7 @@ impl PlanView<'_> {
         } else {
             tr!(" for {}", "，涉及 {}", listed(&services))
         };
+
         let disruption = match plan.risk() {
             Risk::None if self.planning.is_first_part => {
                 tr!("This first part restarts nothing.", "第一部分不会重启任何服务。")
@@ -171,6 +174,7 @@ impl PlanView<'_> {
             Risk::None => disruption(plan),
             _ => canvas.paint(Tone::Warn, disruption(plan)),
         };
+
         let (busy, hosts) = (busy.len(), counted(hosts, "host", "台主机"));
         tr!(
             "{cluster}: {steps} on {busy} of {hosts}{purpose}. {disruption}",
@@ -307,18 +311,22 @@ impl StepRow {
             Risk::Restart => canvas.paint(Tone::Warn, &self.title),
             Risk::Replace => canvas.paint(Tone::Bad, &self.title),
         };
+
         let (wide, reason) = (columns(&self.title), columns(&self.reason));
         let dim = |line: &str| canvas.paint(Tone::Dim, line);
         let beside = room.saturating_sub(column.max(wide) + 2);
         let lines = wrap(&self.reason, beside);
         let has_long_value = lines.iter().any(|line| columns(line) > beside);
-        if has_long_value || (wide > column && wide + 2 + reason > room) {
+
+        let is_too_wide = wide > column && wide + 2 + reason > room;
+        if has_long_value || is_too_wide {
             let _ = writeln!(text, "    {mark} {}", wrap(&title, room - 2).join("\n        "));
             for line in wrap(&self.reason, room - 2).iter().flat_map(|line| split_list(line, room - 2)) {
                 let _ = writeln!(text, "        {}", dim(&line));
             }
             return;
         }
+
         let column = column.max(wide);
         let mut lines = lines.into_iter();
         let first = lines.next().unwrap_or_default();

@@ -129,6 +129,7 @@ impl RunProgress {
                     self.failures.push((host.clone(), text));
                 }
             }
+
             Event::Planned { .. } => {
                 self.hosts.clear();
                 self.steps.clear();
@@ -143,6 +144,7 @@ impl RunProgress {
                     now,
                 );
             }
+
             Event::DownloadProgressed { artifact, done, total } => {
                 self.transfer((None, artifact.clone()), choose(DOWNLOAD, "下载"), *done, *total, now);
             }
@@ -161,6 +163,7 @@ impl RunProgress {
                     now,
                 );
             }
+
             // All hosts are locked now.
             Event::JobStarted { .. } => self.hosts.clear(),
             Event::StepStarted { job, host, title, .. } => {
@@ -202,6 +205,7 @@ impl RunProgress {
                     "{host}：前提条件已不成立：{guard}。重新制定计划"
                 ));
             }
+
             Event::Interrupted { signal } => self.notice = Some(finishing(signal)),
         }
     }
@@ -278,6 +282,7 @@ impl RunProgress {
         let row = |label: &str, text: &str, start: Instant| self.timed_row(label, text, start, now, canvas);
         let mut hosts: BTreeMap<&HostName, String> =
             self.hosts.iter().map(|(host, (text, start))| (host, row(host.as_str(), text, *start))).collect();
+
         let is_visible =
             |step: &&CurrentStep| step.end.is_none_or(|end| now.saturating_duration_since(end) < LINGER);
         // A host may have several jobs. The last in this order is shown: running ones, the newest step last.
@@ -285,6 +290,7 @@ impl RunProgress {
         steps.sort_by_key(|step| (step.end.is_none(), step.start));
         hosts
             .extend(steps.iter().map(|step| (&step.host, row(step.host.as_str(), &step.text(), step.start))));
+
         let failures = self.failures.iter().map(|(host, text)| {
             self.row(
                 host.as_str(),

@@ -158,6 +158,7 @@ impl View<'_> {
         let Some(etcd) = &self.status.etcd else { return };
         let quorum = &etcd.quorum;
         let healthy = healthy_of(quorum.healthy, &counted(quorum.voters, "member", "个成员"));
+
         let line = match (etcd.verdict, quorum.can_lose) {
             (ClusterState::Fresh, _) => tr!("does not exist yet", "尚未部署"),
             (ClusterState::Emptied, _) => {
@@ -225,7 +226,16 @@ impl View<'_> {
             }
         };
         self.line(text, "etcd", &line);
+
+        self.members(text, etcd);
+        if let Some(tls) = &etcd.tls {
+            self.line(text, "", &encryption(tls));
+        }
+    }
+
+    fn members(&self, text: &mut String, etcd: &EtcdStatus) {
         let wide = etcd.members.iter().map(|member| columns(&member.name)).max().unwrap_or(0);
+
         for member in etcd.members.iter().filter(|member| self.has_row(member.healthy)) {
             let (tone, word) = health(member.healthy);
             let mut row = vec![
@@ -238,9 +248,6 @@ impl View<'_> {
             }
             row.retain(|cell| !cell.is_empty());
             self.line(text, "", &row.join("  "));
-        }
-        if let Some(tls) = &etcd.tls {
-            self.line(text, "", &encryption(tls));
         }
     }
 
@@ -326,6 +333,7 @@ impl View<'_> {
     fn hosts(&self, text: &mut String) {
         let hosts = &self.status.hosts;
         let reached = hosts.values().filter(|host| host.reachable).count();
+
         let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
         for host in hosts.values().filter(|host| host.reachable) {
             let arch = host.arch.map(|arch| arch.to_string()).unwrap_or_default();
@@ -339,6 +347,7 @@ impl View<'_> {
             1 => kinds.into_keys().collect(),
             _ => kinds.into_iter().map(|(kind, number)| format!("{number} {kind}")).collect(),
         };
+
         let missing: Vec<_> =
             hosts.iter().filter(|(_, host)| !host.reachable).map(|(name, _)| name.as_str()).collect();
         let mut line = tr!("{reached} of {} reachable", "{} 台中 {reached} 台可以连接", hosts.len());
@@ -368,6 +377,7 @@ impl View<'_> {
             };
             return self.line(text, &tr!("drift", "差异"), &line);
         }
+
         let more = drift.len().saturating_sub(DRIFT_LINES);
         let line = tr!(
             "{} from the inventory; see `kuboard-ha plan`",
@@ -375,10 +385,12 @@ impl View<'_> {
             counted(drift.len(), "difference", "处")
         );
         self.line(text, &tr!("drift", "差异"), &line);
+
         let is_fresh = self.status.etcd.as_ref().is_some_and(|etcd| etcd.verdict == ClusterState::Fresh);
         if is_fresh || self.omit >= Omit::Differences {
             return;
         }
+
         let shown = &drift[..drift.len() - more];
         let host = shown.iter().map(|drift| columns(drift.host.as_str())).max().unwrap_or(0);
         let resource = shown.iter().map(|drift| columns(drift.resource.as_str())).max().unwrap_or(0).min(36);

@@ -95,6 +95,7 @@ impl TimingRecord {
                 parts.sort_by_key(|(_, duration)| std::cmp::Reverse(*duration));
                 self.ended(Some(host), "observe", "observe", *elapsed, parts);
             }
+
             Event::DownloadProgressed { artifact, .. } => {
                 self.begin_once(None, artifact, &format!("download {artifact}"));
             }
@@ -106,6 +107,7 @@ impl TimingRecord {
                     self.end(Some(host), &lane);
                 }
             }
+
             Event::JobStarted { job, stage, .. } => {
                 self.stages.insert(job.clone(), stage.clone());
             }

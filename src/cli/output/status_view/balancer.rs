@@ -19,6 +19,7 @@ impl View<'_> {
             }
             return;
         };
+
         let address = balancer.address;
         if !balancer.managed {
             return self.line(
@@ -34,6 +35,7 @@ impl View<'_> {
                 &tr!("{address}, state unknown", "{address}，状态未知"),
             );
         }
+
         let holder = match balancer.holders.as_slice() {
             [] if balancer.healthy == Some(true) => tr!("holder unknown", "持有者未知"),
             [] => self.canvas.paint(Tone::Bad, tr!("held by no host", "没有主机持有")),
@@ -48,6 +50,7 @@ impl View<'_> {
             Some(false) => tr!("does not answer", "没有响应"),
             None => tr!("unknown whether it answers", "无法确定是否有响应"),
         };
+
         if address.is_loopback() {
             let hosts = counted(balancer.holders.len(), "host", "台主机");
             self.line(

@@ -44,32 +44,38 @@ impl View<'_> {
     }
 }
 
-/// From how many hosts agents are connected to the replicas; `None` if no cluster has agents.
+/// Says from how many hosts agents are connected to the replicas; `None` if no cluster has agents.
 fn summary(status: &Status) -> Option<String> {
     let replicas = &status.kuboard.as_ref()?.replicas;
-    let number = |replica: &ReplicaStatus| Some(replica.agents.as_ref()?.len());
     let has_agents = status.clusters.iter().any(|cluster| cluster.agent == Some(true));
-    if !has_agents && replicas.iter().all(|replica| number(replica).unwrap_or(0) == 0) {
+    if !has_agents && replicas.iter().all(|replica| agent_hosts(replica).unwrap_or(0) == 0) {
         return None;
     }
-    let first = number(replicas.first()?);
-    if first.is_some_and(|hosts| hosts > 0) && replicas.iter().all(|replica| number(replica) == first) {
+
+    let first = agent_hosts(replicas.first()?);
+    if first.is_some_and(|hosts| hosts > 0) && replicas.iter().all(|replica| agent_hosts(replica) == first) {
         return Some(tr!(
             "{} connected to every replica",
             "{}已连接到每个副本",
             counted(first?, "host", "台主机")
         ));
     }
-    let part = |replica: &ReplicaStatus| {
-        let host = &replica.host;
-        match number(replica) {
-            None => tr!("unknown for {host}", "{host} 的情况未知"),
-            Some(0) if replica.is_new => tr!("none connected to {host} yet", "还没有连接到 {host}"),
-            Some(0) => tr!("none connected to {host}", "没有连接到 {host}"),
-            Some(hosts) => {
-                tr!("{} connected to {host}", "{}已连接到 {host}", counted(hosts, "host", "台主机"))
-            }
+
+    Some(replicas.iter().map(connections).collect::<Vec<_>>().join(", "))
+}
+
+fn agent_hosts(replica: &ReplicaStatus) -> Option<usize> {
+    Some(replica.agents.as_ref()?.len())
+}
+
+fn connections(replica: &ReplicaStatus) -> String {
+    let host = &replica.host;
+    match agent_hosts(replica) {
+        None => tr!("unknown for {host}", "{host} 的情况未知"),
+        Some(0) if replica.is_new => tr!("none connected to {host} yet", "还没有连接到 {host}"),
+        Some(0) => tr!("none connected to {host}", "没有连接到 {host}"),
+        Some(hosts) => {
+            tr!("{} connected to {host}", "{}已连接到 {host}", counted(hosts, "host", "台主机"))
         }
-    };
-    Some(replicas.iter().map(part).collect::<Vec<_>>().join(", "))
+    }
 }

@@ -25,7 +25,7 @@ impl View<'_> {
         }
     }
 
-    /// What to do, and the command for it.
+    /// Returns what to do, and the command for it.
     fn next(&self) -> Option<(String, String)> {
         let status = self.status;
         let next = |command: &str| Some((tr!("Next", "下一步"), command.to_owned()));
@@ -39,7 +39,9 @@ impl View<'_> {
             Some((tr!("Follow the hint, then run", "按建议处理后执行"), "check".to_owned()))
         } else if blocker.is_some() && self.omit == Omit::Blockers {
             Some((tr!("For the findings and their hints", "查看问题和建议"), "check".to_owned()))
-        } else if let Some(blocker) = blocker.filter(|_| !status.is_stopped_on_purpose()) {
+        } else if let Some(blocker) = blocker
+            && !status.is_stopped_on_purpose()
+        {
             Some((
                 tr!("Follow the hint. For more", "请按建议处理。详情"),
                 format!("explain {}", blocker.code),
