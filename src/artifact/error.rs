@@ -289,17 +289,21 @@ impl Error {
                     other_sources(url)
                 )
             }
-            Self::Damaged { damage: Damage::Digest { .. }, origin, what } => tr!(
-                "compare the digest with the publisher's; if it is correct, write it to `{}.sha256`. To compute \
-                 it:\n  {}",
-                "请与发布方的摘要核对；如果无误，把它写入 `{}.sha256`。计算摘要：\n  {}",
-                section(what),
-                if origin.contains("://") {
+            Self::Damaged { damage: Damage::Digest { .. }, origin, what } => {
+                let command = if origin.contains("://") {
                     format!("curl -fL '{origin}' | sha256sum")
                 } else {
                     format!("sha256sum '{origin}'")
-                }
-            ),
+                };
+
+                tr!(
+                    "compare the digest with the publisher's; if it is correct, write it to `{}.sha256`. To compute \
+                     it:\n  {}",
+                    "请与发布方的摘要核对；如果无误，把它写入 `{}.sha256`。计算摘要：\n  {}",
+                    section(what),
+                    command
+                )
+            }
             Self::Damaged { origin, .. } if origin.contains("://") => {
                 tr!(
                     "check {origin}: the address may be wrong or require a login\n{}",

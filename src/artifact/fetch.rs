@@ -65,7 +65,11 @@ fn elsewhere(artifact: &Artifact, error: &Error) -> Option<Artifact> {
         Error::Damaged { .. }
             | Error::Fetch { failure: FetchFailure::NotFound | FetchFailure::Status { .. }, .. }
     );
-    let source = second_source(&artifact.source).filter(|_| has_answered)?;
+    if !has_answered {
+        return None;
+    }
+
+    let source = second_source(&artifact.source)?;
     Some(Artifact { source, ..artifact.clone() })
 }
 
@@ -175,11 +179,13 @@ async fn download(
     };
     let origin = origin.map_err(|failure| failed(artifact, failure, 0))?;
     let mut part = PartialFile::open(&cache.part_path(&artifact.sha256)).await?;
+
     // Whether the part may mix two files: an earlier run's, or one that changed on the server during the
     // download.
     let mut may_be_mixed = part.length() > 0;
     let mut best_length = part.length();
     let mut attempts_without_progress = 0;
+
     loop {
         let failure = match attempt(&origin, artifact, limits.largest, &mut part, meter).await? {
             FetchOutcome::Complete => {
@@ -202,6 +208,7 @@ async fn download(
             }
             FetchOutcome::Failed(failure) => failure,
         };
+
         part.flush().await?;
         may_be_mixed = part.length() > 0;
         attempts_without_progress =
@@ -210,6 +217,7 @@ async fn download(
         if attempts_without_progress >= tries(artifact, &failure, limits.tries) {
             return Err(failed(artifact, failure, part.length()));
         }
+
         let requested_wait = match failure {
             FetchFailure::Status { wait: Some(wait), .. } => wait.min(LONGEST_WAIT),
             _ => Duration::ZERO,
@@ -237,6 +245,7 @@ async fn attempt(
     if part.length() > 0 && part.digest() == artifact.sha256 {
         return Ok(FetchOutcome::Complete);
     }
+
     let mut answer = match origin.get(part.length()).await {
         Ok(answer) => answer,
         // The server sent the wrong range or has none: request the whole file.
@@ -252,6 +261,7 @@ async fn attempt(
     if answer.start != part.length() {
         part.clear().await?;
     }
+
     loop {
         match answer.chunk(part.length()).await {
             Ok(Some(bytes)) => part.write(&bytes).await?,

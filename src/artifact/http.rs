@@ -175,7 +175,11 @@ fn name_later_proxy(result: Result<Response, FetchFailure>, server: &str) -> Res
 }
 
 fn redirect(response: &Response) -> Option<Url> {
-    let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection())?;
+    if !response.status().is_redirection() {
+        return None;
+    }
+
+    let location = response.headers().get(LOCATION)?;
     response.url().join(str::from_utf8(location.as_bytes()).ok()?).ok()
 }
 

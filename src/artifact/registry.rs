@@ -78,7 +78,7 @@ fn reason(failure: &FetchFailure) -> String {
 }
 
 impl PullError {
-    /// What to do next. `url` is that of the registry.
+    /// Says what to do next. `url` is that of the registry.
     pub(crate) fn hint(&self, image: &str, url: &str) -> String {
         let failure = match self {
             Self::Registry(failure) | Self::Layer(Error::Fetch { failure, .. }) => failure,
@@ -91,6 +91,7 @@ impl PullError {
             }
             Self::Layer(error) => return error.hint(),
         };
+
         let first = match failure {
             FetchFailure::NotFound | FetchFailure::Address { .. } => {
                 choose("correct kuboard.image in the inventory", "请更正清单中的 kuboard.image").to_owned()
@@ -119,6 +120,7 @@ impl PullError {
             }
             other => other.hint(image, ""),
         };
+
         format!("{}\n{}", proxy::hint(url, Some(failure), first), other_sources(image))
     }
 }
@@ -279,6 +281,7 @@ impl RemoteImage {
             None if root.manifests.is_some() => return Ok(None),
             None => self.root.clone(),
         };
+
         let parts: ImageManifest = parse(&manifest)?;
         let config =
             parts.config.ok_or_else(|| PullError::Invalid("the manifest names no configuration".into()))?;
@@ -286,6 +289,7 @@ impl RemoteImage {
         if !parse::<ImagePlatform>(&config)?.is(arch) {
             return Ok(None);
         }
+
         let mut layers = BTreeMap::new();
         for (number, layer) in (1..).zip(&parts.layers) {
             let artifact = Artifact {

@@ -65,12 +65,13 @@ pub fn digests(path: impl AsRef<Path>, members: &[&str]) -> Result<BTreeMap<Stri
         }
         builder.add(&member.name, member.kind)
     })?;
+
     let top = builder.finish().map_err(|problem| refused(path, problem))?.top;
-    let full = |member: &str| top.as_ref().map_or(member.to_owned(), |top| format!("{top}/{member}"));
     let mut digests = BTreeMap::new();
     let mut missing = Vec::new();
     for member in members {
-        match found.remove(&full(member)) {
+        let path = top.as_ref().map_or_else(|| (*member).to_owned(), |top| format!("{top}/{member}"));
+        match found.remove(&path) {
             Some(digest) => {
                 digests.insert((*member).to_owned(), digest);
             }
@@ -78,6 +79,7 @@ pub fn digests(path: impl AsRef<Path>, members: &[&str]) -> Result<BTreeMap<Stri
             None => missing.push((*member).to_owned()),
         }
     }
+
     if missing.is_empty() {
         Ok(digests)
     } else {
@@ -144,6 +146,7 @@ fn walk(
     let explain = |error: &io::Error| {
         if budget.spent.get() { ArchiveProblem::TooBig { limit: most_bytes } } else { corrupt(error) }
     };
+
     let mut archive = tar::Archive::new(Bounded { reader, budget: Rc::clone(&budget) });
     let mut count = 0;
     for entry in archive.entries().map_err(|error| explain(&error))? {
@@ -152,11 +155,13 @@ fn walk(
         if count > most_entries {
             return Err(ArchiveProblem::TooMany { limit: most_entries });
         }
+
         let size = entry.size();
         if size > budget.bytes.get() {
             return Err(ArchiveProblem::TooBig { limit: most_bytes });
         }
         budget.next.set(size + MAX_BETWEEN_MEMBERS);
+
         let is_global = entry.header().entry_type() == EntryType::XGlobalHeader;
         if is_global && size > MAX_BETWEEN_MEMBERS {
             return Err(ArchiveProblem::TooBig { limit: MAX_BETWEEN_MEMBERS });
@@ -165,6 +170,7 @@ fn walk(
         if is_global {
             continue;
         }
+
         let mut content = Counted { reader: &mut entry, count: 0 };
         if let Some(member) = member(content.reader)? {
             // If reading failed, report that instead of the error that `visit` derived from it.
@@ -178,6 +184,7 @@ fn walk(
         }
         budget.next.set(MAX_BETWEEN_MEMBERS);
     }
+
     // The rest must be padding. Reading it also compares the checksum of gzip.
     budget.next.set(MAX_BETWEEN_MEMBERS);
     let mut rest = archive.into_inner();
@@ -226,6 +233,7 @@ fn member(entry: &tar::Entry<'_, impl Read>) -> Result<Option<ArchiveMember>, Ar
         let bytes = entry.link_name_bytes().unwrap_or_default();
         String::from_utf8(bytes.to_vec()).map_err(|_| special())
     };
+
     let kind = match entry.header().entry_type() {
         EntryType::Regular => Kind::File { bytes: entry.size() },
         EntryType::Directory => Kind::Folder,
@@ -235,6 +243,7 @@ fn member(entry: &tar::Entry<'_, impl Read>) -> Result<Option<ArchiveMember>, Ar
         },
         _ => return Err(special()),
     };
+
     let name = safe_name(&bytes, kind == Kind::Folder)?;
     Ok((!name.is_empty()).then_some(ArchiveMember { name, kind }))
 }

@@ -118,6 +118,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if let Some(line) = evidence.line(&[
         "no space left",
         "[28] could not",
@@ -140,11 +141,13 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             .temporary(),
         });
     }
+
     if let Some(line) = evidence.line(&["read-only file system"]) {
         // The sandbox of a unit gives the same error on a writable disk.
         let (path, mount) = with_option(evidence, line, "ro")?;
         return Some(read_only(path, &mount.point, title));
     }
+
     // A native library was unpacked to a file system that is mounted noexec.
     let line = evidence.line(&["failed to map segment from shared object"])?;
     let (path, mount) = with_option(evidence, line, "noexec")?;

@@ -124,14 +124,17 @@ fn weight(line: &str) -> u8 {
         "insufficient",
         "alert",
     ];
+
     let trimmed = line.trim();
     let inner = line.starts_with(char::is_whitespace) || is_frame(trimmed);
     if trimmed.is_empty() || inner || NOISE.iter().any(|noise| line.contains(noise)) {
         return 0;
     }
-    if line.starts_with("Start") || line.starts_with("Stop") || line.contains("\"level\":\"info\"") {
+    let is_progress = line.starts_with("Start") || line.starts_with("Stop");
+    if is_progress || line.contains("\"level\":\"info\"") {
         return u8::from(!line.starts_with('S'));
     }
+
     let low = line.to_lowercase();
     if COMPLAINTS.iter().any(|word| low.contains(word)) { 2 } else { 1 }
 }

@@ -52,13 +52,11 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
         let is_denied = line.contains("avc:") && !line.contains("permissive=1");
         is_denied && comm.trim_matches(['(', ')']).starts_with(process) && !process.is_empty()
     })?;
-    let word = |name: &str| {
-        let rest = line.split_once(name).map(|(_, rest)| rest)?;
-        Some(rest.split([' ', '"']).find(|word| !word.is_empty())?.to_owned())
-    };
+
     let what = line.split_once('{').and_then(|(_, rest)| rest.split('}').next()).unwrap_or_default().trim();
-    let on = word(" path=").or_else(|| word(" name=")).unwrap_or_else(|| "a file".to_owned());
-    let hint = match evidence.programs.iter().find(|program| program.path.ends_with(&on)) {
+    let on = word_after(line, " path=").or_else(|| word_after(line, " name=")).unwrap_or("a file");
+
+    let hint = match evidence.programs.iter().find(|program| program.path.ends_with(on)) {
         Some(program) => {
             tr!(
                 "restore the SELinux label of the program:\n  restorecon -Rv {}",
@@ -71,6 +69,7 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
             "恢复该路径的 SELinux 标签：\n  restorecon -Rv PATH"
         ),
     };
+
     Some(Cause::new(
         "selinux.denied",
         tr!(
@@ -83,6 +82,11 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
             "{hint}\n查看全部拒绝记录：ausearch -m avc -ts recent"
         ),
     ))
+}
+
+fn word_after<'l>(line: &'l str, name: &str) -> Option<&'l str> {
+    let (_, rest) = line.split_once(name)?;
+    rest.split([' ', '"']).find(|word| !word.is_empty())
 }
 
 /// The processor for the machine field of an ELF header: `x86_64`.

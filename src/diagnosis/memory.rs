@@ -23,16 +23,15 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         "cannot allocate memory",
         "could not reserve enough space",
     ]);
+
     let how = match (by_result || by_kernel || contained, refused) {
         (true, _) => choose("the kernel killed it", "内核终止了它"),
         (false, Some(_)) => choose("an allocation failed", "内存分配失败"),
         (false, None) => return None,
     };
-    if let Some(unit) = profile
-        .units
-        .first()
-        .filter(|_| by_kernel && !contained && killed.is_some_and(|line| line.contains("cgroup")))
-    {
+
+    let is_cgroup_limit = by_kernel && !contained && killed.is_some_and(|line| line.contains("cgroup"));
+    if is_cgroup_limit && let Some(unit) = profile.units.first() {
         return Some(Cause::new(
             "host.memory",
             tr!(
@@ -46,6 +45,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     let memory = match evidence.observed.system.memory {
         0 => String::new(),
         bytes => tr!("; the host has {} in total", "；主机共有 {} 内存", super::disk::size(bytes)),

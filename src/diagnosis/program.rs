@@ -13,6 +13,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let title = evidence.profile.title;
     let program = evidence.programs.first();
     let path = program.map_or(title, |program| program.path.as_str());
+
     if let Some(line) = evidence.printed(&[", but the processor of this host is "]) {
         return Some(Cause { message: format!("{}.", super::plain(line)), ..other_architecture("", "", "") });
     }
@@ -39,6 +40,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         );
         return Some(Cause { message: what, ..other_architecture("the image", "", "") });
     }
+
     if let Some(line) = evidence.line(&["version `GLIBC", "version `GLIBCXX", "version 'GLIBC"]) {
         let wanted = line.split(['`', '\'']).nth(1).unwrap_or(choose("a newer version", "较新的版本"));
         return Some(libc(tr!(
@@ -61,9 +63,9 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     let failed = evidence.units.iter().any(|unit| !unit.killed && unit.status == NOT_EXECUTED);
-    let program = program.filter(|_| failed)?;
-    not_executed(program, title)
+    if failed { not_executed(program?, title) } else { None }
 }
 
 fn not_executed(program: &ProgramEvidence, title: &str) -> Option<Cause> {

@@ -17,20 +17,12 @@ pub(super) const OWNERS: &str = "evidence.owners";
 pub(super) const PROGRAMS: &str = "evidence.programs";
 pub(super) const REACH: &str = "evidence.reach";
 
-/// What to collect in addition to the usual facts.
+/// Returns what to collect in addition to the usual facts.
 pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
     let since = ("since", (since.as_secs() + 1).to_string());
-    let words = |texts: &[String]| texts.join(" ");
     let needs: Vec<String> =
         profile.needs.iter().map(|need| format!("{}={}={}", need.host, need.address, need.port)).collect();
-    let probe = |name, text, args: &[(&'static str, String)]| {
-        let args = args.iter().cloned().chain([("secret_words", SECRET_WORDS.join("|"))]).collect();
-        Probe {
-            procedure: Procedure { name, text, args, reader: None },
-            limit: Some(limits::PROBE),
-            parse: |_, _| (),
-        }
-    };
+
     let mut probes = vec![
         probe(KERNEL, include_str!("kernel.sh"), std::slice::from_ref(&since)),
         probe(
@@ -41,11 +33,12 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
                 ("user", profile.user.to_owned()),
             ],
         ),
-        probe(PROGRAMS, include_str!("programs.sh"), &[("units", words(&profile.units))]),
+        probe(PROGRAMS, include_str!("programs.sh"), &[("units", profile.units.join(" "))]),
     ];
+
     if !profile.units.is_empty() {
         let text = concat!(include_str!("redact.sh"), include_str!("units.sh"));
-        probes.push(probe(UNITS, text, &[since.clone(), ("units", words(&profile.units))]));
+        probes.push(probe(UNITS, text, &[since.clone(), ("units", profile.units.join(" "))]));
     }
     if let Some(container) = profile.container {
         let text = concat!(include_str!("redact.sh"), include_str!("container.sh"));
@@ -54,17 +47,28 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
     if !needs.is_empty() {
         probes.push(probe(REACH, include_str!("reach.sh"), &[("needs", needs.join(" "))]));
     }
+
     let folders = profile.folders.iter().flat_map(|folder| Path::new(&folder.path).ancestors());
     probes.push(facts::probe::immutable::with(&folders.filter_map(Path::to_str).collect::<Vec<_>>()));
     let doors = super::path::doors(profile);
     if !doors.is_empty() {
         probes.push(facts::probe::paths::probe(&[].into(), &doors));
     }
+
     FactRequests {
         paths: profile.folders.iter().map(|folder| folder.path.clone()).collect(),
         docker: profile.container.is_some().then(DockerRequest::default),
         probes,
         ..FactRequests::default()
+    }
+}
+
+fn probe(name: &'static str, text: &'static str, args: &[(&'static str, String)]) -> Probe {
+    let args = args.iter().cloned().chain([("secret_words", SECRET_WORDS.join("|"))]).collect();
+    Probe {
+        procedure: Procedure { name, text, args, reader: None },
+        limit: Some(limits::PROBE),
+        parse: |_, _| (),
     }
 }
 

@@ -22,21 +22,20 @@ pub fn summarize(evidence: &Evidence) -> Vec<String> {
     if let (Some(name), Some(observed)) = (evidence.profile.container, &evidence.container) {
         lines.extend(container(name, observed));
     }
-    let log = |observed: &UnitEvidence| {
-        let current = relevant(observed.current_log(), JOURNAL);
-        if current.is_empty() { relevant(&observed.earlier, JOURNAL) } else { current }
-    };
+
     for observed in evidence
         .units
         .iter()
         .filter(|observed| is_in_trouble(observed) || evidence.profile.container.is_none())
     {
-        add(&mut lines, log(observed));
+        let current = relevant(observed.current_log(), JOURNAL);
+        add(&mut lines, if current.is_empty() { relevant(&observed.earlier, JOURNAL) } else { current });
     }
     if let Some(observed) = &evidence.container {
         add(&mut lines, relevant(&observed.error, 1));
         add(&mut lines, relevant(&observed.log, JOURNAL));
     }
+
     lines.extend(other_listeners(evidence));
     lines.extend(file_systems(evidence));
     lines.extend(evidence.reach.iter().filter(|reached| reached.how != Reach::Open).map(|reached| {
@@ -53,6 +52,7 @@ pub fn summarize(evidence: &Evidence) -> Vec<String> {
             reached.host
         )
     }));
+
     let kernel: Vec<&String> = evidence.kernel.iter().rev().take(KERNEL).collect();
     lines.extend(kernel.into_iter().rev().map(|line| tr!("kernel: {}", "内核：{}", super::plain(line))));
     let offset = evidence.observed.system.clock_offset;

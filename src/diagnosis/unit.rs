@@ -20,6 +20,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
         "read its log:\n  journalctl -u {name} -n 50 --no-pager",
         "查看它的日志：\n  journalctl -u {name} -n 50 --no-pager"
     ) + &evidence.suspect_additions();
+
     if evidence.says(&["failed to determine user credentials"]) && unit.status == 217 {
         return Some(Cause::new(
             "unit.user",
@@ -50,6 +51,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
             ),
         ));
     }
+
     if unit.active == "failed" {
         return Some(Cause::new(
             "unit.failed",
@@ -57,6 +59,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
             read_log,
         ));
     }
+
     let loops = unit.sub == "auto-restart" && unit.restarts >= LOOP;
     loops.then(|| {
         Cause::new(

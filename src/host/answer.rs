@@ -58,6 +58,7 @@ impl<'a> JobProgress<'a> {
         let is_open = self.end == JobEnd::Done;
         let is_between_steps = is_open && !self.is_running;
         let steps = self.script.steps.len();
+
         match frame {
             Frame::Output(line) => {
                 self.output.push_str(line);

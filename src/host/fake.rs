@@ -89,6 +89,7 @@ async fn play(
 ) {
     let mut pending = Vec::new();
     let mut chunk = vec![0; 4096];
+
     for act in transcript {
         match act {
             Act::Say(text) => drop(stdout.write_all(text.as_bytes()).await),

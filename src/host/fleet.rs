@@ -120,12 +120,14 @@ impl Fleet {
             return Err(HostError::new(HostErrorKind::Local, format!("{name} is not in this run")));
         };
         sink.emit(Event::HostConnecting { host: name.clone() });
+
         // sshd is as slow as its host.
         let pace = self.paces.of(name);
         let mut accept = pace.stretch(self.limits.accept).min(limits::LOGIN);
         if accept >= limits::QUICK {
             host.expect_slowness();
         }
+
         for attempt in 1.. {
             let started = Instant::now();
             let error = match Session::open_within(host.as_ref(), options, accept, &self.paces).await {
@@ -139,11 +141,13 @@ impl Fleet {
             if error.kind.may_be_up() {
                 self.answered(started.elapsed());
             }
+
             let pauses = error.kind.pauses();
             let no_answer = matches!(error.kind, HostErrorKind::Silent | HostErrorKind::Unreachable);
             let has_had_full_time = started.elapsed() >= limits::LOGIN;
             let gives_up = no_answer && (has_had_full_time || !(self.limits.insists || self.is_slow()));
-            let pause = pauses.get(attempt - 1).filter(|_| !gives_up);
+            let pause = if gives_up { None } else { pauses.get(attempt - 1) };
+
             sink.emit(Event::HostUnreachable {
                 host: name.clone(),
                 error: error.message.clone(),
@@ -151,6 +155,7 @@ impl Fleet {
                 attempt,
                 attempts: pauses.len() + 1,
             });
+
             let Some(pause) = pause else { return Err(error) };
             accept = accept.max(self.limits.again);
             tokio::time::sleep(spread(*pause)).await;

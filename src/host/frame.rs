@@ -80,6 +80,7 @@ impl Frame {
         if let Some(output) = line.strip_prefix('|') {
             return Some(Self::Output(output.to_owned()));
         }
+
         let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
         let mut words = rest.split(' ');
         Some(match verb {

@@ -256,6 +256,7 @@ impl Session {
             Frame::Absent => drop(input),
             other => return Err(self.unexpected(&other)),
         }
+
         let mut input = self.send(&format!("receive-file {size} {sha256} {path}\n")).await?;
         let mut sent = 0;
         let mut chunk = vec![0; 256 * 1024];
@@ -266,6 +267,7 @@ impl Session {
                 *input = None;
                 return Err(local(&format!("the file to send ended after {sent} of {size} bytes")));
             }
+
             // Before the end the shell only answers if it cannot continue.
             let stall = self.stall();
             tokio::select! {
@@ -279,6 +281,7 @@ impl Session {
             sent += size_read as u64;
             progress(sent);
         }
+
         // The host also has to write its cached data to the disk.
         match self.timer().after_work(Pace::NORMAL, 2 * digest_limit, self.answer()).await? {
             Frame::Present => Ok(()),

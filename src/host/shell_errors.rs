@@ -38,6 +38,7 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
     let seconds = options.deadlines.hello.as_secs();
     let output = last_lines(&format!("{}\n{stderr}", login.lines.join("\n")), 1);
     let colon = if output.is_empty() { "" } else { ": " };
+
     if login.user.is_some() {
         // PAM may ask for something other than the password. That is never answered.
         let message = tr!(
@@ -53,6 +54,7 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
             ),
         );
     }
+
     let message = tr!(
         "the login shell ran no command within {seconds} s{colon}{output}",
         "登录 shell 在 {seconds} 秒内没有执行命令{colon}{output}"
@@ -205,7 +207,7 @@ fn refused_account(output: &str) -> Option<HostError> {
     Some(HostError::new(HostErrorKind::Shell, message).hint(hint))
 }
 
-/// What a message of sudo means, and a hint.
+/// Explains a message of sudo, with a hint.
 fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
     use HostErrorKind::{Sudo, SudoTty};
     let has = |words: &str| output.contains(words);
@@ -213,6 +215,7 @@ fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
         "or set `ssh.user` to root. Then:\n  kuboard-ha check",
         "或把 `ssh.user` 设为 root。然后：\n  kuboard-ha check"
     );
+
     Some(if has("must have a tty") {
         (
             SudoTty,

@@ -57,6 +57,7 @@ impl Session {
     ) -> Result<JobEnd, HostError> {
         let mut progress = JobProgress::new(script);
         let mut work = limits::QUICK * u32::try_from(script.guards.len()).unwrap_or(1);
+
         loop {
             // Only the frames at the start and the end of a step start a new limit.
             let until_boundary = self.timer().after_work(*pace, work, async {
@@ -77,6 +78,7 @@ impl Session {
                     }
                 }
             });
+
             work = match until_boundary.await? {
                 Frame::Begin(step) => script.steps.get(step).map_or(Duration::ZERO, |step| step.limit),
                 Frame::Done => return Ok(progress.end),

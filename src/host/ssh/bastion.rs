@@ -50,6 +50,7 @@ impl Bastions {
         let login = login(last, before, host);
         let arguments = login.destination();
         let slot = Arc::clone(self.0.lock().await.entry((arguments.clone(), login.persist)).or_default());
+
         let asked = Instant::now();
         let mut slot = slot.lock().await;
         if slot.is_none()
@@ -57,6 +58,7 @@ impl Bastions {
         {
             *slot = Some((asked, Ok(connection)));
         }
+
         let is_alive = match &*slot {
             // Hosts that waited for an attempt share its result, so a dead bastion costs one attempt and not one per
             // host.
@@ -73,6 +75,7 @@ impl Bastions {
             }
             _ => false,
         };
+
         if !is_alive {
             if let Some((_, Ok(connection))) = &*slot {
                 connection.hide();
@@ -80,6 +83,7 @@ impl Bastions {
             let attempt = login.connect(client).await.map_err(|error| at_bastion(last, &error));
             *slot = Some((Instant::now(), attempt));
         }
+
         match &*slot {
             Some((_, Ok(connection))) => {
                 let socket = connection.session.control_socket();

@@ -99,9 +99,9 @@ impl<'a> Log<'a> {
 
     /// The name of the host in `known_hosts`: `[h]:2222`.
     pub(super) fn known_hosts_name(self) -> Option<&'a str> {
-        let unknown = || Some(self.after("host key is known for ")?.split_once(" and you")?.0);
-        let changed = || Some(self.after("ost key for ")?.split_once(" has changed")?.0);
-        unknown().or_else(changed)
+        let unknown = self.after("host key is known for ").and_then(|rest| rest.split_once(" and you"));
+        let changed = self.after("ost key for ").and_then(|rest| rest.split_once(" has changed"));
+        unknown.or(changed).map(|(name, _)| name)
     }
 
     /// File and line of the old host key in `known_hosts`.
@@ -212,6 +212,7 @@ pub(super) fn classify(log: &str, bastion: Option<&str>, hints: &LoginHints<'_>)
             choose("the host is booting or shutting down", "主机正在启动或关机"),
         );
     }
+
     let forwarding_error =
         bastion.zip(proxy_target(log)).and_then(|(bastion, target)| Log(bastion).forwarding_error(&target));
     let mut failure = match forwarding_error {
@@ -221,6 +222,7 @@ pub(super) fn classify(log: &str, bastion: Option<&str>, hints: &LoginHints<'_>)
         }
         None => explain(log),
     };
+
     if let Some(refusal) = Refusal::of(failure.kind, log, hints.0.password.is_some()) {
         return LoginFailure {
             kind: Login,
@@ -267,6 +269,7 @@ fn explain(log: Log<'_>) -> LoginFailure {
             }),
         );
     };
+
     let key = log.host_key().map_or_else(String::new, |key| format!(": {key}"));
     let what = match kind {
         HostKeyChanged if log.has_revoked_key() => {

@@ -24,6 +24,7 @@ impl LoginHints<'_> {
         );
         let host = word(login.host);
         let command = |options: &str| format!("\n  {}", self.command(options));
+
         Some(match kind {
             HostErrorKind::HostKeyUnknown => {
                 // ssh itself knows which file it reads the keys from.
@@ -97,11 +98,8 @@ impl LoginHints<'_> {
     pub(super) fn refused(&self, refusal: Refusal<'_>, log: Log<'_>) -> String {
         let user = word(self.0.user.or(log.user()).unwrap_or("USER"));
         let own_key = self.0.identity_file.map(|file| file.to_string_lossy().replace("%%", "%"));
-        let key = |name: Option<&str>| {
-            name.filter(|name| name.contains('/') && !name.starts_with(['~', '%']))
-                .map_or_else(|| "~/.ssh/KEY".to_owned(), word)
-        };
         let copy = self.copy_command(log);
+
         match refusal {
             Refusal::NoKey | Refusal::Keys | Refusal::OnlyPasswords | Refusal::SecondMethod
                 if self.0.is_bastion =>
@@ -131,12 +129,14 @@ impl LoginHints<'_> {
             Refusal::UnusableKey(error) if error.contains("bad permissions") => tr!(
                 "SSH does not use a key file that other users can read:\n  chmod 600 {}",
                 "SSH 不会使用其他用户可读的密钥文件：\n  chmod 600 {}",
-                key(own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1)))
+                key_path(
+                    own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1))
+                )
             ),
             Refusal::UnusableKey(error) if error.contains("signing failed") => tr!(
                 "load the key into the SSH agent again:\n  ssh-add {}",
                 "请重新把密钥加入 SSH agent：\n  ssh-add {}",
-                key(error.split('"').nth(1))
+                key_path(error.split('"').nth(1))
             ),
             Refusal::UnusableKey(error)
                 if let Some(file) = error.split('"').nth(1).filter(|file| has_wrong_line_ends(file)) =>
@@ -152,12 +152,14 @@ impl LoginHints<'_> {
             Refusal::UnusableKey(error) => tr!(
                 "`ssh.identity_file` must be a private key in the format of OpenSSH. To test it:\n  ssh-keygen -y -f {}",
                 "`ssh.identity_file` 必须是 OpenSSH 格式的私钥。测试该密钥：\n  ssh-keygen -y -f {}",
-                key(own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1)))
+                key_path(
+                    own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1))
+                )
             ),
             Refusal::Passphrase(name) => tr!(
                 "load the key into an SSH agent:\n  eval \"$(ssh-agent)\"; ssh-add {}",
                 "请把密钥加入 SSH agent：\n  eval \"$(ssh-agent)\"; ssh-add {}",
-                key(Some(name))
+                key_path(Some(name))
             ),
             Refusal::Root => tr!(
                 "set `ssh.user` to a user with sudo, or set `PermitRootLogin prohibit-password` for sshd. Then:\n  kuboard-ha check",
@@ -261,4 +263,10 @@ fn has_wrong_line_ends(file: &str) -> bool {
     let is_small = std::fs::metadata(file).is_ok_and(|found| found.is_file() && found.len() < 1 << 16);
     let is_wrong = |key: String| key.starts_with("-----BEGIN ") && (key.contains('\r') || key.ends_with('-'));
     is_small && std::fs::read_to_string(file).is_ok_and(is_wrong)
+}
+
+/// The key file as a word of a command, or a placeholder if ssh does not name its path.
+fn key_path(name: Option<&str>) -> String {
+    name.filter(|name| name.contains('/') && !name.starts_with(['~', '%']))
+        .map_or_else(|| "~/.ssh/KEY".to_owned(), word)
 }

@@ -75,6 +75,7 @@ impl Login<'_> {
         let Some(password) = self.password else {
             return self.start(client, None).await.map_err(|failed| self.error(&failed));
         };
+
         let login = self.prompt(client).await?;
         // One method at a time: two attempts with a wrong password could lock the account.
         match self.start(client, Some(("password", &[format!("{login}'s password: ")], password))).await {
@@ -123,6 +124,7 @@ impl Login<'_> {
         ] {
             arguments.extend(["-o".into(), option.into()]);
         }
+
         if let Some(file) = self.config_file {
             arguments.extend(["-F".into(), file.into()]);
         }
@@ -136,6 +138,7 @@ impl Login<'_> {
         if let Some(port) = self.port {
             arguments.extend(["-p".into(), port.to_string().into()]);
         }
+
         let proxy = self.proxy.clone().or_else(|| Some(bastion::jump_command(self.jump?, self.config_file)));
         if let Some(proxy) = proxy {
             arguments.extend(["-o".into(), format!("ProxyCommand={proxy}").into()]);
@@ -181,10 +184,12 @@ impl Login<'_> {
             );
             FailedLogin { cause: Some(LoginFailure::local(what)), log: String::new() }
         };
+
         let folder = control_folder().map_err(no_socket)?;
         let log = folder.path().join(LOG);
         let persistent = Place::of(self, client).await.map(|place| place.new_socket());
         let persist = if persistent.is_some() { self.persist } else { Duration::from_secs(3) };
+
         let mut ssh = detached_ssh(secret.is_some());
         for variable in client.hidden() {
             ssh.env_remove(variable);
@@ -193,6 +198,7 @@ impl Login<'_> {
         ssh.args(["-M", "-N", "-f", "-o", "LogLevel=DEBUG1"]);
         ssh.args(["-o", &format!("ControlPersist={}s", persist.as_secs().max(1))]);
         ssh.args(["-o", &format!("ConnectTimeout={}", self.deadlines.accept.as_secs().max(1))]);
+
         let mut limit = self.deadlines.accept + self.deadlines.login;
         if self.earlier.is_slow.load(Ordering::Relaxed) {
             limit = limit.max(limits::LOGIN);
@@ -206,6 +212,7 @@ impl Login<'_> {
         {
             ssh.args(["-o", &format!("KexAlgorithms={algorithms}")]);
         }
+
         let answer = match secret {
             None => {
                 ssh.args(["-o", "BatchMode=yes"]);
@@ -224,10 +231,12 @@ impl Login<'_> {
                 Some(PromptAnswer::listen(&socket, prompts, &password.value).map_err(no_socket)?)
             }
         };
+
         ssh.args(self.destination());
         // For messages of proxy commands, and those of ssh before it opens its log.
         let stderr = std::fs::File::options().create(true).append(true).open(&log).map_err(no_socket)?;
         ssh.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).kill_on_drop(true);
+
         let login = async {
             let mut ssh = ssh.spawn()?;
             let process = ssh.id().unwrap_or_default();
@@ -242,12 +251,14 @@ impl Login<'_> {
                 () = answering => Err(std::io::ErrorKind::Other.into()),
             }
         };
+
         let not_started = |why: &str| {
             Some(LoginFailure::local(tr!(
                 "cannot start ssh on this machine: {why}",
                 "无法在本机启动 ssh：{why}"
             )))
         };
+
         let cause = match tokio::time::timeout(limit, login).await {
             Ok(Ok(status)) if status.success() => return Ok(Connection::new(folder, persistent)),
             Ok(Ok(status)) if status.code() == Some(NOT_FOUND) => {
@@ -275,8 +286,10 @@ impl Login<'_> {
                 log: String::new(),
             })
         };
+
         let login = Self { proxy: None, ..self.clone() };
         let text = client.configuration(login.destination()).await.map_err(|why| failed(&why))?;
+
         let value = |key: &str| text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' '));
         let user = value("user").ok_or_else(|| failed("the output has no user"))?;
         let host = value("hostkeyalias").or(value("hostname")).unwrap_or(self.host);

@@ -171,6 +171,7 @@ impl Transport for SshTransport {
                 let was_slow = self.earlier.is_slow.load(Ordering::Relaxed);
                 let limit = if was_slow { deadlines.answer.max(limits::LOGIN) } else { deadlines.answer };
                 let limit = connection.patience(limit);
+
                 let (error, has_stalled) = match tokio::time::timeout(limit, start(&connection, &cmd)).await {
                     Ok(Ok(process)) => return Ok(process),
                     Ok(Err(error)) => (error, false),
@@ -179,6 +180,7 @@ impl Transport for SshTransport {
                         (not_started(HostErrorKind::Unreachable, &why), true)
                     }
                 };
+
                 self.forget(&connection).await;
                 // PAM opens its session after ssh has reported the login.
                 if is_new && has_stalled && !was_slow {
@@ -189,6 +191,7 @@ impl Transport for SshTransport {
                     let LoginFailure { kind, what, hint, .. } = LoginFailure::stalled();
                     return Err(HostError { hint, ..HostError::new(kind, what) });
                 }
+
                 // An old connection ended after its last use. Sessions that used it report that themselves. A new one ends unused if
                 // this program stands still for a few seconds after the login.
                 let has_ended = error.kind == HostErrorKind::Disconnected;

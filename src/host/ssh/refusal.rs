@@ -67,6 +67,7 @@ impl<'a> Refusal<'a> {
         let user =
             log.user().map_or_else(|| tr!("the user", "该用户"), |user| tr!("user {user}", "用户 {user} "));
         let keys = log.offered_keys();
+
         let cause = match self {
             Self::ExpiredAccount => tr!("the account of {user} has expired", "{user}的账号已过期"),
             Self::Pam => {
@@ -101,6 +102,7 @@ impl<'a> Refusal<'a> {
                 keys.join(", ")
             ),
         };
+
         let methods = log
             .messages()
             .filter_map(|line| line.split_once("Permission denied (")?.1.split(')').next())
