@@ -43,17 +43,10 @@ impl Http {
     pub(super) fn new(limits: &FetchLimits) -> Result<Self, FetchFailure> {
         // This fails only if a provider is already installed. ring compiles in a third of the time of aws-lc.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let builder = || {
-            Client::builder()
-                .user_agent(concat!("kuboard-ha/", env!("CARGO_PKG_VERSION")))
-                .connect_timeout(limits.connect)
-                .read_timeout(limits.read)
-                .redirect(Policy::none())
-        };
-        let (client, tls_error) = match client_with_certificates(builder()) {
+        let (client, tls_error) = match client_with_certificates(client_builder(limits)) {
             Ok(client) => (client, None),
             // A machine without certificates can still download from http:// mirrors.
-            Err(why) => (client_without_certificates(builder())?, Some(why)),
+            Err(why) => (client_without_certificates(client_builder(limits))?, Some(why)),
         };
         Ok(Self { client, read: limits.read, tls_error })
     }
@@ -114,6 +107,14 @@ impl Http {
         let body = response.bytes_stream().map_ok(Vec::from).boxed();
         Ok(HttpResponse { body, read: self.read, start, total })
     }
+}
+
+fn client_builder(limits: &FetchLimits) -> reqwest::ClientBuilder {
+    Client::builder()
+        .user_agent(concat!("kuboard-ha/", env!("CARGO_PKG_VERSION")))
+        .connect_timeout(limits.connect)
+        .read_timeout(limits.read)
+        .redirect(Policy::none())
 }
 
 impl HttpResponse {

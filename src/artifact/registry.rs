@@ -214,16 +214,9 @@ impl RemoteImage {
     }
 
     async fn token(&self, challenge: &http_auth::ChallengeRef<'_>) -> Result<Secret<String>, PullError> {
-        let value = |key: &str| {
-            challenge
-                .params
-                .iter()
-                .find(|(name, _)| name.eq_ignore_ascii_case(key))
-                .map(|(_, value)| value.to_unescaped())
-        };
         let mut query = vec![("scope", format!("repository:{}:pull", self.repository))];
-        query.extend(value("service").map(|service| ("service", service)));
-        let url = Url::parse_with_params(&value("realm").unwrap_or_default(), query);
+        query.extend(parameter(challenge, "service").map(|service| ("service", service)));
+        let url = Url::parse_with_params(&parameter(challenge, "realm").unwrap_or_default(), query);
         let url = url.map_err(|_| PullError::Invalid("it names no server for logins".into()))?;
 
         let answer = self.http.send(self.with_password(self.http.client.get(url)), 0).await?;
@@ -326,6 +319,14 @@ impl RemoteImage {
     pub(super) async fn blob(&self, digest: &Sha256Digest, from: u64) -> Result<HttpResponse, FetchFailure> {
         self.get(&format!("blobs/sha256:{digest}"), from).await
     }
+}
+
+fn parameter(challenge: &http_auth::ChallengeRef<'_>, key: &str) -> Option<String> {
+    challenge
+        .params
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(key))
+        .map(|(_, value)| value.to_unescaped())
 }
 
 async fn whole(mut answer: HttpResponse, what: &str) -> Result<Vec<u8>, PullError> {

@@ -5,8 +5,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use super::Evidence;
 use crate::codes::PORT_TAKEN;
 use crate::event::Cause;
+use crate::facts::model::Listener;
 use crate::inventory::ports::Port;
 use crate::language::{choose, tr};
+use crate::profile::Profile;
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
@@ -104,20 +106,20 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
 
 fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
     let profile = &evidence.profile;
-    let foreign = |port: u16| {
-        evidence.observed.listeners.iter().find(|listener| {
-            listener.port == port
-                && !listener.process.as_deref().is_some_and(|name| is_ours(name, profile.process))
-        })
-    };
     let named = endpoints(line);
     let port = named
         .iter()
         .map(|(_, port)| *port)
         .find(|port| profile.has_port(*port))
         .or_else(|| named.first().map(|(_, port)| *port))
-        .or_else(|| profile.ports.iter().map(|port| port.number).find(|port| foreign(*port).is_some()))?;
-    let holder = foreign(port);
+        .or_else(|| {
+            profile
+                .ports
+                .iter()
+                .map(|port| port.number)
+                .find(|port| foreign_listener(evidence, profile, *port).is_some())
+        })?;
+    let holder = foreign_listener(evidence, profile, port);
     let by = holder.and_then(|listener| listener.process.as_deref()).unwrap_or(unknown_process());
     let at = match named.iter().find(|(_, other)| *other == port) {
         Some((address, _)) => address.clone(),
@@ -128,6 +130,13 @@ fn in_use(evidence: &Evidence, line: &str) -> Option<Cause> {
     }
     let key = profile.ports.iter().find(|own| own.number == port).and_then(Port::setting);
     Some(taken_with_key(key.as_deref(), port, &at, by, profile.title))
+}
+
+fn foreign_listener<'e>(evidence: &'e Evidence, profile: &Profile, port: u16) -> Option<&'e Listener> {
+    evidence.observed.listeners.iter().find(|listener| {
+        listener.port == port
+            && !listener.process.as_deref().is_some_and(|name| is_ours(name, profile.process))
+    })
 }
 
 /// The cause for a port that Docker has reserved for another container.

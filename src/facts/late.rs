@@ -144,12 +144,13 @@ impl Delays {
 
 /// The peers in the output of [`CONNECTIONS`] that have sent data within this time.
 pub(crate) fn senders(output: &str, time: Duration) -> Vec<IpAddr> {
-    let sender = |line: &str| {
-        let (peer, millis) = line.split_once(' ')?;
-        let peer: SocketAddr = peer.parse().ok()?;
-        (Duration::from_millis(millis.parse().ok()?) < time).then(|| peer.ip().to_canonical())
-    };
-    output.lines().filter_map(sender).collect()
+    output.lines().filter_map(|line| recent_sender(time, line)).collect()
+}
+
+fn recent_sender(time: Duration, line: &str) -> Option<IpAddr> {
+    let (peer, millis) = line.split_once(' ')?;
+    let peer: SocketAddr = peer.parse().ok()?;
+    (Duration::from_millis(millis.parse().ok()?) < time).then(|| peer.ip().to_canonical())
 }
 
 /// After a slow login: whether the host waits for DNS to learn its own name, as sudo does.

@@ -54,15 +54,16 @@ pub(crate) fn read_asked(output: &str, asked: &BTreeSet<&str>, has_ended: bool) 
 
 /// The sources that the package manager could not read: URLs for apt, and ids for dnf.
 pub(crate) fn broken_sources(output: &str) -> BTreeSet<String> {
-    let source = |line: &str| {
-        if let Some(rest) = line.strip_prefix("Err:") {
-            return Some(rest.split(' ').skip(1).take(2).collect::<Vec<_>>().join(" "));
-        }
-        let (_, quoted) =
-            ["metadata for repo '", "Release file for "].iter().find_map(|start| line.split_once(start))?;
-        Some(quoted.split(['\'', ' ']).next()?.to_owned())
-    };
-    printable(output).lines().filter_map(source).collect()
+    printable(output).lines().filter_map(broken_source).collect()
+}
+
+fn broken_source(line: &str) -> Option<String> {
+    if let Some(rest) = line.strip_prefix("Err:") {
+        return Some(rest.split(' ').skip(1).take(2).collect::<Vec<_>>().join(" "));
+    }
+    let (_, quoted) =
+        ["metadata for repo '", "Release file for "].iter().find_map(|start| line.split_once(start))?;
+    Some(quoted.split(['\'', ' ']).next()?.to_owned())
 }
 
 fn offer(name: &str, text: &str, runtimes: &[&str]) -> Offer {

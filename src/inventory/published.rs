@@ -54,14 +54,15 @@ pub(super) fn refuse_in(node: &Node, report: &Report) {
 }
 
 fn published(text: &str) -> Option<&'static str> {
-    let contains = |known: &str| {
-        if known.len() < SHORTEST_UNAMBIGUOUS {
-            text.contains(&format!(":{known}@"))
-        } else {
-            text.contains(known)
-        }
-    };
-    PUBLISHED.iter().find(|(known, _)| contains(known)).map(|(_, what)| *what)
+    PUBLISHED.iter().find(|(known, _)| contains_published(text, known)).map(|(_, what)| *what)
+}
+
+fn contains_published(text: &str, known: &str) -> bool {
+    if known.len() < SHORTEST_UNAMBIGUOUS {
+        text.contains(&format!(":{known}@"))
+    } else {
+        text.contains(known)
+    }
 }
 
 #[cfg(test)]

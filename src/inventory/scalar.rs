@@ -173,12 +173,7 @@ pub(crate) fn endpoint(text: &str) -> Parsed<String> {
 
 /// One or more bastions as in `ssh -J`: `[user@]host[:port]`, separated by commas.
 pub(crate) fn jump(text: &str) -> Parsed<String> {
-    let sane = |hop: &str| {
-        !hop.is_empty()
-            && !hop.starts_with('-')
-            && hop.bytes().all(|b| b.is_ascii_alphanumeric() || b"@._-:[]%".contains(&b))
-    };
-    if text.split(',').all(sane) {
+    if text.split(',').all(is_hop) {
         return Ok(text.to_owned());
     }
     Err(ValueError::new(
@@ -188,6 +183,12 @@ pub(crate) fn jump(text: &str) -> Parsed<String> {
             "请写 `[user@]host[:port]`，多台跳板机用逗号分隔",
         ),
     ))
+}
+
+fn is_hop(hop: &str) -> bool {
+    !hop.is_empty()
+        && !hop.starts_with('-')
+        && hop.bytes().all(|b| b.is_ascii_alphanumeric() || b"@._-:[]%".contains(&b))
 }
 
 /// A login name.

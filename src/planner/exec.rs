@@ -155,18 +155,22 @@ fn append(plan: &mut Plan, stage: &Stage, number: usize, jobs: Vec<Job>) {
     let awaited: BTreeSet<&JobId> = plan.jobs.iter().flat_map(|job| &job.after).collect();
     let last: BTreeSet<JobId> =
         plan.jobs.iter().map(|job| job.id.clone()).filter(|id| !awaited.contains(id)).collect();
-    let numbered = |id: &JobId| {
-        let (what, host) = id.as_str().rsplit_once('@').unwrap_or_default();
-        JobId::new(&format!("{what}.{number}"), &HostName::new(host))
-    };
     for job in jobs {
-        let after =
-            if job.after.is_empty() { last.clone() } else { job.after.iter().map(numbered).collect() };
-        plan.jobs.push(Job { id: numbered(&job.id), stage: stage.id.clone(), after, ..job });
+        let after = if job.after.is_empty() {
+            last.clone()
+        } else {
+            job.after.iter().map(|id| numbered(number, id)).collect()
+        };
+        plan.jobs.push(Job { id: numbered(number, &job.id), stage: stage.id.clone(), after, ..job });
         if !plan.stages.contains(stage) {
             plan.stages.push(stage.clone());
         }
     }
+}
+
+fn numbered(number: usize, id: &JobId) -> JobId {
+    let (what, host) = id.as_str().rsplit_once('@').unwrap_or_default();
+    JobId::new(&format!("{what}.{number}"), &HostName::new(host))
 }
 
 fn unreachable(facts: &Facts, host: &HostName, severity: Severity) -> Option<Finding> {

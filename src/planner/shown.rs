@@ -25,13 +25,15 @@ const RECORDING_HOSTS: usize = 3;
 
 /// The codes of warnings and notes that an earlier `up` has shown with the same text.
 pub fn known_codes(findings: &[Finding], facts: &Facts) -> BTreeSet<String> {
-    let is_recorded = |code: &str, digest: &String| {
-        let translated = outline(findings, code, choose("en", "zh"));
-        let records = facts.reached().filter_map(|host| host.manifest.get(&entry(code)));
-        records.flat_map(|record| record.split(',')).any(|shown| shown == digest || shown == translated)
-    };
-    let known = digests(findings).into_iter().filter(|(code, digest)| is_recorded(code, digest));
+    let known =
+        digests(findings).into_iter().filter(|(code, digest)| is_recorded(findings, facts, code, digest));
     known.map(|(code, _)| code.to_owned()).collect()
+}
+
+fn is_recorded(findings: &[Finding], facts: &Facts, code: &str, digest: &str) -> bool {
+    let translated = outline(findings, code, choose("en", "zh"));
+    let records = facts.reached().filter_map(|host| host.manifest.get(&entry(code)));
+    records.flat_map(|record| record.split(',')).any(|shown| shown == digest || shown == translated)
 }
 
 /// Adds last jobs that record the findings that are new, except `accepted` ones. A plan that changes nothing else stays as it is.

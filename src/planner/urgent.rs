@@ -237,19 +237,21 @@ fn only_repair(whole: &Planning) -> Finding {
 
 /// The note about what these urgent jobs have done; `None` without any.
 pub(crate) fn report(jobs: &[Job]) -> Option<Finding> {
-    let hosts = |names: &[&str]| {
-        let hosts: BTreeSet<&str> =
-            jobs.iter().filter(|job| names.contains(&job.id.name())).map(|job| job.host.as_str()).collect();
-        (!hosts.is_empty()).then(|| Vec::from_iter(hosts).join(", "))
-    };
     let parts = [
-        hosts(&[RESTORE_END_JOB]).map(|_| tr!("restored the data", "恢复了数据")),
-        hosts(&[ETCD_JOIN_JOB, ETCD_START_JOB])
+        hosts_of(jobs, &[RESTORE_END_JOB]).map(|_| tr!("restored the data", "恢复了数据")),
+        hosts_of(jobs, &[ETCD_JOIN_JOB, ETCD_START_JOB])
             .map(|hosts| tr!("repaired etcd on {hosts}", "修复了 {hosts} 上的 etcd")),
-        hosts(&[pause::RESUME]).map(|hosts| tr!("started the replica on {hosts}", "启动了 {hosts} 上的副本")),
+        hosts_of(jobs, &[pause::RESUME])
+            .map(|hosts| tr!("started the replica on {hosts}", "启动了 {hosts} 上的副本")),
     ];
 
     let done = parts.into_iter().flatten().collect::<Vec<_>>().join(choose("; ", "；"));
     let message = tr!("This run has {done}.", "本次运行{done}。");
     (!done.is_empty()).then(|| Finding::cluster(Severity::Note, ONLY_REPAIR, message))
+}
+
+fn hosts_of(jobs: &[Job], names: &[&str]) -> Option<String> {
+    let hosts: BTreeSet<&str> =
+        jobs.iter().filter(|job| names.contains(&job.id.name())).map(|job| job.host.as_str()).collect();
+    (!hosts.is_empty()).then(|| Vec::from_iter(hosts).join(", "))
 }

@@ -223,11 +223,6 @@ pub fn random_name() -> String {
 
 /// This user and this machine, shown to others who find a host locked: `alice on bastion-1`.
 pub fn started_by() -> String {
-    let output_of = |program: &str, flag: &str| {
-        let output = Command::new(program).arg(flag).output().ok()?;
-        let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
-        (!text.is_empty()).then_some(text)
-    };
     // Under sudo, `id` would say root.
     let user =
         std::env::var("SUDO_USER").ok().filter(|user| !user.is_empty()).or_else(|| output_of("id", "-un"));
@@ -237,6 +232,12 @@ pub fn started_by() -> String {
         user.unwrap_or_else(|| "someone".into()),
         machine.unwrap_or_else(|| "a machine".into())
     )
+}
+
+fn output_of(program: &str, flag: &str) -> Option<String> {
+    let output = Command::new(program).arg(flag).output().ok()?;
+    let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
+    (!text.is_empty()).then_some(text)
 }
 
 impl Cluster for Hosts<'_> {

@@ -23,14 +23,7 @@ pub struct CompletionsArgs {
 }
 
 pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, CliError> {
-    // clap_complete offers hidden options too, unless they have no name.
-    let offer = |arg: Arg| match arg.get_id().as_str() {
-        _ if arg.is_hide_set() => arg.long(Resettable::Reset),
-        "code" => arg.value_parser(codes::all().into_keys().collect::<Vec<_>>()),
-        "on" => arg.value_parser(["etcd", "questdb", "etcd_proxy", "kuboard", "load_balancer"]),
-        _ => arg,
-    };
-    let mut program = program().mut_subcommands(|command| command.mut_args(offer));
+    let mut program = program().mut_subcommands(|command| command.mut_args(with_offered_values));
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut program, "kuboard-ha", &mut script);
 
@@ -38,4 +31,14 @@ pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, Cli
     let script = String::from_utf8_lossy(&script).replace("kuboard__subcmd__ha", "kuboard__ha");
     console.text(&script)?;
     Ok(Exit::Ok)
+}
+
+/// clap_complete offers hidden options too, unless they have no name.
+fn with_offered_values(arg: Arg) -> Arg {
+    match arg.get_id().as_str() {
+        _ if arg.is_hide_set() => arg.long(Resettable::Reset),
+        "code" => arg.value_parser(codes::all().into_keys().collect::<Vec<_>>()),
+        "on" => arg.value_parser(["etcd", "questdb", "etcd_proxy", "kuboard", "load_balancer"]),
+        _ => arg,
+    }
 }

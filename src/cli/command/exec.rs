@@ -169,13 +169,9 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
 
 /// `env` takes each word with `=` for a variable. Without a program, it prints the environment and succeeds.
 fn require_program(words: &[String]) -> Result<(), CliError> {
-    let is_variable = |word: &str| {
-        word.split_once('=')
-            .is_some_and(|(name, _)| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'))
-    };
     if words
         .iter()
-        .find(|word| !is_variable(word))
+        .find(|word| !is_assignment(word))
         .is_some_and(|program| !program.contains('=') && program != "-")
     {
         return Ok(());
@@ -190,6 +186,11 @@ fn require_program(words: &[String]) -> Result<(), CliError> {
         "去掉命令两边的引号，或交给 shell 解析：`-- sh -c 'COMMAND'`"
     );
     Err(CliError::new(Exit::Usage, error).hint(hint))
+}
+
+fn is_assignment(word: &str) -> bool {
+    word.split_once('=')
+        .is_some_and(|(name, _)| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_'))
 }
 
 fn print_plan(

@@ -66,15 +66,16 @@ pub(super) fn starter_for(addresses: &[IpAddr], ssh: &[(&str, String)]) -> Strin
     let hosts: String =
         names.iter().zip(addresses).map(|(name, address)| format!("  {name}: {address}\n")).collect();
     let login: String = ssh.iter().map(|(key, value)| format!("  {key}: {value}\n")).collect();
-    let is_replaced = |line: &str| {
-        line.starts_with("  host-")
-            || ssh.iter().any(|(key, _)| line.trim_start_matches([' ', '#']).starts_with(&format!("{key}:")))
-    };
-    let kept: String = starter().split_inclusive('\n').filter(|line| !is_replaced(line)).collect();
+    let kept: String = starter().split_inclusive('\n').filter(|line| !is_replaced(ssh, line)).collect();
     kept.replace("\nssh:\n", &format!("\nssh:\n{login}"))
         .replace("\nhosts:\n", &format!("\nhosts:\n{hosts}"))
         .replace(
             "kuboard:\n  hosts: [host-1, host-2, host-3]",
             &format!("kuboard:\n  hosts: [{}]", names.join(", ")),
         )
+}
+
+fn is_replaced(ssh: &[(&str, String)], line: &str) -> bool {
+    line.starts_with("  host-")
+        || ssh.iter().any(|(key, _)| line.trim_start_matches([' ', '#']).starts_with(&format!("{key}:")))
 }

@@ -24,11 +24,12 @@ pub(in crate::cli) fn translated(mut program: Command, is_long: bool, canvas: &C
 
 /// An error of clap, with each line in Chinese that the catalogue has.
 pub(in crate::cli) fn usage_error(error: &clap::Error) -> String {
-    let line = |line: &str| {
-        let text = line.trim_start();
-        format!("{}{}\n", &line[..line.len() - text.len()], HELP.translate(text).as_deref().unwrap_or(text))
-    };
-    error.to_string().lines().map(line).collect()
+    error.to_string().lines().map(translate_line).collect()
+}
+
+fn translate_line(line: &str) -> String {
+    let text = line.trim_start();
+    format!("{}{}\n", &line[..line.len() - text.len()], HELP.translate(text).as_deref().unwrap_or(text))
 }
 
 /// The help of one command.

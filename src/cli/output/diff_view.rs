@@ -141,16 +141,9 @@ fn written_before<'a>(plan: &'a Plan, host: &HostName, path: &str, step: &Step) 
 /// lines may be the same, this masks the new one like the old one.
 fn alike_masked(before: &str, after: &str) -> String {
     let masked: Vec<&str> = before.lines().filter_map(|line| line.strip_suffix("***")).collect();
-    let may_be = |line: &str, start: &str| {
-        line.starts_with(start)
-            && match start.strip_suffix(' ') {
-                Some(words) => !words.trim().is_empty(),
-                None => start.ends_with('=') && line.contains("***"),
-            }
-    };
     let mut text = String::new();
     for line in after.split_inclusive('\n') {
-        match masked.iter().find(|start| may_be(line, start)) {
+        match masked.iter().find(|start| may_be_masked_line(line, start)) {
             Some(start) => {
                 let _ = writeln!(text, "{start}***");
             }
@@ -158,6 +151,14 @@ fn alike_masked(before: &str, after: &str) -> String {
         }
     }
     text
+}
+
+fn may_be_masked_line(line: &str, start: &str) -> bool {
+    line.starts_with(start)
+        && match start.strip_suffix(' ') {
+            Some(words) => !words.trim().is_empty(),
+            None => start.ends_with('=') && line.contains("***"),
+        }
 }
 
 /// The current text and a remark.

@@ -39,19 +39,12 @@ struct StepDocument<'a> {
 impl<'a> PlanDocument<'a> {
     /// Describes a plan and its findings.
     pub fn new(cluster: &'a str, planning: &'a Planning) -> Self {
-        let step = |step: &'a Step| StepDocument {
-            resource: &step.resource,
-            action: action(step),
-            title: step_title(step),
-            reason: step.reason.to_string(),
-            risk: step.risk,
-        };
         let jobs = planning.plan.jobs.iter().map(|job| JobDocument {
             id: &job.id,
             stage: &job.stage,
             host: &job.host,
             after: &job.after,
-            steps: job.steps.iter().map(step).collect(),
+            steps: job.steps.iter().map(step_document).collect(),
         });
         Self {
             schema: "kuboard-ha.plan/1",
@@ -60,6 +53,16 @@ impl<'a> PlanDocument<'a> {
             jobs: jobs.collect(),
             findings: &planning.findings,
         }
+    }
+}
+
+fn step_document(step: &Step) -> StepDocument<'_> {
+    StepDocument {
+        resource: &step.resource,
+        action: action(step),
+        title: step_title(step),
+        reason: step.reason.to_string(),
+        risk: step.risk,
     }
 }
 

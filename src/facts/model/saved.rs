@@ -72,15 +72,16 @@ fn content_key(recorded: &ContentKey, keyed: Keyed<'_>) -> ContentKey {
 
 /// `SKELETON.FINGERPRINT.FINGERPRINT`, or several of these joined by `+`.
 fn key(text: &str, keyed: Keyed<'_>) -> String {
-    let one = |key: &str| {
-        let mut parts = key.split('.');
-        let skeleton = parts.next().unwrap_or_default().to_owned();
-        parts.fold(skeleton, |key, print| match print {
-            "absent" => format!("{key}.absent"),
-            print => format!("{key}.{}", keyed(print)),
-        })
-    };
-    text.split('+').map(one).collect::<Vec<_>>().join("+")
+    text.split('+').map(|key| keyed_part(keyed, key)).collect::<Vec<_>>().join("+")
+}
+
+fn keyed_part(keyed: Keyed<'_>, key: &str) -> String {
+    let mut parts = key.split('.');
+    let skeleton = parts.next().unwrap_or_default().to_owned();
+    parts.fold(skeleton, |key, print| match print {
+        "absent" => format!("{key}.absent"),
+        print => format!("{key}.{}", keyed(print)),
+    })
 }
 
 #[cfg(test)]

@@ -40,14 +40,15 @@ pub struct PathEntry<'t> {
 
 /// Parses `PATH TYPE MODE OWNER SIZE CHANGED TARGET`.
 pub fn found<'t>(lines: &[&'t str]) -> BTreeMap<&'t str, PathEntry<'t>> {
-    let one = |line: &&'t str| {
-        let mut words = line.splitn(7, ' ');
-        let path = words.next()?;
-        let (kind, mode, owner) = (words.next()?, words.next()?, words.next()?);
-        let (size, changed) = (words.next()?, words.next()?);
-        Some((path, PathEntry { kind, mode, owner, size, changed, target: words.next().unwrap_or_default() }))
-    };
-    lines.iter().filter_map(one).collect()
+    lines.iter().filter_map(|line| parse_entry(line)).collect()
+}
+
+fn parse_entry(line: &str) -> Option<(&str, PathEntry<'_>)> {
+    let mut words = line.splitn(7, ' ');
+    let path = words.next()?;
+    let (kind, mode, owner) = (words.next()?, words.next()?, words.next()?);
+    let (size, changed) = (words.next()?, words.next()?);
+    Some((path, PathEntry { kind, mode, owner, size, changed, target: words.next().unwrap_or_default() }))
 }
 
 /// The files among `paths`, from the digests (`SUM  PATH`), the unmodified files of packages and the
@@ -132,12 +133,13 @@ pub fn directories<'p>(
     filled: &[&str],
     paths: impl IntoIterator<Item = &'p String>,
 ) -> BTreeMap<String, Option<DirectoryFact>> {
-    let fact = |path: &str| {
-        let entry = found.get(path).filter(|entry| entry.kind == "d")?;
-        let mode = u32::from_str_radix(entry.mode, 8).ok()?;
-        Some(DirectoryFact { mode, owner: entry.owner.to_owned(), empty: !filled.contains(&path) })
-    };
-    paths.into_iter().map(|path| (path.clone(), fact(path))).collect()
+    paths.into_iter().map(|path| (path.clone(), directory(found, filled, path))).collect()
+}
+
+fn directory(found: &BTreeMap<&str, PathEntry<'_>>, filled: &[&str], path: &str) -> Option<DirectoryFact> {
+    let entry = found.get(path).filter(|entry| entry.kind == "d")?;
+    let mode = u32::from_str_radix(entry.mode, 8).ok()?;
+    Some(DirectoryFact { mode, owner: entry.owner.to_owned(), empty: !filled.contains(&path) })
 }
 
 /// The secrets of `place` (`CLUSTER STATE`) by their `SUM  PATH`, and those with the wrong size for a

@@ -27,14 +27,15 @@ const TEST: &str = "kuboard-ha-test ";
 
 /// Finds listeners in the output of `ss -tnp`, without those of connection tests.
 pub fn listeners(lines: &[&str]) -> Vec<Listener> {
-    let listener = |line: &&str| {
-        let (local, other) = ends(line)?;
-        let (ip, port) = end(local)?;
-        let process = process(line);
-        let is_test = process.as_ref().is_some_and(|process| process.starts_with(TEST));
-        (other.ends_with(":*") && !is_test).then_some(Listener { ip, port, process })
-    };
-    lines.iter().filter_map(listener).collect()
+    lines.iter().filter_map(|line| parse_listener(line)).collect()
+}
+
+fn parse_listener(line: &str) -> Option<Listener> {
+    let (local, other) = ends(line)?;
+    let (ip, port) = end(local)?;
+    let process = process(line);
+    let is_test = process.as_ref().is_some_and(|process| process.starts_with(TEST));
+    (other.ends_with(":*") && !is_test).then_some(Listener { ip, port, process })
 }
 
 /// Finds connected hosts by port in the output of `ss -tnp`.

@@ -252,13 +252,6 @@ impl Login<'_> {
             }
         };
 
-        let not_started = |why: &str| {
-            Some(LoginFailure::local(tr!(
-                "cannot start ssh on this machine: {why}",
-                "无法在本机启动 ssh：{why}"
-            )))
-        };
-
         let cause = match tokio::time::timeout(limit, login).await {
             Ok(Ok(status)) if status.success() => return Ok(Connection::new(folder, persistent)),
             Ok(Ok(status)) if status.code() == Some(NOT_FOUND) => {
@@ -315,6 +308,10 @@ impl Login<'_> {
             tr!("ssh to {user}{}{port}: {}", "ssh 连接 {user}{}{port}: {}", self.host, failure.what);
         HostError { hint: failure.hint, ..HostError::new(failure.kind, message) }
     }
+}
+
+fn not_started(why: &str) -> Option<LoginFailure> {
+    Some(LoginFailure::local(tr!("cannot start ssh on this machine: {why}", "无法在本机启动 ssh：{why}")))
 }
 
 /// The option that gives ssh a key. With `-i`, it would look for the file before it expands `%`.

@@ -171,15 +171,16 @@ fn key_files(configuration: &str) -> Vec<Vec<u8>> {
         line.strip_prefix("identityfile ").or_else(|| line.strip_prefix("certificatefile "))
     });
     let home = std::env::home_dir().unwrap_or_default();
-    let read = |file: &str| {
-        let path = match file.strip_prefix("~/").or_else(|| file.strip_prefix("%d/")) {
-            Some(rest) => home.join(rest),
-            None => file.replace("%%", "%").into(),
-        };
-        let found = std::fs::metadata(&path).ok()?;
-        if found.is_file() && found.len() <= MAX_KEY_FILE { std::fs::read(path).ok() } else { None }
+    files.map(|file| read_key_file(&home, file).unwrap_or_default()).collect()
+}
+
+fn read_key_file(home: &Path, file: &str) -> Option<Vec<u8>> {
+    let path = match file.strip_prefix("~/").or_else(|| file.strip_prefix("%d/")) {
+        Some(rest) => home.join(rest),
+        None => file.replace("%%", "%").into(),
     };
-    files.map(|file| read(file).unwrap_or_default()).collect()
+    let found = std::fs::metadata(&path).ok()?;
+    if found.is_file() && found.len() <= MAX_KEY_FILE { std::fs::read(path).ok() } else { None }
 }
 
 #[cfg(test)]

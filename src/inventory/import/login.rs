@@ -201,12 +201,8 @@ fn identity(host: &ListedMachine, file: Option<&Setting>) -> Result<Option<Login
 
 /// The passwords for the login and for sudo.
 fn passwords(host: &ListedMachine, is_root: bool) -> (Option<LoginValue>, Option<LoginValue>) {
-    let secret = |names, variable| {
-        let Setting { key, text, .. } = host.setting(names)?;
-        Some(LoginValue { text, form: LoginForm::Variable(variable), comment: key.to_owned() })
-    };
-    let password = secret(host.keys.password, "SSH_PASSWORD");
-    let mut sudo = if is_root { None } else { secret(host.keys.sudo_password, "SUDO_PASSWORD") };
+    let password = password_from(host, host.keys.password, "SSH_PASSWORD");
+    let mut sudo = if is_root { None } else { password_from(host, host.keys.sudo_password, "SUDO_PASSWORD") };
     if let (Some(sudo), Some(password)) = (&mut sudo, &password)
         && sudo.text == password.text
     {
@@ -220,4 +216,9 @@ fn passwords(host: &ListedMachine, is_root: bool) -> (Option<LoginValue>, Option
         sudo = sudo.map(|sudo| sudo.doubted(&advice));
     }
     (password, sudo)
+}
+
+fn password_from(host: &ListedMachine, names: &[&'static str], variable: &'static str) -> Option<LoginValue> {
+    let Setting { key, text, .. } = host.setting(names)?;
+    Some(LoginValue { text, form: LoginForm::Variable(variable), comment: key.to_owned() })
 }

@@ -39,11 +39,7 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
         [start, end, step] => (start, end, step.parse().ok().filter(|step| *step > 0).unwrap_or(0)),
         _ => return Err("a range is written as `[1:3]`"),
     };
-    let letter = |text: &str| match text.as_bytes() {
-        [letter] if letter.is_ascii_alphabetic() => Some(*letter),
-        _ => None,
-    };
-    let all: Vec<String> = match (letter(start), letter(end)) {
+    let all: Vec<String> = match (single_letter(start), single_letter(end)) {
         (Some(start), Some(end)) => (start..=end).map(|letter| char::from(letter).to_string()).collect(),
         _ => numbers(if start.is_empty() { "0" } else { start }, end)?,
     };
@@ -51,6 +47,13 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
         return Err("the range is empty: write the smaller value first");
     }
     Ok(all.into_iter().step_by(step).collect())
+}
+
+fn single_letter(text: &str) -> Option<u8> {
+    match text.as_bytes() {
+        [letter] if letter.is_ascii_alphabetic() => Some(*letter),
+        _ => None,
+    }
 }
 
 fn numbers(start: &str, end: &str) -> Result<Vec<String>, &'static str> {

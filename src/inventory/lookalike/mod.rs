@@ -24,12 +24,12 @@ const MOST_LINES: usize = 100;
 /// The problems of a text that is not valid YAML: the characters that cause `error`, or else `error` itself.
 pub(super) fn explain_syntax(text: &str, error: Problem) -> Vec<Problem> {
     let lines = marked_lines(text);
-    let is_cause = |line: &&MarkedLine| {
-        let all: Vec<&Lookalike> = line.marks.iter().collect();
-        let trial = [&text[..line.span.start], &corrected(text, line, &all), &text[line.span.end..]].concat();
-        tree::parse(&trial).map_or_else(|next| next.line > error.line, |_| true)
-    };
-    let cause = lines.iter().rev().filter(|line| line.number <= error.line).take(MOST_TRIALS).find(is_cause);
+    let cause = lines
+        .iter()
+        .rev()
+        .filter(|line| line.number <= error.line)
+        .take(MOST_TRIALS)
+        .find(|line| causes_error(text, &error, line));
 
     let is_wrong = |line: &MarkedLine, mark: &Lookalike| {
         mark.place != MarkPlace::Value || cause.is_some_and(|cause| cause.number == line.number)
@@ -39,6 +39,12 @@ pub(super) fn explain_syntax(text: &str, error: Problem) -> Vec<Problem> {
         found.insert(0, error);
     }
     found
+}
+
+fn causes_error(text: &str, error: &Problem, line: &MarkedLine) -> bool {
+    let all: Vec<&Lookalike> = line.marks.iter().collect();
+    let trial = [&text[..line.span.start], &corrected(text, line, &all), &text[line.span.end..]].concat();
+    tree::parse(&trial).map_or_else(|next| next.line > error.line, |_| true)
 }
 
 /// Replaces the problems that such characters cause, and adds those of values that they change.
@@ -119,29 +125,35 @@ fn problems(
     let secrets: Vec<Problem> = known.iter().filter(|problem| problem.secret).cloned().collect();
     let shown = masked(text, &secrets);
 
-    let problem = |line: &MarkedLine| {
-        let visible = line.marks.iter().filter(|mark| is_at(&shown, mark));
-        let (wrong, rest): (Vec<_>, Vec<_>) = visible.partition(|mark| is_wrong(line, mark));
-        let first = *wrong.first()?;
-        let mut replaced = wrong;
-        if !line.has_prose {
-            replaced.extend(rest);
-        }
-        replaced.sort_by_key(|mark| mark.at);
+    lines.iter().filter_map(|line| line_problem(text, &shown, is_wrong, line)).take(MOST_LINES).collect()
+}
 
-        let written: String = corrected(&shown, line, &replaced).trim_end().chars().take(LONGEST).collect();
-        let hint = if written.is_empty() {
-            choose("remove it", "请删除它").to_owned()
-        } else {
-            tr!("write `{written}`", "请写 `{written}`")
-        };
+fn line_problem(
+    text: &str,
+    shown: &str,
+    is_wrong: &dyn Fn(&MarkedLine, &Lookalike) -> bool,
+    line: &MarkedLine,
+) -> Option<Problem> {
+    let visible = line.marks.iter().filter(|mark| is_at(&shown, mark));
+    let (wrong, rest): (Vec<_>, Vec<_>) = visible.partition(|mark| is_wrong(line, mark));
+    let first = *wrong.first()?;
+    let mut replaced = wrong;
+    if !line.has_prose {
+        replaced.extend(rest);
+    }
+    replaced.sort_by_key(|mark| mark.at);
 
-        let column = text[line.span.start..first.at].chars().count() + 1;
-        let place =
-            Position { line: line.number, column, start: first.at, end: first.at + first.found.len_utf8() };
-        Some(place.problem(ValueError::new(message(first), hint), false))
+    let written: String = corrected(&shown, line, &replaced).trim_end().chars().take(LONGEST).collect();
+    let hint = if written.is_empty() {
+        choose("remove it", "请删除它").to_owned()
+    } else {
+        tr!("write `{written}`", "请写 `{written}`")
     };
-    lines.iter().filter_map(problem).take(MOST_LINES).collect()
+
+    let column = text[line.span.start..first.at].chars().count() + 1;
+    let place =
+        Position { line: line.number, column, start: first.at, end: first.at + first.found.len_utf8() };
+    Some(place.problem(ValueError::new(message(first), hint), false))
 }
 
 fn is_at(text: &str, mark: &Lookalike) -> bool {

@@ -25,11 +25,8 @@ pub(super) fn find(
 
 fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: u16) -> Option<Finding> {
     let address = inventory.address(host);
-    let is_proxy = |listener: &Listener| {
-        let is_haproxy = listener.process.as_ref().is_none_or(|process| process.starts_with("haproxy "));
-        is_haproxy && listener.ip == address && observed.has_written(CONFIGURATION)
-    };
-    let mut listeners = observed.listeners.iter().filter(|listener| !is_proxy(listener));
+    let mut listeners =
+        observed.listeners.iter().filter(|listener| !is_own_proxy(observed, address, listener));
     let other = listeners.find(|listener| listener.port == port && overlap(listener.ip, address))?;
     let process = other.process.as_deref().unwrap_or(unknown_process());
     Some(Finding::of(
@@ -37,6 +34,11 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
         Severity::Blocked,
         taken_with_key(Some("monitoring.port"), port, &other.ip.to_string(), process, PROXY.get()),
     ))
+}
+
+fn is_own_proxy(observed: &HostFacts, address: std::net::IpAddr, listener: &Listener) -> bool {
+    let is_haproxy = listener.process.as_ref().is_none_or(|process| process.starts_with("haproxy "));
+    is_haproxy && listener.ip == address && observed.has_written(CONFIGURATION)
 }
 
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.

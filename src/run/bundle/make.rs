@@ -183,20 +183,16 @@ impl BundleFile {
         }
 
         let part = path.with_added_extension("part");
-        let unwritable = |error: io::Error| {
-            let hint = choose(
-                "give --to the name of a file in a folder that exists and that you may write to",
-                "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
-            );
-            let message = tr!("cannot write {}", "无法写入 {}", path.display());
-            BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
-        };
-        let file =
-            File::options().write(true).create(true).truncate(false).open(&part).map_err(unwritable)?;
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&part)
+            .map_err(|error| unwritable(path, error))?;
 
         // Some network file systems have no locks.
         let is_locked = matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock));
-        let opened = file.metadata().map_err(unwritable)?;
+        let opened = file.metadata().map_err(|error| unwritable(path, error))?;
         let is_own_file = fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino());
         if is_locked || !is_own_file {
             let message = tr!(
@@ -211,7 +207,7 @@ impl BundleFile {
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
         }
 
-        file.set_len(0).map_err(unwritable)?;
+        file.set_len(0).map_err(|error| unwritable(path, error))?;
         Ok(Self { path: path.to_owned(), part, file, is_complete: false })
     }
 
@@ -247,6 +243,15 @@ impl BundleFile {
             .because(&error)
         })
     }
+}
+
+fn unwritable(path: &Path, error: io::Error) -> BundleError {
+    let hint = choose(
+        "give --to the name of a file in a folder that exists and that you may write to",
+        "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
+    );
+    let message = tr!("cannot write {}", "无法写入 {}", path.display());
+    BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
 }
 
 impl Drop for BundleFile {

@@ -28,17 +28,11 @@ pub(crate) fn open(
     inventory: &mut Inventory,
     progress: ByteProgress<'_>,
 ) -> Result<(), BundleError> {
-    let unreadable = |error: io::Error| {
-        let message = format!("cannot read the bundle {}", path.display());
-        let hint = format!("check the path. To make a bundle on a machine with internet access:\n  {MAKE}");
-        BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
-    };
-
     // Opening a pipe would wait for a writer.
-    if !path.metadata().map_err(unreadable)?.is_file() {
-        return Err(unreadable(io::Error::other("it is not a regular file")));
+    if !path.metadata().map_err(|error| unreadable(path, error))?.is_file() {
+        return Err(unreadable(path, io::Error::other("it is not a regular file")));
     }
-    let mut file = File::open(path).map_err(unreadable)?;
+    let mut file = File::open(path).map_err(|error| unreadable(path, error))?;
     let index = BundleIndex::read(&file).map_err(|fault| unusable(path, &fault))?;
 
     if let Some(docker) = index.archives.iter().find(|entry| entry.product == DOCKER) {
@@ -49,7 +43,7 @@ pub(crate) fn open(
         return Err(mismatch(path, differences.into_iter().collect()));
     }
 
-    file.rewind().map_err(unreadable)?;
+    file.rewind().map_err(|error| unreadable(path, error))?;
     index.verify(&file, progress).map_err(|fault| unusable(path, &fault))?;
 
     let images = || index.archives.iter().filter(|entry| entry.product == IMAGE);
@@ -69,6 +63,12 @@ pub(crate) fn open(
     let digests = index.archives.iter().map(|entry| entry.sha256.clone()).collect();
     inventory.use_bundle(BundleSource { path: path.to_owned(), digests }, images);
     Ok(())
+}
+
+fn unreadable(path: &Path, error: io::Error) -> BundleError {
+    let message = format!("cannot read the bundle {}", path.display());
+    let hint = format!("check the path. To make a bundle on a machine with internet access:\n  {MAKE}");
+    BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
 }
 
 fn unusable(path: &Path, fault: &BundleFault) -> BundleError {

@@ -116,11 +116,14 @@ fn values(secrets: &Secrets) -> Result<BTreeSet<&str>, regex::Error> {
 /// Matches the value, also if it is percent-encoded or has backslashes.
 fn pattern(value: &str) -> String {
     let pattern: String = value.chars().map(forms).collect();
-    let boundary = |edge: Option<char>| match edge {
+    format!("{}{pattern}{}", boundary(value, value.chars().next()), boundary(value, value.chars().last()))
+}
+
+fn boundary(value: &str, edge: Option<char>) -> &'static str {
+    match edge {
         Some(edge) if value.len() < SHORT && edge.is_ascii_alphanumeric() => r"(?-u:\b)",
         _ => "",
-    };
-    format!("{}{pattern}{}", boundary(value.chars().next()), boundary(value.chars().last()))
+    }
 }
 
 fn forms(character: char) -> String {

@@ -100,15 +100,8 @@ impl BackupFile {
 
     /// Reads and checks a file that a host has sent.
     pub(super) fn received(mut file: File) -> Result<Self, OperationError> {
-        let failed = |error: &dyn Error| {
-            OperationError::new(
-                RefusalKind::Usage,
-                choose("cannot use the received backup", "无法使用收到的备份"),
-            )
-            .because(error)
-        };
-        file.rewind().map_err(|error| failed(&error))?;
-        let content = check(BufReader::new(&file)).map_err(|problem| failed(&problem))?;
+        file.rewind().map_err(|error| unusable_received(&error))?;
+        let content = check(BufReader::new(&file)).map_err(|problem| unusable_received(&problem))?;
         Ok(Self { content, file })
     }
 
@@ -128,6 +121,11 @@ impl BackupFile {
             audit_log: None,
         })
     }
+}
+
+fn unusable_received(error: &dyn Error) -> OperationError {
+    OperationError::new(RefusalKind::Usage, choose("cannot use the received backup", "无法使用收到的备份"))
+        .because(error)
 }
 
 /// Opens the tar archive in a file. An encrypted one is decrypted into an unlinked temporary file.
@@ -217,15 +215,8 @@ pub(super) fn save(
     recipient: Option<&(dyn age::Recipient + Send)>,
 ) -> Result<PathBuf, OperationError> {
     let path = folder.join(name);
-    let failed = |error: &dyn Error| {
-        OperationError::new(
-            RefusalKind::Local,
-            tr!("cannot save the backup as {}", "无法把备份保存为 {}", path.display()),
-        )
-        .because(error)
-    };
     let part = tempfile::Builder::new().prefix(&format!(".{name}.")).tempfile_in(folder);
-    let part = part.map_err(|error| failed(&error))?;
+    let part = part.map_err(|error| not_saved(&path, &error))?;
     let copied = match recipient {
         None => copy(input, part.as_file()).map(drop),
         Some(recipient) => encrypted(part.as_file(), recipient).and_then(|mut output| {
@@ -234,10 +225,18 @@ pub(super) fn save(
             Ok(())
         }),
     };
-    copied.map_err(|error| failed(&*error))?;
+    copied.map_err(|error| not_saved(&path, &*error))?;
     let synced = part.as_file().sync_all();
-    synced.and_then(|()| Ok(part.persist(&path)?)).map_err(|error| failed(&error))?;
+    synced.and_then(|()| Ok(part.persist(&path)?)).map_err(|error| not_saved(&path, &error))?;
     Ok(path)
+}
+
+fn not_saved(path: &Path, error: &dyn Error) -> OperationError {
+    OperationError::new(
+        RefusalKind::Local,
+        tr!("cannot save the backup as {}", "无法把备份保存为 {}", path.display()),
+    )
+    .because(error)
 }
 
 fn encrypted<W: Write>(
@@ -249,25 +248,26 @@ fn encrypted<W: Write>(
 
 /// The private keys in a file.
 fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, OperationError> {
-    let failed = || {
-        OperationError::new(
-            RefusalKind::Usage,
-            tr!("cannot use the private key in {}", "无法使用 {} 中的私钥", path.display()),
-        )
-    };
     let text = files::read_text(path, LARGEST).map_err(|error| {
-        files::hint(&error).into_iter().fold(failed().because(&error), OperationError::hint)
+        files::hint(&error).into_iter().fold(unusable_key(path).because(&error), OperationError::hint)
     })?;
     // age refuses a line with a space at either end, which copying adds easily.
     let text: String = text.lines().map(|line| format!("{}\n", line.trim())).collect();
     let identities =
         IdentityFile::from_buffer(text.as_bytes()).ok().and_then(|file| file.into_identities().ok());
     identities.filter(|identities| !identities.is_empty()).ok_or_else(|| {
-        failed().hint(choose(
+        unusable_key(path).hint(choose(
             "use a file that `age-keygen` has written, with a line AGE-SECRET-KEY-1…",
             "请使用 `age-keygen` 生成的文件，其中有一行 AGE-SECRET-KEY-1…",
         ))
     })
+}
+
+fn unusable_key(path: &Path) -> OperationError {
+    OperationError::new(
+        RefusalKind::Usage,
+        tr!("cannot use the private key in {}", "无法使用 {} 中的私钥", path.display()),
+    )
 }
 
 /// Checks the backup in `input` and writes it to `output`.

@@ -17,11 +17,6 @@ impl NamedHost {
     /// Parses `[USER@]HOST`; `None` if ssh could take a part for an option or a command.
     pub fn parse(text: &str) -> Option<Self> {
         let (user, host) = text.rsplit_once('@').map_or((None, text), |(user, host)| (Some(user), host));
-        let is_safe = |text: &str, marks: &[u8]| {
-            !text.is_empty()
-                && !text.starts_with('-')
-                && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || marks.contains(&byte))
-        };
         let is_valid = is_safe(host, b".:_-") && user.is_none_or(|user| is_safe(user, b"._-@"));
         is_valid.then(|| Self { user: user.map(str::to_owned), host: host.to_owned() })
     }
@@ -36,6 +31,12 @@ impl NamedHost {
     pub fn address(&self) -> IpAddr {
         self.host.parse().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED))
     }
+}
+
+fn is_safe(text: &str, marks: &[u8]) -> bool {
+    !text.is_empty()
+        && !text.starts_with('-')
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || marks.contains(&byte))
 }
 
 #[cfg(test)]

@@ -40,11 +40,12 @@ pub(crate) fn find_audit_log<'f>(facts: &'f Facts, name: &str) -> Option<(&'f Ho
 
 /// All backups with their hosts, the newest first.
 pub fn all(facts: &Facts) -> Vec<(HostName, Backup)> {
-    let of_host = |host: &HostName| {
-        let backups = facts.host(host).map(|observed| observed.backups.backups.clone()).unwrap_or_default();
-        backups.into_iter().map(|backup| (host.clone(), backup)).collect::<Vec<_>>()
-    };
-    let mut all: Vec<(HostName, Backup)> = facts.hosts.keys().flat_map(of_host).collect();
+    let mut all: Vec<(HostName, Backup)> = facts.hosts.keys().flat_map(|host| of_host(facts, host)).collect();
     all.sort_by_key(|(_, backup)| backup.age);
     all
+}
+
+fn of_host(facts: &Facts, host: &HostName) -> Vec<(HostName, Backup)> {
+    let backups = facts.host(host).map(|observed| observed.backups.backups.clone()).unwrap_or_default();
+    backups.into_iter().map(|backup| (host.clone(), backup)).collect::<Vec<_>>()
 }

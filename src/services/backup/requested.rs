@@ -34,13 +34,14 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
 
 /// Whether etcd works for any host, although `down` has begun.
 pub(crate) fn is_possible(builder: &PlanBuilder<'_>) -> bool {
-    let runs = |host: &HostName| {
-        builder
-            .observed
-            .host(host)
-            .is_some_and(|observed| observed.runs(etcd::UNIT) || observed.runs(etcd_proxy::UNIT))
-    };
-    able_hosts(builder).iter().any(runs)
+    able_hosts(builder).iter().any(|host| reaches_etcd(builder, host))
+}
+
+fn reaches_etcd(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
+    builder
+        .observed
+        .host(host)
+        .is_some_and(|observed| observed.runs(etcd::UNIT) || observed.runs(etcd_proxy::UNIT))
 }
 
 fn able_hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {

@@ -106,11 +106,6 @@ pub(crate) fn answers_to_replica(
 
 /// What the exit status of curl, the status of the answer, and the answer or curl's error mean.
 fn answer(exit: &str, status: &str, text: &str) -> ApiserverAnswer {
-    let why = || {
-        let error = text.split_once("curl: (").map_or(text, |(_, error)| error);
-        let error = error.split_once(") ").map_or(error, |(_, error)| error);
-        error.split(" More details here").next().unwrap_or_default().trim_end_matches('.').to_owned()
-    };
     match (exit, status) {
         ("0", "200") => {
             let version = serde_json::from_str::<Value>(text).unwrap_or_default();
@@ -129,9 +124,15 @@ fn answer(exit: &str, status: &str, text: &str) -> ApiserverAnswer {
             ApiserverAnswer::Failure(tr!("it answers with status {status}", "它返回状态码 {status}"))
         }
         // A peer's certificate that is not trusted or has another name. 51 is from curl before 7.62.
-        ("51" | "60", _) => ApiserverAnswer::Certificate(why()),
-        _ => ApiserverAnswer::Failure(why()),
+        ("51" | "60", _) => ApiserverAnswer::Certificate(curl_error(text)),
+        _ => ApiserverAnswer::Failure(curl_error(text)),
     }
+}
+
+fn curl_error(text: &str) -> String {
+    let error = text.split_once("curl: (").map_or(text, |(_, error)| error);
+    let error = error.split_once(") ").map_or(error, |(_, error)| error);
+    error.split(" More details here").next().unwrap_or_default().trim_end_matches('.').to_owned()
 }
 
 #[cfg(test)]

@@ -136,13 +136,7 @@ fn other_setting(
     running: &BTreeMap<String, String>,
     wanted: &BTreeMap<String, String>,
 ) -> Option<String> {
-    let is_decided = |name: &str, value: &String| {
-        config::is_initial(name)
-            || wanted.get(name) == Some(value)
-            || inventory.etcd.settings.contains_key(name)
-            || config::is_from_manual(name, value)
-    };
-    let (name, value) = running.iter().find(|(name, value)| !is_decided(name, value))?;
+    let (name, value) = running.iter().find(|(name, value)| !is_decided(inventory, wanted, name, value))?;
     Some(match wanted.get(name) {
         Some(wanted) => tr!(
             "it runs with {name}={value}, but the inventory results in {wanted}",
@@ -153,6 +147,13 @@ fn other_setting(
             "它以 {name}={value} 运行，手册中没有这项设置。要保留它，请加入 etcd.settings"
         ),
     })
+}
+
+fn is_decided(inventory: &Inventory, wanted: &BTreeMap<String, String>, name: &str, value: &String) -> bool {
+    config::is_initial(name)
+        || wanted.get(name) == Some(value)
+        || inventory.etcd.settings.contains_key(name)
+        || config::is_from_manual(name, value)
 }
 
 /// How the member list differs from the inventory.

@@ -101,14 +101,13 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
 
 fn other_cluster(evidence: &Evidence) -> Option<Cause> {
     let line = evidence.line(&["cluster ID mismatch"])?;
-    let id = |name: &str| {
-        let rest = line.split_once(&format!("\"{name}\":\"")).map(|(_, rest)| rest)?;
-        rest.split('"').next().map(str::to_owned)
-    };
-    let ids = match (id("local-member-cluster-id"), id("remote-peer-cluster-id")) {
-        (Some(own), Some(other)) => tr!(" ({own} here, {other} there)", "（这里是 {own}，对方是 {other}）"),
-        _ => String::new(),
-    };
+    let ids =
+        match (logged_field(line, "local-member-cluster-id"), logged_field(line, "remote-peer-cluster-id")) {
+            (Some(own), Some(other)) => {
+                tr!(" ({own} here, {other} there)", "（这里是 {own}，对方是 {other}）")
+            }
+            _ => String::new(),
+        };
 
     let cause = Cause::new(
         "etcd.cluster-id-mismatch",
@@ -125,6 +124,11 @@ fn other_cluster(evidence: &Evidence) -> Option<Cause> {
     // A running member logs the same if a member of another cluster connects to it.
     let is_up = evidence.units.iter().all(|unit| unit.active == "active");
     Some(if is_up { cause.temporary() } else { cause })
+}
+
+fn logged_field(line: &str, name: &str) -> Option<String> {
+    let rest = line.split_once(&format!("\"{name}\":\"")).map(|(_, rest)| rest)?;
+    rest.split('"').next().map(str::to_owned)
 }
 
 fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {

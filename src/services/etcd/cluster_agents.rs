@@ -37,21 +37,22 @@ pub(super) fn procedure(inventory: &Inventory) -> Procedure {
 
 /// Reads lines of `agent KEY` and `direct KEY`.
 pub(super) fn read(output: &str) -> BTreeMap<String, bool> {
-    let line = |line: &str| {
-        let (connection, key) =
-            line.split_once(' ').filter(|(word, _)| matches!(*word, "agent" | "direct"))?;
-        Some((cluster_name(key)?, connection == "agent"))
-    };
-    output.lines().filter_map(line).collect()
+    output.lines().filter_map(parse_connection).collect()
+}
+
+fn parse_connection(line: &str) -> Option<(String, bool)> {
+    let (connection, key) = line.split_once(' ').filter(|(word, _)| matches!(*word, "agent" | "direct"))?;
+    Some((cluster_name(key)?, connection == "agent"))
 }
 
 /// The clusters in lines of `decoded KEY`. A key ends with `CLUSTER/ACCOUNT`.
 pub(super) fn decoded_tokens(output: &str) -> BTreeSet<String> {
-    let cluster = |line: &str| {
-        let key = String::from_utf8(STANDARD.decode(line.strip_prefix("decoded ")?).ok()?).ok()?;
-        key.rsplit('/').nth(1).filter(|name| is_word(name)).map(str::to_owned)
-    };
-    output.lines().filter_map(cluster).collect()
+    output.lines().filter_map(decoded_cluster).collect()
+}
+
+fn decoded_cluster(line: &str) -> Option<String> {
+    let key = String::from_utf8(STANDARD.decode(line.strip_prefix("decoded ")?).ok()?).ok()?;
+    key.rsplit('/').nth(1).filter(|name| is_word(name)).map(str::to_owned)
 }
 
 /// What a longer text contains in Base64 if it contains `text`. That depends on its position, so there are three forms. Characters that

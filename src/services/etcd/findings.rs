@@ -264,25 +264,7 @@ impl<'a> FindingContext<'a> {
 
     fn set_aside(&self) -> Vec<Finding> {
         let dir = &self.inventory.etcd.data_dir;
-        let finding = |view: &MemberView<'_>| {
-            let names: Vec<&String> =
-                view.etcd?.aside.iter().filter(|name| is_set_aside_by_us(name)).collect();
-            let paths: Vec<String> = names.iter().map(|name| word(&format!("{dir}/{name}"))).collect();
-            let message = tr!(
-                "{} keeps the old data of its replaced member in {}.",
-                "{} 在 {} 中保留着被替换成员的旧数据。",
-                view.host,
-                paths.join(choose(" and ", "、"))
-            );
-            let hint = tr!(
-                "delete it when you no longer need it:\n  # this cannot be undone\n  rm -r {}",
-                "不再需要时删除它：\n  # 此操作无法撤销\n  rm -r {}",
-                paths.join(" ")
-            );
-            let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message).hint(hint);
-            (!names.is_empty()).then_some(finding)
-        };
-        self.views.iter().filter_map(finding).collect()
+        self.views.iter().filter_map(|view| set_aside_note(dir, view)).collect()
     }
 
     fn alarms(&self) -> Vec<Finding> {
@@ -341,6 +323,24 @@ impl<'a> FindingContext<'a> {
         let hosts: Vec<&HostName> = self.views.iter().filter(which).map(|view| view.host).collect();
         join(&hosts)
     }
+}
+
+fn set_aside_note(dir: &str, view: &MemberView<'_>) -> Option<Finding> {
+    let names: Vec<&String> = view.etcd?.aside.iter().filter(|name| is_set_aside_by_us(name)).collect();
+    let paths: Vec<String> = names.iter().map(|name| word(&format!("{dir}/{name}"))).collect();
+    let message = tr!(
+        "{} keeps the old data of its replaced member in {}.",
+        "{} 在 {} 中保留着被替换成员的旧数据。",
+        view.host,
+        paths.join(choose(" and ", "、"))
+    );
+    let hint = tr!(
+        "delete it when you no longer need it:\n  # this cannot be undone\n  rm -r {}",
+        "不再需要时删除它：\n  # 此操作无法撤销\n  rm -r {}",
+        paths.join(" ")
+    );
+    let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message).hint(hint);
+    (!names.is_empty()).then_some(finding)
 }
 
 /// `etcd1, etcd2 and etcd3`.

@@ -115,15 +115,13 @@ pub(super) fn report_reset(builder: &mut PlanBuilder<'_>) {
 /// KubeKey and kubespray remove `etcd.service` by its name from each node, whatever its role.
 fn report_removed_unit(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
-    let removes_unit = |host: &&HostName| {
-        builder.observed.host(host).is_some_and(|observed| {
-            matches!(
-                observed.capabilities.kubernetes.installer,
-                Some(Installer::Kubekey | Installer::Kubespray)
-            ) && !is_emptied(observed, &inventory.etcd.data_dir)
-        })
-    };
-    let hosts: Vec<&str> = inventory.etcd.hosts.iter().filter(removes_unit).map(HostName::as_str).collect();
+    let hosts: Vec<&str> = inventory
+        .etcd
+        .hosts
+        .iter()
+        .filter(|host| loses_unit(builder, inventory, host))
+        .map(HostName::as_str)
+        .collect();
     if hosts.is_empty() || inventory.accept.contains(RESET) {
         return;
     }
@@ -138,6 +136,13 @@ fn report_removed_unit(builder: &mut PlanBuilder<'_>) {
         "每次重置或移除节点后，请执行 `kuboard-ha up`。`accept: [{RESET}]` 可以隐藏这条警告"
     );
     builder.find(Finding::cluster(Severity::Warning, RESET, message).hint(hint));
+}
+
+fn loses_unit(builder: &PlanBuilder<'_>, inventory: &Inventory, host: &HostName) -> bool {
+    builder.observed.host(host).is_some_and(|observed| {
+        matches!(observed.capabilities.kubernetes.installer, Some(Installer::Kubekey | Installer::Kubespray))
+            && !is_emptied(observed, &inventory.etcd.data_dir)
+    })
 }
 
 /// It blocks only a member that has no data in that directory yet.

@@ -36,15 +36,16 @@ pub(super) const FORMED: Reader = Reader { read: formed, change: None };
 /// All members in a comparable form: `http://10.99.16.11:2380=vs`, with v for voter or l for learner, and s for started or u for
 /// unstarted.
 pub(super) fn member_states(members: &[Member]) -> String {
-    let state = |member: &Member| {
-        let urls = member.peer_urls.join(",");
-        let role = if member.learner { 'l' } else { 'v' };
-        let started = if member.name.is_empty() { 'u' } else { 's' };
-        format!("{urls}={role}{started}")
-    };
-    let mut all: Vec<String> = members.iter().map(state).collect();
+    let mut all: Vec<String> = members.iter().map(member_state).collect();
     all.sort();
     all.join(" ")
+}
+
+fn member_state(member: &Member) -> String {
+    let urls = member.peer_urls.join(",");
+    let role = if member.learner { 'l' } else { 'v' };
+    let started = if member.name.is_empty() { 'u' } else { 's' };
+    format!("{urls}={role}{started}")
 }
 
 fn as_expected(asked: &Procedure, output: &str) -> Condition {

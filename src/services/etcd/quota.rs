@@ -72,12 +72,15 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
 /// Whether a member has nearly filled the quota that it runs with, and the inventory has a larger one. Until all have restarted, any
 /// write can raise the alarm. The threshold is low, so that a run that was interrupted after its compaction can be continued.
 pub(super) fn is_outgrown(builder: &PlanBuilder<'_>) -> bool {
-    let needs_more = |view: &MemberView<'_>| {
-        let running = running_quota(view)?;
-        let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * WARNING;
-        Some(is_tight && (1..quota(builder.inventory)).contains(&running))
-    };
-    MemberView::all(builder.inventory, builder.observed).iter().any(|view| needs_more(view) == Some(true))
+    MemberView::all(builder.inventory, builder.observed)
+        .iter()
+        .any(|view| needs_more(builder, view) == Some(true))
+}
+
+fn needs_more(builder: &PlanBuilder<'_>, view: &MemberView<'_>) -> Option<bool> {
+    let running = running_quota(view)?;
+    let is_tight = is_full(view) || view.status()?.db_bytes >= running / 100 * WARNING;
+    Some(is_tight && (1..quota(builder.inventory)).contains(&running))
 }
 
 fn running_quota(view: &MemberView<'_>) -> Option<u64> {

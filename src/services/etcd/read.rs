@@ -193,11 +193,12 @@ pub(super) fn health(answer: &HttpAnswer<'_>) -> Observed<Result<(), String>> {
 
 /// Reads lines of `answers URL` and `silent URL`.
 pub(super) fn answering(output: &str) -> BTreeMap<String, bool> {
-    let line = |line: &str| {
-        let (what, url) = line.split_once(' ')?;
-        (matches!(what, "answers" | "silent") && is_url(url)).then(|| (url.to_owned(), what == "answers"))
-    };
-    output.lines().filter_map(line).collect()
+    output.lines().filter_map(parse_answer).collect()
+}
+
+fn parse_answer(line: &str) -> Option<(String, bool)> {
+    let (what, url) = line.split_once(' ')?;
+    (matches!(what, "answers" | "silent") && is_url(url)).then(|| (url.to_owned(), what == "answers"))
 }
 
 /// The kinds of alarm in a status: `memberID:123 alarm:NOSPACE`.

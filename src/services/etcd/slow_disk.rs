@@ -60,15 +60,16 @@ fn metrics_procedure(port: u16) -> Procedure {
 
 /// Reads lines such as `2300 bytes (2.3 kB, 2.2 KiB) copied, 0.000412 s, 5.6 MB/s`. A write that failed has another size.
 fn read_test(output: &str) -> Option<FsyncTimes> {
-    let write = |line: &str| {
-        let (_, rest) = line.strip_prefix("2300 bytes ")?.split_once("copied, ")?;
-        u64::try_from(seconds(rest.split(' ').next()?)?.as_micros()).ok()
-    };
-    let micros: Vec<u64> = output.lines().filter_map(write).collect();
+    let micros: Vec<u64> = output.lines().filter_map(write_micros).collect();
     let timed_out = output.lines().any(|line| line == "timed out");
     // The dd of BusyBox may report a write without its duration.
     let is_timed = output.matches("1+0 records out").count() <= micros.len() + 1;
     (is_timed && (timed_out || !micros.is_empty())).then_some(FsyncTimes::Test { micros, timed_out })
+}
+
+fn write_micros(line: &str) -> Option<u64> {
+    let (_, rest) = line.strip_prefix("2300 bytes ")?.split_once("copied, ")?;
+    u64::try_from(seconds(rest.split(' ').next()?)?.as_micros()).ok()
 }
 
 fn read_metrics(output: &str) -> Option<FsyncTimes> {

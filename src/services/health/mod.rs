@@ -105,19 +105,20 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     }
 
     let locks_out = network::locks_users_out(inventory, facts, &problems);
-    let fault = |problem: Problem| {
-        let remedy =
-            if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
-        Fault {
-            host: problem.host,
-            breaks: None,
-            subject: Subject::Network(problem.harm),
-            reason: problem.reason,
-            cause: problem.cause,
-            remedy,
-        }
-    };
-    problems.into_iter().map(fault).chain(observed).collect()
+    problems.into_iter().map(|problem| network_fault(locks_out, problem)).chain(observed).collect()
+}
+
+fn network_fault(locks_out: bool, problem: Problem) -> Fault {
+    let remedy =
+        if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
+    Fault {
+        host: problem.host,
+        breaks: None,
+        subject: Subject::Network(problem.harm),
+        reason: problem.reason,
+        cause: problem.cause,
+        remedy,
+    }
 }
 
 fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {

@@ -221,26 +221,29 @@ fn untested(host: &HostName) -> Fault {
 
 /// The balancers that send no requests to a replica that serves on its own host.
 fn unused(inventory: &Inventory, facts: &Facts, replica: &HostName) -> Vec<Fault> {
-    let fault = |balancer: &HostName| {
-        let why = facts.host(balancer)?.health.unused_replicas.get(replica)?;
-        let socket = SocketAddr::new(inventory.address(replica), inventory.kuboard.http_port);
-        let cause = Cause::new(
-            BALANCER_REPLICA_UNUSED,
-            tr!(
-                "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host.",
-                "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"
-            ),
-            tr!(
-                "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy",
-                "对负载均衡开放 {socket}。如果副本是被手工禁用的，在主机上执行：\n  systemctl reload haproxy"
-            ),
-        );
-        let reason = tr!(
-            "HAProxy on {balancer} does not use it ({why})",
-            "{balancer} 上的 HAProxy 没有使用它（{why}）"
-        );
-        let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, inventory, replica));
-        Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
-    };
-    Service::LoadBalancer.hosts(inventory).iter().filter_map(fault).collect()
+    Service::LoadBalancer
+        .hosts(inventory)
+        .iter()
+        .filter_map(|balancer| unused_by(inventory, facts, replica, balancer))
+        .collect()
+}
+
+fn unused_by(inventory: &Inventory, facts: &Facts, replica: &HostName, balancer: &HostName) -> Option<Fault> {
+    let why = facts.host(balancer)?.health.unused_replicas.get(replica)?;
+    let socket = SocketAddr::new(inventory.address(replica), inventory.kuboard.http_port);
+    let cause = Cause::new(
+        BALANCER_REPLICA_UNUSED,
+        tr!(
+            "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host.",
+            "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"
+        ),
+        tr!(
+            "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy",
+            "对负载均衡开放 {socket}。如果副本是被手工禁用的，在主机上执行：\n  systemctl reload haproxy"
+        ),
+    );
+    let reason =
+        tr!("HAProxy on {balancer} does not use it ({why})", "{balancer} 上的 HAProxy 没有使用它（{why}）");
+    let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, inventory, replica));
+    Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
 }

@@ -8,7 +8,7 @@ use crate::facts::HostFacts;
 use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
 use crate::inventory::Inventory;
-use crate::inventory::model::EnvValue;
+use crate::inventory::model::{EnvValue, Kuboard};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::adoption::ADOPTED;
@@ -146,13 +146,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
         }
     }
 
-    let is_known = |name: &&String| {
-        name.starts_with("KUBOARD_AGENT_")
-            || ["KUBOARD_ENDPOINT", "KUBOARD_ETCD_ENDPOINTS"].contains(&name.as_str())
-            || REPLACED_SETTINGS.contains(&name.as_str())
-            || kuboard.env.contains_key(*name)
-    };
-    if let Some(name) = replica.environment.keys().find(|name| !is_known(name)) {
+    if let Some(name) = replica.environment.keys().find(|name| !is_known_variable(kuboard, name)) {
         return Some(tr!(
             "it has the setting {name}. Add it to kuboard.env",
             "它有设置 {name}，请加入 kuboard.env"
@@ -171,6 +165,13 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
         .agent_key
         .is_none()
         .then(|| tr!("its agent key is not 32 letters and digits", "它的 agent 密钥不是 32 个字母或数字"))
+}
+
+fn is_known_variable(kuboard: &Kuboard, name: &str) -> bool {
+    name.starts_with("KUBOARD_AGENT_")
+        || ["KUBOARD_ENDPOINT", "KUBOARD_ETCD_ENDPOINTS"].contains(&name)
+        || REPLACED_SETTINGS.contains(&name)
+        || kuboard.env.contains_key(name)
 }
 
 /// Adds the job that makes a running container one of kuboard-ha, with its agent key.

@@ -7,7 +7,7 @@ use crate::codes::{
     SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
 };
 use crate::facts::model::HostFacts;
-use crate::inventory::model::Kuboard;
+use crate::inventory::model::{Inventory, Kuboard};
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
@@ -184,26 +184,13 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         return;
     };
 
-    let is_open = |service: Service, there: &HostName, port: u16| {
-        builder.observed.host(there).is_some_and(|observed| {
-            let listens = observed
-                .listeners
-                .iter()
-                .any(|socket| socket.port == port && overlap(socket.ip, inventory.address(there)));
-            listens && service.admits_now(observed, &inventory.address(host).into())
-        })
-    };
-    // The port may belong to another program, which is reported elsewhere. So the member must answer on its own host.
-    let answers = |member: &HostName| {
-        let etcd = builder.observed.host(member).and_then(|observed| observed.etcd.as_ref());
-        etcd.and_then(|etcd| etcd.status.known()).is_some_and(Option::is_some)
-    };
-
     let mut blocked: Vec<String> = kuboard
         .etcd
         .iter()
         .filter(|(member, open)| {
-            !**open && answers(member) && is_open(Service::Etcd, member, inventory.etcd.client_port)
+            !**open
+                && member_answers(builder, member)
+                && admits_replica(builder, inventory, host, Service::Etcd, member, inventory.etcd.client_port)
         })
         .map(|(member, _)| {
             tr!("etcd on {member} ({})", "{member} 上的 etcd（{}）", inventory.etcd.client_port)
@@ -211,7 +198,7 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         .collect();
     if kuboard.questdb == Some(false)
         && let Some(questdb) = inventory.audit_log()
-        && is_open(Service::Questdb, &questdb.host, QUESTDB_PORT)
+        && admits_replica(builder, inventory, host, Service::Questdb, &questdb.host, QUESTDB_PORT)
     {
         blocked.push(tr!(
             "QuestDB on {} ({QUESTDB_PORT})",
@@ -230,6 +217,29 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
     );
     let hint = choose("open these ports for the Kuboard hosts", "请对 Kuboard 主机开放这些端口");
     builder.find(Finding::on(host, Severity::Warning, KUBOARD_UNREACHABLE_NEIGHBOUR, message).hint(hint));
+}
+
+fn admits_replica(
+    builder: &PlanBuilder<'_>,
+    inventory: &Inventory,
+    host: &HostName,
+    service: Service,
+    there: &HostName,
+    port: u16,
+) -> bool {
+    builder.observed.host(there).is_some_and(|observed| {
+        let listens = observed
+            .listeners
+            .iter()
+            .any(|socket| socket.port == port && overlap(socket.ip, inventory.address(there)));
+        listens && service.admits_now(observed, &inventory.address(host).into())
+    })
+}
+
+/// The port may belong to another program, which is reported elsewhere. So the member must answer on its own host.
+fn member_answers(builder: &PlanBuilder<'_>, member: &HostName) -> bool {
+    let etcd = builder.observed.host(member).and_then(|observed| observed.etcd.as_ref());
+    etcd.and_then(|etcd| etcd.status.known()).is_some_and(Option::is_some)
 }
 
 /// If the first password in the inventory differs from the stored one: removes it from the plan, so that the stored one stays, reports

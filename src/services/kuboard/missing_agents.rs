@@ -92,20 +92,21 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
 
 /// The replicas that have a working agent port and known agents.
 fn connected<'f>(inventory: &'f Inventory, facts: &'f Facts) -> Vec<Connected<'f>> {
-    let connected = |replica: &'f HostName| {
-        let observed = facts.host(replica)?;
-        let kuboard = observed.kuboard.as_ref().filter(|kuboard| kuboard.agent == Observed::Known(true))?;
-        let agents = kuboard.agents.as_ref()?;
-        let own = observed.addresses.iter().map(|address| address.ip);
-        let mut bridges = own.filter(|ip| *ip != inventory.address(replica));
-        Some(Connected {
-            replica,
-            hosts: &agents.hosts,
-            is_settled: is_settled(agents),
-            is_hidden: bridges.any(|ip| agents.hosts.contains(&ip)),
-        })
-    };
-    inventory.kuboard.hosts.iter().filter_map(connected).collect()
+    inventory.kuboard.hosts.iter().filter_map(|replica| connected_to(inventory, facts, replica)).collect()
+}
+
+fn connected_to<'f>(inventory: &Inventory, facts: &'f Facts, replica: &'f HostName) -> Option<Connected<'f>> {
+    let observed = facts.host(replica)?;
+    let kuboard = observed.kuboard.as_ref().filter(|kuboard| kuboard.agent == Observed::Known(true))?;
+    let agents = kuboard.agents.as_ref()?;
+    let own = observed.addresses.iter().map(|address| address.ip);
+    let mut bridges = own.filter(|ip| *ip != inventory.address(replica));
+    Some(Connected {
+        replica,
+        hosts: &agents.hosts,
+        is_settled: is_settled(agents),
+        is_hidden: bridges.any(|ip| agents.hosts.contains(&ip)),
+    })
 }
 
 /// The hosts that are connected to another replica in addition to all hosts of this one. If each replica has a different host, the agents may

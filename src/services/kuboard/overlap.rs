@@ -72,16 +72,17 @@ fn needed<'i>(inventory: &'i Inventory, facts: &Facts, observed: &HostFacts) -> 
 
 /// The first address of a /24 network that overlaps nothing known.
 fn free_gateway(observed: &HostFacts, needed: &[(&str, Network)]) -> IpAddr {
-    let is_free = |ip: &IpAddr| {
-        let network = Network::of(*ip, 24);
-        needed.iter().all(|(_, other)| !network.contains(other))
-            && observed.addresses.iter().all(|own| !own.holds(*ip) && !network.contains(&own.network()))
-    };
     let mut candidates =
         (200..=254).flat_map(|third| [[192, 168, third, 1], [172, 31, third, 1]]).map(IpAddr::from);
 
     // Otherwise one from the range for benchmarks.
-    candidates.find(is_free).unwrap_or(IpAddr::from([198, 18, 0, 1]))
+    candidates.find(|ip| is_free(observed, needed, ip)).unwrap_or(IpAddr::from([198, 18, 0, 1]))
+}
+
+fn is_free(observed: &HostFacts, needed: &[(&str, Network)], ip: &IpAddr) -> bool {
+    let network = Network::of(*ip, 24);
+    needed.iter().all(|(_, other)| !network.contains(other))
+        && observed.addresses.iter().all(|own| !own.holds(*ip) && !network.contains(&own.network()))
 }
 
 #[cfg(test)]

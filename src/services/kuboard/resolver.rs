@@ -193,18 +193,21 @@ fn own_servers(inventory: &Inventory) -> Vec<Server> {
 
 /// The apiservers and login providers to which the replica on a host connects without a proxy.
 pub(crate) fn direct_servers(inventory: &Inventory, observed: &HostFacts) -> Vec<SocketAddr> {
-    let socket = |server: Server| {
-        let found = observed.capabilities.kuboard.names.get(&server.host);
-        let resolved = found.and_then(|found| {
-            found.in_file.filter(|address| !is_local(*address)).or(*found.in_dns.known()?)
-        });
-        let address = server.host.parse().ok().or(resolved).filter(|address| !is_local(*address))?;
-        Some(SocketAddr::new(address, server.port?))
-    };
     if has_proxy(inventory) {
         return Vec::new();
     }
-    apiservers(inventory).chain(providers(inventory)).filter_map(socket).collect()
+    apiservers(inventory)
+        .chain(providers(inventory))
+        .filter_map(|server| socket_of(observed, server))
+        .collect()
+}
+
+fn socket_of(observed: &HostFacts, server: Server) -> Option<SocketAddr> {
+    let found = observed.capabilities.kuboard.names.get(&server.host);
+    let resolved = found
+        .and_then(|found| found.in_file.filter(|address| !is_local(*address)).or(*found.in_dns.known()?));
+    let address = server.host.parse().ok().or(resolved).filter(|address| !is_local(*address))?;
+    Some(SocketAddr::new(address, server.port?))
 }
 
 pub(super) fn probe(inventory: &Inventory) -> Probe {

@@ -18,13 +18,14 @@ use super::{KEEPALIVED, adverts, causes, departed, place};
 
 /// The balancer hosts that hold the address, in the order of the inventory.
 pub(super) fn holders(facts: &Facts, balancer: &LoadBalancer) -> Vec<HostName> {
-    let holds = |host: &&HostName| {
-        facts
-            .host(host)
-            .and_then(|observed| observed.balancer.as_ref())
-            .is_some_and(|observed| observed.holds_address)
-    };
-    balancer.hosts.iter().filter(holds).cloned().collect()
+    balancer.hosts.iter().filter(|host| holds_address(facts, host)).cloned().collect()
+}
+
+fn holds_address(facts: &Facts, host: &HostName) -> bool {
+    facts
+        .host(host)
+        .and_then(|observed| observed.balancer.as_ref())
+        .is_some_and(|observed| observed.holds_address)
 }
 
 /// The balancer hosts that users are connected to: they hold the floating address or the previous one.

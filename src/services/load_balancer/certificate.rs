@@ -251,7 +251,11 @@ fn names(server: &Certificate) -> Vec<String> {
     let Ok(Some((_, SubjectAltName(names)))) = server.tbs_certificate().get_extension() else {
         return Vec::new();
     };
-    let name = |name: GeneralName| match name {
+    names.into_iter().filter_map(name_text).collect()
+}
+
+fn name_text(name: GeneralName) -> Option<String> {
+    match name {
         GeneralName::DnsName(name) => Some(name.to_string()),
         GeneralName::IpAddress(bytes) => {
             let v4 = <[u8; 4]>::try_from(bytes.as_bytes()).map(IpAddr::from);
@@ -259,8 +263,7 @@ fn names(server: &Certificate) -> Vec<String> {
             Some(address.ok()?.to_string())
         }
         _ => None,
-    };
-    names.into_iter().filter_map(name).collect()
+    }
 }
 
 /// Whether a name in a certificate is valid for a host. `*` matches exactly one label.

@@ -114,10 +114,6 @@ impl Opening {
                 || packet.hook == Hook::Forward
                     && packet.incoming.is_some_and(|name| BRIDGES.contains(&name)),
         );
-        let networks = |party| match party {
-            Party::In(network) => BTreeSet::from([network]),
-            Party::Outside(_) => BTreeSet::new(),
-        };
 
         let traffic = match packet.port {
             _ if [packet.incoming, packet.outgoing].contains(&Some(LOOPBACK)) && !packet.is_published => {
@@ -134,8 +130,8 @@ impl Opening {
             (_, Hook::Output) => (false, true),
             _ => (true, true),
         };
-        let sources = if names_source { networks(packet.source) } else { BTreeSet::new() };
-        let destinations = if names_destination { networks(packet.destination) } else { BTreeSet::new() };
+        let sources = if names_source { networks_of(packet.source) } else { BTreeSet::new() };
+        let destinations = if names_destination { networks_of(packet.destination) } else { BTreeSet::new() };
         Self { hook, traffic, sources, destinations, is_outgoing }
     }
 
@@ -176,6 +172,13 @@ impl Opening {
         } else {
             (&mut self.destinations, &mut self.sources)
         }
+    }
+}
+
+fn networks_of(party: Party) -> BTreeSet<Network> {
+    match party {
+        Party::In(network) => BTreeSet::from([network]),
+        Party::Outside(_) => BTreeSet::new(),
     }
 }
 

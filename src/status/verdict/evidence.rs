@@ -43,17 +43,13 @@ impl Reasons {
 
     /// The verdict, and the reasons with the most serious first. `accepts_logins` is what the best replica shows on its own host.
     pub fn conclude(mut self, accepts_logins: bool, contact: Contact) -> (Verdict, Vec<String>) {
-        let verdict = |evidence: Evidence| match evidence {
-            Evidence::Defect => Verdict::Degraded,
-            Evidence::Suspicion | Evidence::FailedRequest if contact == Contact::Login => Verdict::Degraded,
-            Evidence::Suspicion if accepts_logins => Verdict::Degraded,
-            Evidence::Suspicion | Evidence::Missing => Verdict::Unknown,
-            Evidence::FailedRequest | Evidence::Lockout => Verdict::Down,
-        };
         self.0.dedup();
-        self.0.sort_by_key(|(evidence, _)| Reverse(verdict(*evidence)));
+        self.0.sort_by_key(|(evidence, _)| Reverse(verdict_of(accepts_logins, contact, *evidence)));
 
-        let worst = self.0.first().map_or(Verdict::Healthy, |(evidence, _)| verdict(*evidence));
+        let worst = self
+            .0
+            .first()
+            .map_or(Verdict::Healthy, |(evidence, _)| verdict_of(accepts_logins, contact, *evidence));
         if contact == Contact::Login && worst == Verdict::Degraded {
             let overruled = choose(
                 "Kuboard starts a login for this machine, although checks on the hosts fail",
@@ -62,5 +58,15 @@ impl Reasons {
             self.0.insert(0, (Evidence::Defect, overruled.to_owned()));
         }
         (worst, self.0.into_iter().map(|(_, reason)| reason).collect())
+    }
+}
+
+fn verdict_of(accepts_logins: bool, contact: Contact, evidence: Evidence) -> Verdict {
+    match evidence {
+        Evidence::Defect => Verdict::Degraded,
+        Evidence::Suspicion | Evidence::FailedRequest if contact == Contact::Login => Verdict::Degraded,
+        Evidence::Suspicion if accepts_logins => Verdict::Degraded,
+        Evidence::Suspicion | Evidence::Missing => Verdict::Unknown,
+        Evidence::FailedRequest | Evidence::Lockout => Verdict::Down,
     }
 }

@@ -71,12 +71,13 @@ fn by_stage<'a>(plan: &'a Plan, order: &Order<'a>) -> Vec<(&'a StageId, &'a Job)
 
 /// A drain is shown with the job that it protects.
 fn shown_stage<'a>(plan: &'a Plan, job: &'a Job) -> &'a StageId {
-    let is_protected = |other: &&Job| {
-        other.stage != job.stage
-            && (begins_drain(job) && other.after.contains(&job.id)
-                || ends_drain(job) && job.after.contains(&other.id))
-    };
-    &plan.jobs.iter().find(is_protected).unwrap_or(job).stage
+    &plan.jobs.iter().find(|other| is_drained_for(job, other)).unwrap_or(job).stage
+}
+
+fn is_drained_for(job: &Job, other: &Job) -> bool {
+    other.stage != job.stage
+        && (begins_drain(job) && other.after.contains(&job.id)
+            || ends_drain(job) && job.after.contains(&other.id))
 }
 
 /// All jobs that must run before each job, also indirectly.

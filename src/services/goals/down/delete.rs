@@ -1,7 +1,7 @@
 //! Deletes the data of the services. Backups, secrets and records go last, so a run that is interrupted early can still be undone.
 
 use super::DownPlanner;
-use crate::facts::model::HostFacts;
+use crate::facts::model::{Facts, HostFacts};
 use crate::facts::operations::{OperationKind, OperationState};
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -38,17 +38,16 @@ impl DownPlanner<'_, '_> {
                 delete_data(job, &directory);
             }
         });
-        let has_state = |host: &HostName| {
-            facts
-                .host(host)
-                .is_some_and(|observed| !observed.manifest.is_empty() || observed.leftovers.has_lock)
-        };
         // A run locks all hosts, and the lock is a file in this directory.
         let hosts: Vec<HostName> = inventory.hosts.keys().cloned().collect();
-        if hosts.iter().any(has_state) {
+        if hosts.iter().any(|host| has_state(facts, host)) {
             self.on(&hosts, "down.state", STAGE, |job, _| delete_state(job));
         }
     }
+}
+
+fn has_state(facts: &Facts, host: &HostName) -> bool {
+    facts.host(host).is_some_and(|observed| !observed.manifest.is_empty() || observed.leftovers.has_lock)
 }
 
 /// The directories that have data of this cluster, by the records of the host.

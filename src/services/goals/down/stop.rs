@@ -124,18 +124,18 @@ fn has_stopped(job: &JobBuilder<'_, '_>, shutdown: &Shutdown) -> bool {
 /// The units that kuboard-ha wrote or configured on a host, unless another installer has taken one since its service left. Timers
 /// and sockets come before the services that they start.
 pub(super) fn own_units(observed: &HostFacts) -> Vec<String> {
-    let is_taken = |path: &str| {
-        observed.may_be_taken(path)
-            && units::ALL.iter().any(|unit| unit.file == path && !unit.is_used(observed))
-    };
     let files = observed
         .written_files()
-        .filter(|path| !is_taken(path))
+        .filter(|path| !is_taken(observed, path))
         .filter_map(|path| path.strip_prefix(UNIT_FOLDER));
     let mut units: Vec<String> = files.filter(|name| !name.contains('/')).map(str::to_owned).collect();
     units.extend(load_balancer::configured_units(observed).map(str::to_owned));
     units.sort_by_key(|unit| unit.ends_with(".service"));
     units
+}
+
+fn is_taken(observed: &HostFacts, path: &str) -> bool {
+    observed.may_be_taken(path) && units::ALL.iter().any(|unit| unit.file == path && !unit.is_used(observed))
 }
 
 /// Adds the step that stops and disables a unit. Units of a role that the inventory no longer lists are not observed, so `was_stopped`
