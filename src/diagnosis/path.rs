@@ -9,7 +9,7 @@ use crate::language::{choose, tr};
 use crate::shell::quote;
 
 /// The user of a service with each directory that it must enter: the parents of its data and its programs.
-pub(crate) fn doors(profile: &Profile) -> BTreeSet<(&'static str, &str)> {
+pub(crate) fn needed_access(profile: &Profile) -> BTreeSet<(&'static str, &str)> {
     let used = profile.folders.iter().filter(|folder| folder.data || folder.programs);
     let parents = used.filter_map(|folder| folder.path.rsplit_once('/')).map(|(parent, _)| parent);
     parents
@@ -44,7 +44,7 @@ pub(crate) fn closed(observed: &HostFacts, title: &str, user: &str, directory: &
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     evidence.line(&["permission denied", "[13] could not"])?;
     let profile = &evidence.profile;
-    doors(profile)
+    needed_access(profile)
         .into_iter()
         .find_map(|(user, directory)| closed(&evidence.observed, profile.title, user, directory))
 }

@@ -50,9 +50,9 @@ pub(super) fn requests(profile: &Profile, since: Duration) -> FactRequests {
 
     let folders = profile.folders.iter().flat_map(|folder| Path::new(&folder.path).ancestors());
     probes.push(facts::probe::immutable::with(&folders.filter_map(Path::to_str).collect::<Vec<_>>()));
-    let doors = super::path::doors(profile);
-    if !doors.is_empty() {
-        probes.push(facts::probe::paths::probe(&[].into(), &doors));
+    let needed_access = super::path::needed_access(profile);
+    if !needed_access.is_empty() {
+        probes.push(facts::probe::paths::probe(&[].into(), &needed_access));
     }
 
     FactRequests {

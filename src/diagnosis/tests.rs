@@ -45,7 +45,7 @@ fn cause(evidence: &Evidence) -> Cause {
 
 #[test]
 fn answer_below_500_ends_a_wait() {
-    for (line, is_final, is_stranger) in [
+    for (line, is_final, is_foreign) in [
         ("http://10.0.0.1:80 answers 404, see: docker logs --tail 50 kuboard", true, true),
         ("http://10.0.0.1:80 answers 200 with a foreign page", true, true),
         ("10.0.0.20 port 80 answers HTTP/1.1 308 Permanent Redirect", true, true),
@@ -55,7 +55,7 @@ fn answer_below_500_ends_a_wait() {
     ] {
         let evidence = Evidence { output: vec![line.to_owned()], ..Evidence::default() };
         let is_named = general(&evidence).is_some_and(|cause| cause.code == "port.taken");
-        assert_eq!((super::port::has_final_answer(&evidence), is_named), (is_final, is_stranger), "{line}");
+        assert_eq!((super::port::has_final_answer(&evidence), is_named), (is_final, is_foreign), "{line}");
     }
 }
 

@@ -135,8 +135,8 @@ impl ConnectionRequests {
     }
 }
 
-/// The ports in the output of a test on which a stranger has answered.
-pub(crate) fn strangers(output: &str) -> impl Iterator<Item = (HostName, u16)> {
+/// The ports in the output of a test on which a foreign listener has answered.
+pub(crate) fn foreign_listeners(output: &str) -> impl Iterator<Item = (HostName, u16)> {
     output.lines().filter_map(|line| {
         let (host, port) = line.strip_prefix("stranger ")?.split_once(' ')?;
         Some((HostName::new(host), port.parse().ok()?))

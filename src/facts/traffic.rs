@@ -52,12 +52,12 @@ pub(crate) struct Balancer {
     pub lacks_version_page: bool,
     /// Observed only if the inventory has another address or port.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub installed_entrance: Option<Entrance>,
+    pub installed_entrance: Option<PublicPort>,
 }
 
 /// The address and the port in the configuration of a balancer, and the result of a request to them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Entrance {
+pub(crate) struct PublicPort {
     pub socket: SocketAddr,
     pub answers: bool,
     /// Whether HAProxy refuses requests, because the audit log is down.

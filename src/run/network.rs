@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use futures::future::join_all;
 
-use super::entrance::ask_listener;
+use super::public_port::ask_listener;
 use crate::facts::connections::{
-    Channel, ConnectionRequests, ConnectionTest, LISTENED, narrow_paths, stop_listening, strangers,
+    Channel, ConnectionRequests, ConnectionTest, LISTENED, foreign_listeners, narrow_paths, stop_listening,
 };
 use crate::facts::model::{Facts, HostState};
 use crate::facts::traffic::Answer;
@@ -23,7 +23,7 @@ use crate::services::network::socket_to_test;
 struct Results {
     tests: Vec<ConnectionTest>,
     /// The ports on which something else has answered in place of our listener.
-    strangers: BTreeSet<(HostName, u16)>,
+    foreign_listeners: BTreeSet<(HostName, u16)>,
     /// Each host with the addresses to which only its small packets get through.
     narrow: Vec<(HostName, IpAddr)>,
     /// What this machine got at the public port of these hosts.
@@ -42,13 +42,13 @@ pub async fn test(sessions: &mut BTreeMap<HostName, Session>, inventory: &Invent
             attempt(sessions, inventory, &requests, ListenerStart::First).await,
         );
         results.tests.retain(|test| test.works || first.tests.contains(test));
-        results.strangers.retain(|stranger| first.strangers.contains(stranger));
+        results.foreign_listeners.retain(|stranger| first.foreign_listeners.contains(stranger));
     }
 
     for (host, state) in &mut facts.hosts {
         let HostState::Reached(observed) = state else { continue };
         let network = &mut observed.capabilities.network;
-        network.strangers.extend(of_host(&results.strangers, host));
+        network.strangers.extend(of_host(&results.foreign_listeners, host));
         network.loses_large.extend(of_host(&results.narrow, host));
         network.answer_to_user = of_host(&results.answers, host).next().or(network.answer_to_user);
     }
@@ -64,12 +64,12 @@ fn of_host<'r, T: Copy + 'r>(
 
 impl Results {
     fn is_clean(&self) -> bool {
-        self.tests.iter().all(|test| test.works) && self.strangers.is_empty()
+        self.tests.iter().all(|test| test.works) && self.foreign_listeners.is_empty()
     }
 }
 
 /// Connects from this machine to the listeners that stand for Kuboard.
-async fn ask_entrances(
+async fn ask_public_ports(
     inventory: &Inventory,
     requests: &BTreeMap<HostName, ConnectionRequests>,
     pace: Pace,
@@ -86,7 +86,7 @@ async fn ask_entrances(
     };
     for (answer, host, port) in join_all(requests.iter().filter_map(ask)).await {
         if answer == Answer::Other {
-            results.strangers.insert((host.clone(), port));
+            results.foreign_listeners.insert((host.clone(), port));
         }
         results.answers.push((host, answer));
     }
@@ -128,12 +128,12 @@ async fn attempt(
     let mut results = Results::default();
     for (host, output) in &outputs {
         results.tests.extend(requests[host].read(host, output));
-        results.strangers.extend(strangers(output));
+        results.foreign_listeners.extend(foreign_listeners(output));
         results.narrow.extend(narrow_paths(output).map(|address| (host.clone(), address)));
     }
 
     let pace = sessions.values().map(Session::pace).max().unwrap_or_default();
-    ask_entrances(inventory, requests, pace, &mut results).await;
+    ask_public_ports(inventory, requests, pace, &mut results).await;
 
     let stop: BTreeMap<_, _> =
         listening.iter().map(|(host, ids)| (host.clone(), stop_listening(ids))).collect();
@@ -162,7 +162,7 @@ async fn attempt(
     };
 
     results.tests.retain(|test| test.works || is_proven(test));
-    results.strangers.retain(|(host, _)| listened(host));
+    results.foreign_listeners.retain(|(host, _)| listened(host));
     results
 }
 

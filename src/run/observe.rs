@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Target;
-use super::entrance::ask_kuboard;
+use super::public_port::ask_kuboard;
 use crate::facts::history;
 use crate::facts::late::{self, Delays, Late};
 use crate::facts::model::{HostFacts, Observed};

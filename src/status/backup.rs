@@ -159,10 +159,10 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
     let newest = dated.min_by_key(|backup| backup.age);
     let seconds = newest.map(|backup| backup.age);
 
-    let patience = if newest.is_some() { 2 * interval(inventory) } else { FIRST_RETRY };
+    let grace = if newest.is_some() { 2 * interval(inventory) } else { FIRST_RETRY };
     let members = members(inventory).iter().filter_map(|name| Some((name, facts.host(name)?)));
     let failure = worst(members.clone().filter_map(|(name, host)| {
-        service_failure(name, host, units::BACKUP.name, host.backups.failure.as_ref(), patience)
+        service_failure(name, host, units::BACKUP.name, host.backups.failure.as_ref(), grace)
     }));
     let first_due = members
         .clone()
@@ -220,19 +220,19 @@ fn observed(facts: &Facts) -> impl Iterator<Item = (&HostName, &HostFacts)> {
         .filter(|(_, host)| !host.is_partial())
 }
 
-/// The failure that the script has recorded, or that of its unit. A temporary one needs attention after `patience` seconds.
+/// The failure that the script has recorded, or that of its unit. A temporary one needs attention after `grace` seconds.
 fn service_failure(
     name: &HostName,
     host: &HostFacts,
     unit: &str,
     recorded: Option<&BackupFailure>,
-    patience: u64,
+    grace: u64,
 ) -> Option<Failure> {
     let result = host.units.get(unit).and_then(Option::as_ref).map_or("", |state| state.result.as_str());
     match (recorded, result) {
         (None, "" | "success") => None,
         (Some(failure @ BackupFailure { seconds, reason }), "" | "success" | "exit-code") => {
-            let needs_attention = !failure.is_temporary() || *seconds > patience;
+            let needs_attention = !failure.is_temporary() || *seconds > grace;
             Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
         }
         _ => Some(Failure {
@@ -269,11 +269,11 @@ fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
     });
     let newest = dated.min_by_key(|backup| backup.age).map(|backup| (backup.name.clone(), backup.age));
 
-    let patience = if newest.is_some() { 2 * DAY } else { FIRST_RETRY };
+    let grace = if newest.is_some() { 2 * DAY } else { FIRST_RETRY };
     let failure = inventory.questdb.as_ref().and_then(|questdb| {
         let host = facts.host(&questdb.host)?;
         let recorded = host.backups.audit_log_failure.as_ref();
-        service_failure(&questdb.host, host, units::AUDIT_BACKUP.name, recorded, patience)
+        service_failure(&questdb.host, host, units::AUDIT_BACKUP.name, recorded, grace)
     });
 
     let first_due = match (&inventory.questdb, &newest) {

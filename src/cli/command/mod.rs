@@ -250,9 +250,9 @@ async fn inspect(
 
     let observation = async {
         if let Inspection::Network(wait) | Inspection::Sources(wait) = inspection
-            && let Some(patience) = &mut wait.patience(console, &feed)
+            && let Some(budget) = &mut wait.budget(console, &feed)
         {
-            hosts.await_ready(patience).await;
+            hosts.await_ready(budget).await;
         }
         let facts = hosts.observe().await;
         let findings = match inspection {

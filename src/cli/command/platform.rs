@@ -25,7 +25,7 @@ use crate::resource::HostName;
 use crate::run::operations::{ErrorCause, OperationError, Phase, Platform};
 use crate::run::reviewed::SavedPlan;
 use crate::run::{
-    Cluster as _, DiskSpeed, GivenUp, HostOptions, Hosts, Outcome, Patience, RunError, RunResult,
+    Cluster as _, DiskSpeed, GivenUp, HostOptions, Hosts, Outcome, RunError, RunResult, WaitBudget,
 };
 use crate::services::etcd::FsyncSource;
 
@@ -41,7 +41,7 @@ pub(super) struct SshPlatform<'a> {
     /// Hosts without a complete record of the run, and why.
     unrecorded: BTreeMap<HostName, String>,
     given_up: GivenUp,
-    patience: Option<Patience>,
+    budget: Option<WaitBudget>,
     pub options: HostOptions,
     /// Whether the user has confirmed everything in advance.
     pub yes: bool,
@@ -75,7 +75,7 @@ impl<'a> SshPlatform<'a> {
             printed: Vec::new(),
             unrecorded: BTreeMap::new(),
             given_up: GivenUp::default(),
-            patience: None,
+            budget: None,
             options,
             yes: false,
             reviewed: None,
@@ -84,7 +84,7 @@ impl<'a> SshPlatform<'a> {
     }
 
     pub fn wait_for(&mut self, wait: WaitArg) {
-        self.patience = wait.patience(self.console, &self.feed);
+        self.budget = wait.budget(self.console, &self.feed);
     }
 
     /// Ends the display of progress, and passes on the result of the operation.
@@ -129,8 +129,8 @@ impl Platform for SshPlatform<'_> {
         let events = self.console.observation_feed();
         let options = HostOptions { events: events.clone(), ..self.options(phase) };
         let mut hosts = Hosts::new(site.target(), options).after(&self.given_up);
-        if let Some(patience) = &mut self.patience {
-            hosts.await_ready(patience).await;
+        if let Some(budget) = &mut self.budget {
+            hosts.await_ready(budget).await;
         }
 
         let facts = tokio::select! {
@@ -162,12 +162,12 @@ impl Platform for SshPlatform<'_> {
         operator.printed = std::mem::take(&mut self.printed);
         operator.shows_plans = phase.goal != Goal::BackUp;
 
-        if let Some(patience) = &mut self.patience {
-            hosts.await_ready(patience).await;
+        if let Some(budget) = &mut self.budget {
+            hosts.await_ready(budget).await;
         }
         let mut outcome = phase.converge(&mut hosts, &mut operator, cancel).await;
-        while let Some(patience) = &mut self.patience
-            && hosts.await_retry(&outcome, patience).await
+        while let Some(budget) = &mut self.budget
+            && hosts.await_retry(&outcome, budget).await
         {
             outcome = continued(&outcome, phase.converge(&mut hosts, &mut operator, cancel).await);
         }

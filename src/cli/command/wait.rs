@@ -9,7 +9,7 @@ use crate::cli::command::logs::age;
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::text::clean_line;
-use crate::run::Patience;
+use crate::run::WaitBudget;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(super) struct WaitArg {
@@ -20,9 +20,9 @@ pub(super) struct WaitArg {
 
 impl WaitArg {
     /// Reports on stderr, also beside JSON, so that the log of a pipeline is not silent.
-    pub(super) fn patience(self, console: &Console, feed: &Arc<Feed>) -> Option<Patience> {
+    pub(super) fn budget(self, console: &Console, feed: &Arc<Feed>) -> Option<WaitBudget> {
         let (console, feed) = (console.clone(), Arc::clone(feed));
-        Some(Patience::new(self.wait.filter(|limit| !limit.is_zero())?, move |line| {
+        Some(WaitBudget::new(self.wait.filter(|limit| !limit.is_zero())?, move |line| {
             if !console.is_quiet() {
                 feed.clear();
                 console.say(&console.stderr_canvas().wrapped(&clean_line(line)));

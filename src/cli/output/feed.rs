@@ -14,7 +14,7 @@ use crate::plan::model::Plan;
 use crate::resource::HostName;
 
 /// How long to wait for output that no one reads.
-const PATIENCE: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The time between two ticks.
 const TICK: Duration = Duration::from_millis(200);
@@ -119,13 +119,13 @@ impl Feed {
     pub fn clear(&self) {
         let (sender, cleared) = channel();
         self.send(Message::Clear(sender));
-        let _ = cleared.recv_timeout(PATIENCE);
+        let _ = cleared.recv_timeout(DRAIN_TIMEOUT);
     }
 
     /// Ends the renderer. Waits until all events are shown and the screen is clear, at most 2 s.
     pub fn finish(&self) {
         drop(self.sender.lock().unwrap_or_else(PoisonError::into_inner).take());
-        let _ = self.ended.lock().unwrap_or_else(PoisonError::into_inner).recv_timeout(PATIENCE);
+        let _ = self.ended.lock().unwrap_or_else(PoisonError::into_inner).recv_timeout(DRAIN_TIMEOUT);
     }
 
     fn send(&self, message: Message) {

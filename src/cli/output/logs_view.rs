@@ -21,7 +21,7 @@ use crate::cli::output::text::{Tone, clean};
 use crate::host::HostErrorKind;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
-use crate::run::logs::{LogEvent, LogLine, LogRequest, PATIENCE};
+use crate::run::logs::{LogEvent, LogLine, LogRequest, MERGE_TIMEOUT};
 
 /// One line for programs.
 #[derive(Serialize)]
@@ -136,7 +136,7 @@ impl LogPrinter {
             }
             LogEvent::Reconnected(host) => self.note(&tr!("{host} is back.", "{host} 已恢复。")),
             LogEvent::Slow(host) => self.note(&tr!("{host} sent nothing for {} s. The other hosts continue, so its lines may come out of order.", "{host} 已有 {} 秒没有发送内容。其他主机继续输出，所以它的日志可能不按时间顺序出现。",
-                PATIENCE.as_secs()
+                MERGE_TIMEOUT.as_secs()
             )),
             LogEvent::DockerStopped(host) => self.note(&tr!("Docker does not run on {host}, so the log of Kuboard's container is missing. `{}` starts it.", "{host} 上的 Docker 没有运行，所以缺少 Kuboard 容器的日志。`{}` 可以启动它。",
                 self.up

@@ -64,11 +64,15 @@ pub(crate) struct ClosedDirectory<'f> {
 }
 
 /// The probe for these paths, and for directories that a user must enter.
-pub(crate) fn probe(paths: &BTreeSet<String>, doors: &BTreeSet<(&str, &str)>) -> Probe {
-    let routes: BTreeSet<&str> =
-        paths.iter().map(String::as_str).chain(doors.iter().map(|(_, directory)| *directory)).collect();
-    let doors: Vec<String> = doors.iter().map(|(user, directory)| format!("{user}={directory}")).collect();
-    let args = [("routes", Vec::from_iter(routes).join(" ")), ("doors", doors.join(" "))];
+pub(crate) fn probe(paths: &BTreeSet<String>, needed_access: &BTreeSet<(&str, &str)>) -> Probe {
+    let routes: BTreeSet<&str> = paths
+        .iter()
+        .map(String::as_str)
+        .chain(needed_access.iter().map(|(_, directory)| *directory))
+        .collect();
+    let needed_access: Vec<String> =
+        needed_access.iter().map(|(user, directory)| format!("{user}={directory}")).collect();
+    let args = [("routes", Vec::from_iter(routes).join(" ")), ("doors", needed_access.join(" "))];
     Probe { procedure: Procedure::new(PROBE, include_str!("paths.sh"), args), limit: None, parse: read }
 }
 
@@ -77,8 +81,8 @@ pub(crate) fn read(output: &str, facts: &mut HostFacts) {
     let paths = &mut facts.capabilities.paths;
     let mut directory = String::new();
     for line in output.lines() {
-        if let Some(door) = line.strip_prefix("enters ") {
-            paths.entered.insert(door.to_owned());
+        if let Some(access) = line.strip_prefix("enters ") {
+            paths.entered.insert(access.to_owned());
         }
         let Some((name, part)) = part(line) else { continue };
         let path = step(&directory, name);

@@ -355,7 +355,7 @@ impl Connection {
     }
 
     /// How long to wait for an answer; `limit` if the connection has worked in this run.
-    pub(super) fn patience(&self, limit: Duration) -> Duration {
+    pub(super) fn time_limit(&self, limit: Duration) -> Duration {
         if self.has_worked.load(Ordering::Relaxed) { limit } else { limit.min(REUSE_LIMIT) }
     }
 

@@ -170,7 +170,7 @@ impl Transport for SshTransport {
                 let (connection, is_new) = self.connection(&deadlines).await?;
                 let was_slow = self.earlier.is_slow.load(Ordering::Relaxed);
                 let limit = if was_slow { deadlines.answer.max(limits::LOGIN) } else { deadlines.answer };
-                let limit = connection.patience(limit);
+                let limit = connection.time_limit(limit);
 
                 let (error, has_stalled) = match tokio::time::timeout(limit, start(&connection, &cmd)).await {
                     Ok(Ok(process)) => return Ok(process),

@@ -53,11 +53,11 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
 
 /// Clients whose own address the service does not see: containers and users of a host, and those of a forwarded port.
 fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Finding> {
-    let local = outgoing::strangers(inventory, facts, host)
+    let local = outgoing::foreign_clients(inventory, facts, host)
         .into_iter()
         .map(|(service, client)| (Some(service), client.from, client.who.as_str()));
     let forwarded =
-        facts.host(host).map(|observed| forward::strangers(inventory, observed)).unwrap_or_default();
+        facts.host(host).map(|observed| forward::foreign_clients(inventory, observed)).unwrap_or_default();
     let forwarded = forwarded
         .into_iter()
         .map(|(service, ip)| (service, ip, choose("through a forwarded port", "经由转发的端口")));

@@ -14,7 +14,7 @@ use crate::plan::way_out::WayOut;
 use crate::resource::HostName;
 use crate::services::{Service, network};
 
-use super::installed::Placed;
+use super::ownership::Placed;
 
 const OTHER_CLUSTER: &str = "host.other-cluster";
 

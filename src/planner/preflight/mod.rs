@@ -4,10 +4,10 @@
 mod callers;
 mod clock;
 mod foreign;
-mod installed;
 mod monitoring;
 mod node;
 mod notes;
+mod ownership;
 mod paths;
 mod ports;
 mod space;
@@ -24,7 +24,7 @@ use crate::services::kuboard::docker_folders;
 use crate::services::{Service, etcd};
 
 use super::network;
-use installed::Placed;
+use ownership::Placed;
 
 pub use foreign::drop_explained;
 pub(super) use foreign::other_cluster;

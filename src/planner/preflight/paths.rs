@@ -12,7 +12,7 @@ use crate::resource::HostName;
 use crate::services::recovery;
 use crate::shell::quote;
 
-use super::installed::Placed;
+use super::ownership::Placed;
 
 const UNUSABLE: &str = "path.unusable";
 /// Our units have their own, empty ones (`PrivateTmp`).
@@ -40,7 +40,7 @@ pub(super) fn find(
         let is_active = |unit: &String| matches!(observed.units.get(unit), Some(Some(state)) if state.active == Active::Active);
         let runs = placed.is_installed(observed) && placed.profile.units.iter().all(is_active);
         let severity = if runs { Severity::Warning } else { Severity::Blocked };
-        for (user, directory) in recovery::doors(placed.service, &placed.profile) {
+        for (user, directory) in recovery::needed_access(placed.service, &placed.profile) {
             let cause = closed(observed, placed.profile.title, user, directory);
             findings.extend(cause.map(|cause| Finding::of(Some(host), severity, cause)));
         }

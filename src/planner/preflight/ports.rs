@@ -9,7 +9,7 @@ use crate::plan::model::{Finding, Severity};
 use crate::profile::overlap;
 use crate::resource::HostName;
 
-use super::installed::Placed;
+use super::ownership::Placed;
 
 /// The container of a replica.
 const CONTAINER: &str = "kuboard";

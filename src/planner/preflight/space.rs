@@ -12,7 +12,7 @@ use crate::plan::model::{Finding, Severity};
 use crate::profile::Folder;
 use crate::resource::HostName;
 
-use super::installed::Placed;
+use super::ownership::Placed;
 
 const MIB: u64 = 1 << 20;
 

@@ -12,7 +12,7 @@ use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::system::INSTALLED_TOOLS;
 
-use super::installed::Placed;
+use super::ownership::Placed;
 use crate::inventory::Service;
 
 /// Tools that every host needs, and the packages that contain them.

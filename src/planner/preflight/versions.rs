@@ -1,6 +1,6 @@
 //! Programs of the distribution that are too old for what the inventory asks of them.
 
-use super::installed::Placed;
+use super::ownership::Placed;
 use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::HostFacts;
 use crate::inventory::{Inventory, Service};

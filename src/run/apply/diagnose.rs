@@ -150,7 +150,7 @@ impl StuckDetector {
 
     /// Records whether the wait is hindered at `now`, and returns whether this has lasted too long. With the diagnoses, it ends
     /// within 60 s on quick hosts.
-    pub(super) fn loses_patience(&mut self, is_hindered: bool, now: Instant, pace: Pace) -> bool {
+    pub(super) fn times_out(&mut self, is_hindered: bool, now: Instant, pace: Pace) -> bool {
         self.hindered_since = is_hindered.then(|| self.hindered_since.unwrap_or(now));
         self.hindered_since.is_some_and(|since| now - since >= pace.stretch(limits::QUICK))
     }
@@ -320,7 +320,7 @@ mod tests {
         let (mut detector, start) = (StuckDetector::default(), Instant::now());
         let ends =
             [(0, true), (20, false), (40, true), (69, true), (70, true)].map(|(seconds, is_hindered)| {
-                detector.loses_patience(is_hindered, start + Duration::from_secs(seconds), Pace::NORMAL)
+                detector.times_out(is_hindered, start + Duration::from_secs(seconds), Pace::NORMAL)
             });
         assert_eq!(ends, [false, false, false, false, true]);
     }

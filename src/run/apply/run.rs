@@ -278,7 +278,7 @@ impl<'a> Run<'a> {
                     let is_hindered = is_hindered(cause.as_ref(), evidence, connected);
                     diagnosis.is_stuck =
                         diagnosis.detector.record(restarts, is_settled, cause.as_ref(), &stuck_hosts)
-                            || diagnosis.detector.loses_patience(is_hindered, Instant::now(), pace);
+                            || diagnosis.detector.times_out(is_hindered, Instant::now(), pace);
                 }
 
                 diagnosis.explanation =

@@ -18,7 +18,7 @@ use crate::limits::{self, Pace};
 use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::observe::{Failure, Observation};
-use crate::run::{ObserveLimits, entrance, given_up};
+use crate::run::{ObserveLimits, given_up, public_port};
 use crate::services::kuboard::{self, DOCKER_UNIT};
 use crate::status::{ClusterState, Contact, Verdict, status};
 
@@ -117,7 +117,7 @@ impl Hosts<'_> {
             return Contact::None;
         }
 
-        let mut contact = entrance::visit(inventory, self.fleet.paces.slowest()).await;
+        let mut contact = public_port::visit(inventory, self.fleet.paces.slowest()).await;
         if self.fleet.names().any(|host| self.fleet.has_accepted(host)) {
             contact = contact.max(Contact::SlowSshd);
         }

@@ -25,7 +25,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 
 /// How long a command may still wait. The time in which it works does not count.
-pub(crate) struct Patience {
+pub(crate) struct WaitBudget {
     left: Duration,
     /// The last boot that was seen of each host.
     boots: BTreeMap<HostName, String>,
@@ -33,7 +33,7 @@ pub(crate) struct Patience {
     say: Box<dyn Fn(&str) + Send + Sync>,
 }
 
-impl Patience {
+impl WaitBudget {
     pub(crate) fn new(left: Duration, say: impl Fn(&str) + Send + Sync + 'static) -> Self {
         Self { left, boots: BTreeMap::new(), refusals: BTreeMap::new(), say: Box::new(say) }
     }
@@ -75,7 +75,7 @@ struct Survey {
 
 impl Hosts<'_> {
     /// Ends early at a signal, and at an error that time does not cure.
-    pub(crate) async fn await_ready(&mut self, patience: &mut Patience) -> Readiness {
+    pub(crate) async fn await_ready(&mut self, budget: &mut WaitBudget) -> Readiness {
         // Another attempt with a wrong password could lock the account.
         self.reconnects = false;
         self.has_waited = true;
@@ -83,7 +83,7 @@ impl Hosts<'_> {
         tokio::select! {
             biased;
             () = cancel.cancelled() => Readiness::Never,
-            readiness = self.poll(patience) => readiness,
+            readiness = self.poll(budget) => readiness,
         }
     }
 
@@ -91,10 +91,10 @@ impl Hosts<'_> {
     pub(crate) async fn await_retry(
         &mut self,
         ending: &Result<Outcome, RunError>,
-        patience: &mut Patience,
+        budget: &mut WaitBudget,
     ) -> bool {
         if ending.as_ref().is_ok_and(Outcome::is_success)
-            || patience.left.is_zero()
+            || budget.left.is_zero()
             || self.options.cancel.is_cancelled()
         {
             return false;
@@ -102,15 +102,15 @@ impl Hosts<'_> {
         self.given_up = GivenUp::default();
         self.sessions.clear();
 
-        let repeats = match self.await_ready(patience).await {
+        let repeats = match self.await_ready(budget).await {
             Readiness::AtOnce => was_disturbed(ending),
             Readiness::Again => true,
             Readiness::Never => false,
         };
         if repeats {
             // Each retry has a price, so that a fault which only the run meets cannot repeat it for ever.
-            patience.left = patience.left.saturating_sub(LONGEST_PAUSE);
-            (patience.say)(choose(
+            budget.left = budget.left.saturating_sub(LONGEST_PAUSE);
+            (budget.say)(choose(
                 "the hosts are ready again, and the run continues",
                 "主机已重新就绪，继续执行",
             ));
@@ -119,12 +119,12 @@ impl Hosts<'_> {
         repeats || self.options.cancel.is_cancelled()
     }
 
-    async fn poll(&mut self, patience: &mut Patience) -> Readiness {
-        let (started, allowed) = (Instant::now(), patience.left);
+    async fn poll(&mut self, budget: &mut WaitBudget) -> Readiness {
+        let (started, allowed) = (Instant::now(), budget.left);
         let mut pause = FIRST_PAUSE;
         loop {
-            let Survey { obstacles, locks, has_rebooted } = self.survey(patience, started + allowed).await;
-            patience.left = allowed.saturating_sub(started.elapsed());
+            let Survey { obstacles, locks, has_rebooted } = self.survey(budget, started + allowed).await;
+            budget.left = allowed.saturating_sub(started.elapsed());
             if obstacles.is_empty() && locks.is_empty() {
                 return if has_rebooted || pause > FIRST_PAUSE {
                     Readiness::Again
@@ -134,10 +134,10 @@ impl Hosts<'_> {
             }
             let is_lasting = obstacles.iter().any(|(host, error)| {
                 !self.fleet.may_pass(host, error)
-                    && !patience.refusals.get(host).is_some_and(Refusals::deserves_second_attempt)
+                    && !budget.refusals.get(host).is_some_and(Refusals::deserves_second_attempt)
             });
-            if patience.left.is_zero() || is_lasting {
-                patience.left = Duration::ZERO;
+            if budget.left.is_zero() || is_lasting {
+                budget.left = Duration::ZERO;
                 for (host, error) in obstacles {
                     self.sessions.remove(&host);
                     let state = self.failed(&host, error.into()).state;
@@ -146,14 +146,14 @@ impl Hosts<'_> {
                 return Readiness::Never;
             }
 
-            patience.announce(&obstacles, &locks);
-            tokio::time::sleep(pause.min(patience.left)).await;
+            budget.announce(&obstacles, &locks);
+            tokio::time::sleep(pause.min(budget.left)).await;
             pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
 
-    async fn survey(&mut self, patience: &mut Patience, deadline: Instant) -> Survey {
-        let Patience { boots, refusals, .. } = patience;
+    async fn survey(&mut self, budget: &mut WaitBudget, deadline: Instant) -> Survey {
+        let WaitBudget { boots, refusals, .. } = budget;
         let pending =
             refusals.iter().filter_map(|(host, refusals)| Some((host.clone(), refusals.pending()?.clone())));
         let mut survey = Survey { obstacles: pending.collect(), ..Survey::default() };

@@ -103,10 +103,10 @@ fn failing(kind: HostErrorKind, message: &str, times: usize) -> Vec<Vec<Act>> {
 /// Waits twice, as an operation with two phases does. Returns the number of attempts and the last error.
 async fn wait_for(minutes: u64, transcripts: Vec<Vec<Act>>) -> (usize, String) {
     let cluster = OneHost::new(Goal::Converge, transcripts);
-    let mut patience = readiness::Patience::new(Duration::from_mins(minutes), |_| ());
-    cluster.hosts().await_ready(&mut patience).await;
+    let mut budget = readiness::WaitBudget::new(Duration::from_mins(minutes), |_| ());
+    cluster.hosts().await_ready(&mut budget).await;
     let mut hosts = cluster.hosts();
-    hosts.await_ready(&mut patience).await;
+    hosts.await_ready(&mut budget).await;
 
     let state = format!("{:?}", hosts.observe().await.hosts[&etcd3()]);
     (cluster.attempts(), state)

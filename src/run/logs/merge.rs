@@ -73,10 +73,10 @@ impl LogMerge {
         sender
     }
 
-    /// Sends the lines of all logs to `output`, until they have ended. They wait for `patience` for a log that is behind.
-    pub(super) async fn run(mut self, output: &Sender<LogEvent>, patience: Duration) {
+    /// Sends the lines of all logs to `output`, until they have ended. They wait for `timeout` for a log that is behind.
+    pub(super) async fn run(mut self, output: &Sender<LogEvent>, timeout: Duration) {
         loop {
-            for host in self.wait_for_past(patience).await {
+            for host in self.wait_for_past(timeout).await {
                 let _ = output.send(LogEvent::Slow(host)).await;
             }
             let is_complete = !self.inputs.iter().any(MergeInput::is_empty);
@@ -98,8 +98,8 @@ impl LogMerge {
     }
 
     /// Waits until each log that is behind has a line. Returns the hosts that took too long; no line waits for them again.
-    async fn wait_for_past(&mut self, patience: Duration) -> Vec<HostName> {
-        let deadline = Instant::now() + patience;
+    async fn wait_for_past(&mut self, timeout: Duration) -> Vec<HostName> {
+        let deadline = Instant::now() + timeout;
         let mut slow = Vec::new();
         for input in &mut self.inputs {
             while input.is_empty() {
@@ -143,11 +143,11 @@ mod tests {
     const LONG: Duration = Duration::from_secs(600);
 
     /// Starts a merge of the logs of `a` and `b`.
-    fn merge(patience: Duration) -> ([Sender<LogItem>; 2], Receiver<LogEvent>) {
+    fn merge(timeout: Duration) -> ([Sender<LogItem>; 2], Receiver<LogEvent>) {
         let mut merge = LogMerge::default();
         let logs = ["a", "b"].map(|host| merge.add(&HostName::new(host)));
         let (output, events) = channel(100);
-        tokio::spawn(async move { merge.run(&output, patience).await });
+        tokio::spawn(async move { merge.run(&output, timeout).await });
         (logs, events)
     }
 

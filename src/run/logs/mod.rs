@@ -41,7 +41,7 @@ const RECONNECT: Duration = Duration::from_secs(2);
 /// The time before a refused login is tried again.
 const AFTER_REFUSAL: Duration = Duration::from_secs(30);
 /// How long all logs wait for one that has earlier lines to send.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What to read.
 pub(crate) struct LogRequest {
@@ -124,7 +124,7 @@ impl LogRun<'_> {
             }
             hosts.push(self.read_host(host, readers));
         }
-        join(join_all(hosts), merge.run(&self.output, PATIENCE)).await;
+        join(join_all(hosts), merge.run(&self.output, MERGE_TIMEOUT)).await;
     }
 
     async fn emit(&self, event: LogEvent) {

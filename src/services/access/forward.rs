@@ -80,17 +80,17 @@ fn behind(balancer: &LoadBalancer, port: u16) -> BTreeSet<SocketAddr> {
 }
 
 /// The machines that are connected through this balancer, and that its lists do not admit.
-pub(crate) fn strangers(inventory: &Inventory, observed: &HostFacts) -> Vec<(Option<Service>, IpAddr)> {
+pub(crate) fn foreign_clients(inventory: &Inventory, observed: &HostFacts) -> Vec<(Option<Service>, IpAddr)> {
     if observed.balancer.is_none() {
         return Vec::new();
     }
 
-    let mut strangers = Vec::new();
+    let mut foreign_clients = Vec::new();
     for list in lists(inventory) {
         let connected = observed.callers.get(&list.socket.port()).into_iter().flatten();
         let unlisted =
             connected.filter(|ip| !list.admitted.iter().any(|network| network.contains(&(**ip).into())));
-        strangers.extend(unlisted.map(|ip| (list.service, *ip)));
+        foreign_clients.extend(unlisted.map(|ip| (list.service, *ip)));
     }
-    strangers
+    foreign_clients
 }

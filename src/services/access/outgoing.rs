@@ -136,7 +136,7 @@ fn client(line: &str) -> Option<LocalClient> {
 }
 
 /// The containers and users on a host that are connected now, and that its rules will not admit.
-pub(crate) fn strangers<'f>(
+pub(crate) fn foreign_clients<'f>(
     inventory: &Inventory,
     facts: &'f Facts,
     host: &HostName,
@@ -226,7 +226,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
         }
 
-        let risk = if strangers(inventory, facts, host).is_empty() { Risk::None } else { Risk::Replace };
+        let risk =
+            if foreign_clients(inventory, facts, host).is_empty() { Risk::None } else { Risk::Replace };
         if let Err(error) = configure(&mut job, observed, risk) {
             job.defect("access.template", &error);
         }

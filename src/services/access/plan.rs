@@ -142,7 +142,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     let without_leaving = AccessList::of(service, builder.inventory, builder.observed, host, false);
     let cuts_off_machine =
         !cut_off_by(&without_leaving, service, builder.inventory, builder.observed.host(host)?).is_empty();
-    let local_clients = outgoing::strangers(builder.inventory, builder.observed, host);
+    let local_clients = outgoing::foreign_clients(builder.inventory, builder.observed, host);
     let is_in_use = cuts_off_machine || local_clients.iter().any(|(other, _)| *other == service);
 
     let mut job = builder.job(&format!("{}.restrict", service.section()), service.section(), host);

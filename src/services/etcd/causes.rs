@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::client_url;
-use super::questions::STALLED;
+use super::preconditions::STALLED;
 use super::recovery_commands;
 use crate::codes::{ETCD_DATA_MISSING, ETCD_FOREIGN_DATA, ETCD_PEERS_UNREACHABLE};
 use crate::diagnosis::{Evidence, Reach, plain};

@@ -1,7 +1,7 @@
 //! Output of etcd 3.5.6 after provoked failures, with the expected causes.
 
+use super::super::preconditions::STALLED;
 use super::super::profile;
-use super::super::questions::STALLED;
 use crate::diagnosis::testing::{ended, printed, reached, whole};
 use crate::diagnosis::{Evidence, Reach};
 use crate::event::Cause;

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use super::assessment::{Assessment, ClusterState, MemberState};
-use super::former_members::{self, Peers};
 use super::member_view::{Disk, MemberView, listing};
 use super::peer_url;
+use super::stopped_cluster::{self, Peers};
 use super::upgrade::UNINSTALLED;
 use crate::facts::model::{Facts, HostState, Observed};
 use crate::facts::service::Member;
@@ -66,7 +66,7 @@ impl<'a> ClusterView<'a> {
             recorded: views.iter().filter_map(MemberView::recorded_cluster).collect(),
             published: peers.flat_map(|view| view.published.iter().map(String::as_str)).collect(),
             listed,
-            stopped_with: if listed.is_none() { former_members::at_last_stop(&views) } else { None },
+            stopped_with: if listed.is_none() { stopped_cluster::at_last_stop(&views) } else { None },
             served: users_are_expected(inventory, facts),
             views,
         }

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::former_members::{advertised, peers};
 use super::member_view::MemberView;
+use super::stopped_cluster::{advertised, peers};
 use super::upgrade::UNINSTALLED;
 use super::{config, member_to_save, recovery_commands};
 use crate::facts::Facts;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::applied_inventory::repair_refused;
 use super::cluster_view::assess;
-use super::installed::repair_refused;
 use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
 use super::upgrade::{linked_directory, linked_version};

@@ -11,7 +11,7 @@ use super::config::{self, InitialState};
 use super::install::install_programs;
 use super::member_files::{files, links};
 use super::member_view::MemberView;
-use super::questions;
+use super::preconditions;
 use super::repair::needs_replacement;
 use super::tls::{certificates, switch};
 use super::{BOOTSTRAP, ENV_FILE, UNIT, UNIT_FILE, peer_url};
@@ -66,7 +66,7 @@ pub(super) fn add(builder: &mut PlanBuilder<'_>, assessment: &Assessment) {
     let settled = planner.settle(&formed);
 
     // Only the running members show what must be added or removed.
-    if super::former_members::differing(planner.builder, assessment).is_some() {
+    if super::stopped_cluster::differing(planner.builder, assessment).is_some() {
         return planner.builder.end_part(Rest::CheckedLater);
     }
 
@@ -309,7 +309,7 @@ impl EtcdPlanner<'_, '_> {
         no_wal_guard(&mut job, &etcd.data_dir);
         if !holders.is_empty() {
             let unpublished = ask("etcd.unpublished", include_str!("sh/guard_unpublished.sh"));
-            let unpublished = unpublished.read_by(questions::UNPUBLISHED);
+            let unpublished = unpublished.read_by(preconditions::UNPUBLISHED);
             job.guard(
                 choose("no member lists this one as having served", "没有成员记录这个成员曾经服务过"),
                 unpublished,
@@ -410,7 +410,7 @@ pub(super) fn formed_probe(builder: &PlanBuilder<'_>, host: &HostName, hosts: &[
             ),
         ],
     )
-    .read_by(questions::FORMED)
+    .read_by(preconditions::FORMED)
 }
 
 pub(super) fn addresses<'h>(builder: &PlanBuilder<'_>, hosts: impl Iterator<Item = &'h HostName>) -> String {

@@ -2,7 +2,7 @@
 
 use super::assessment::MemberState;
 use super::jobs::formed_probe;
-use super::questions::decimal;
+use super::preconditions::decimal;
 use super::{assess, healthy_guard};
 use crate::facts::{Facts, Observed};
 use crate::inventory::Inventory;

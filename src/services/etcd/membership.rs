@@ -2,13 +2,13 @@
 
 use super::assessment::MemberState;
 use super::config::InitialState;
-use super::former_members::address;
 use super::jobs::{EtcdPlanner, STAMP, addresses};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
-use super::questions::{self, LIST, PROGRESS_AND_LIST, STALLED, decimal, member_states};
+use super::preconditions::{self, LIST, PROGRESS_AND_LIST, STALLED, decimal, member_states};
 use super::repair::{VotingMembers, display_name};
 use super::rolling_update::{healthy_guard, settle_steps};
+use super::stopped_cluster::address;
 use super::tls::Listeners;
 use super::{CLUSTER_ID, UNIT};
 use crate::facts::service::Member;
@@ -153,7 +153,7 @@ impl EtcdPlanner<'_, '_> {
         if entry.is_none() {
             let title =
                 choose("the host is added to the cluster as a learner", "主机已作为 learner 加入集群");
-            job.wait(member(), ask(ADDED, LIST, questions::ADDED, title), Reason::Missing, limits::UNIT);
+            job.wait(member(), ask(ADDED, LIST, preconditions::ADDED, title), Reason::Missing, limits::UNIT);
         }
 
         if !is_running {
@@ -173,7 +173,7 @@ impl EtcdPlanner<'_, '_> {
         let reason = Reason::Needed(tr!("a learner does not vote", "learner 不参与投票"));
         job.wait(
             member(),
-            ask(PROMOTED, PROGRESS_AND_LIST, questions::VOTES, title),
+            ask(PROMOTED, PROGRESS_AND_LIST, preconditions::VOTES, title),
             reason,
             limits::INSTALL,
         );
@@ -207,7 +207,7 @@ impl EtcdPlanner<'_, '_> {
             ("port", self.builder.inventory.etcd.client_port.to_string()),
             ("expected", member_states(&quorum.listed)),
         ];
-        Procedure::new("etcd.members", LIST, args).read_by(questions::AS_EXPECTED)
+        Procedure::new("etcd.members", LIST, args).read_by(preconditions::AS_EXPECTED)
     }
 
     fn survivors(&self, quorum: &VotingMembers) -> String {

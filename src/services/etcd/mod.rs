@@ -15,6 +15,7 @@ macro_rules! with_wal {
 }
 
 mod adoption;
+mod applied_inventory;
 mod assessment;
 pub(crate) mod authentication;
 mod bounds;
@@ -25,10 +26,8 @@ mod config;
 mod drop_in;
 mod effects;
 mod findings;
-mod former_members;
 mod immutable_settings;
 mod install;
-mod installed;
 mod jobs;
 mod leadership;
 mod manual_install;
@@ -37,9 +36,9 @@ mod member_findings;
 mod member_view;
 mod membership;
 pub(crate) mod node;
+mod preconditions;
 mod prior_cluster;
 mod profile;
-mod questions;
 mod quorum_unreachable;
 mod quota;
 mod read;
@@ -49,8 +48,9 @@ mod requests;
 mod restore;
 mod restore_checks;
 mod rolling_update;
-mod running;
+mod running_members;
 mod slow_disk;
+mod stopped_cluster;
 #[cfg(test)]
 mod testing;
 pub(crate) mod tls;
@@ -69,17 +69,16 @@ use crate::services::common::{owners, units};
 use member_view::MemberView;
 
 pub use adoption::{adopt, by_hand, install_beside};
+pub(crate) use applied_inventory::{Urgency, as_installed, edit_in_restore, installed_tls, repair_refused};
 pub use assessment::{Assessment, ClusterState, MemberState};
 pub use causes::cause;
 pub(crate) use causes::is_stalled;
 pub use cluster_view::assess;
 pub use config::{InitialState, env, unit};
 pub use effects::effects;
-pub(crate) use former_members::remember_members;
 pub(crate) use immutable_settings::{Fixed, MEMBER, report_changes};
 pub use install::directory;
 pub(crate) use install::provide_programs;
-pub(crate) use installed::{Urgency, as_installed, edit_in_restore, installed_tls, repair_refused};
 pub(crate) use leadership::{hand_over_leadership, has_rejoined, other_healthy_members, others_are_healthy};
 pub(crate) use member_view::member_health;
 pub use profile::profile;
@@ -90,8 +89,9 @@ pub(crate) use restore::{record_restored_cluster, set_aside};
 pub use restore::{restore, unpack};
 pub(crate) use restore_checks::{check_restore, has_replaced_data, member_to_save, replaced_members};
 pub use rolling_update::healthy_guard;
-pub(crate) use running::find_installed;
+pub(crate) use running_members::find_installed;
 pub(crate) use slow_disk::FsyncSource;
+pub(crate) use stopped_cluster::remember_members;
 pub(crate) use upgrade::remember_version;
 pub(crate) use wal::ids as data_ids;
 
@@ -128,7 +128,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let assessment = assess(builder.inventory, builder.observed);
     if report_changes(builder, Fixed::All)
         || prior_cluster::report_outdated_data(builder)
-        || former_members::report(builder, &assessment)
+        || stopped_cluster::report(builder, &assessment)
     {
         return;
     }

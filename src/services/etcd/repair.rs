@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use super::applied_inventory::peer_urls_that;
 use super::assess;
 use super::assessment::{Assessment, ClusterState, MemberState};
-use super::former_members::address;
-use super::installed::peer_urls_that;
 use super::jobs::EtcdPlanner;
 use super::member_view::MemberView;
+use super::stopped_cluster::address;
 use super::{peer_url, tls};
 use crate::facts::Facts;
 use crate::facts::operations::Journal;

@@ -165,7 +165,7 @@ pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
         let resource = ResourceId::new("directory", &path);
         job.step(resource, Action::SetAside { path }, reason(), Risk::Replace, limits::START);
     }
-    for entry in [BOOTSTRAP, DISK, super::former_members::MEMBERS, CLUSTER_ID] {
+    for entry in [BOOTSTRAP, DISK, super::stopped_cluster::MEMBERS, CLUSTER_ID] {
         job.forget(entry, reason());
     }
 }

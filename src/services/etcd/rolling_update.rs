@@ -308,7 +308,7 @@ fn settle_records(job: &mut JobBuilder<'_, '_>, records: &Records) {
         &Service::Etcd.adopted(),
         Reason::Needed(tr!("the data belongs to {USER}", "数据已属于 {USER}")),
     );
-    for entry in [super::upgrade::UNINSTALLED, super::former_members::MEMBERS] {
+    for entry in [super::upgrade::UNINSTALLED, super::stopped_cluster::MEMBERS] {
         job.forget(entry, Reason::Needed(tr!("the member runs again", "成员已重新运行")));
     }
     if job.host().is_some_and(|observed| !observed.manifest.contains_key(CLUSTER_ID)) {

@@ -13,13 +13,13 @@ use crate::services::questdb::{TABLE, USER, probe, restart_after_failed_write};
 use crate::shell::{Procedure, TITLE};
 
 /// The probe of the table, which is also the wait for it.
-pub(super) fn test(inventory: &Inventory, name: &'static str) -> Option<Procedure> {
-    let mut test = probe(inventory, name, include_str!("table.sh"))?;
-    test.args.extend(
+pub(super) fn table_probe(inventory: &Inventory, name: &'static str) -> Option<Procedure> {
+    let mut procedure = probe(inventory, name, include_str!("table.sh"))?;
+    procedure.args.extend(
         [("table", TABLE), ("owner", USER), (TITLE, choose("the audit table works", "审计表可用"))]
             .map(|(name, value)| (name, value.to_owned())),
     );
-    Some(test)
+    Some(procedure)
 }
 
 pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
@@ -52,7 +52,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
                  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)",
                 "如果删除过旧的目录，请设置能覆盖它们的 questdb.retention。否则请恢复它（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
             ),
-            Remedy::Confirm(test(inventory, STEP)?),
+            Remedy::Confirm(table_probe(inventory, STEP)?),
         ),
         TableFault::NotWritable => (
             tr!("is not writable for the user {USER}", "对用户 {USER} 不可写"),
@@ -61,7 +61,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
                 "在主机上执行：\n  # 现在的属主会失去访问权限\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
                 restart_after_failed_write()
             ),
-            Remedy::Confirm(test(inventory, STEP)?),
+            Remedy::Confirm(table_probe(inventory, STEP)?),
         ),
         TableFault::Unknown => (
             tr!("did not answer a query within 3 s", "在 3 秒内没有返回查询结果"),

@@ -36,7 +36,7 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
 }
 
 /// A machine that is not in the inventory answers for the floating address too.
-pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
+pub(super) fn foreign_holder(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
     const CODE: &str = "vip.taken";
     let address = inventory.load_balancer.as_ref()?.address;
     // Some clouds answer with a hardware address of their own, and deliver to the holder nevertheless.
@@ -44,7 +44,7 @@ pub(super) fn stranger(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         return None;
     }
 
-    let (host, hardware) = load_balancer::stranger(inventory, facts)?;
+    let (host, hardware) = load_balancer::foreign_holder(inventory, facts)?;
     Some(Fault {
         host: host.clone(),
         breaks: None,

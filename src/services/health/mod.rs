@@ -4,14 +4,14 @@
 mod audit_table;
 mod availability;
 mod drains;
-mod guards;
-mod installed;
+mod failover_checks;
 mod links;
 mod logins;
 mod probe;
 mod public_password;
 mod replica;
 mod restarts;
+mod running_services;
 
 use std::net::SocketAddr;
 
@@ -30,9 +30,9 @@ use crate::services::{etcd, kuboard};
 use crate::shell::{Procedure, TITLE};
 
 pub(crate) use availability::{availability, availability_of};
-pub(crate) use installed::installed;
 pub(crate) use logins::{Logins, logins};
 pub(crate) use probe::requests;
+pub(crate) use running_services::installed;
 
 pub(crate) const STAGE: &str = "health";
 /// The name of all steps that repair or confirm a fault.
@@ -110,7 +110,7 @@ pub(crate) fn faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
 
 fn network_fault(locks_out: bool, problem: Problem) -> Fault {
     let remedy =
-        if locks_out && problem.closes_entrance { Remedy::Block } else { Remedy::Network(problem.harm) };
+        if locks_out && problem.closes_public_port { Remedy::Block } else { Remedy::Network(problem.harm) };
     Fault {
         host: problem.host,
         breaks: None,
@@ -126,11 +126,11 @@ fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     faults.extend(replica::faults(inventory, facts));
     faults.extend(drains::faults(facts));
     faults.extend(links::floating_address(inventory, facts));
-    faults.extend(links::stranger(inventory, facts));
+    faults.extend(links::foreign_holder(inventory, facts));
     faults.extend(links::cut_off_members(inventory, facts));
     faults.extend(links::peers(inventory, facts));
     faults.extend(audit_table::fault(inventory, facts));
-    faults.extend(guards::faults(inventory, facts));
+    faults.extend(failover_checks::faults(inventory, facts));
     faults.extend(authentication(inventory, facts));
     faults
 }

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use super::audit_table;
-use super::installed::former_questdb;
 use super::replica::targets;
+use super::running_services::former_questdb;
 use crate::diagnosis::plain;
 use crate::facts::health::TableFault;
 use crate::facts::late::Late;
@@ -62,7 +62,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
 
 /// The test of the audit table, in the data directory that QuestDB has.
 fn table_probe(inventory: &Inventory) -> Option<Probe> {
-    let mut procedure = audit_table::test(inventory, "health.table")?;
+    let mut procedure = audit_table::table_probe(inventory, "health.table")?;
     procedure.args.insert("unit_file", units::QUESTDB.file.to_owned());
     procedure.text = concat!(
         "if read_setting \"$unit_file\" WorkingDirectory; then data_dir=$setting; fi\n",

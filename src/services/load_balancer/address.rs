@@ -14,7 +14,7 @@ use crate::services::common::placement::Placement;
 
 use super::files::{HAPROXY_CFG, KEEPALIVED_CONF};
 use super::requests::Public;
-use super::{KEEPALIVED, adverts, causes, departed, place};
+use super::{KEEPALIVED, adverts, causes, former_hosts, place};
 
 /// The balancer hosts that hold the address, in the order of the inventory.
 pub(super) fn holders(facts: &Facts, balancer: &LoadBalancer) -> Vec<HostName> {
@@ -59,8 +59,8 @@ pub(super) fn configured(observed: &HostFacts) -> Option<IpAddr> {
 /// Adds all findings about the address.
 pub(super) fn find(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
     let mut findings = on_other_hosts(builder, balancer);
-    findings.extend(departed::peers(builder, balancer));
-    findings.extend(departed::replicas(builder, balancer));
+    findings.extend(former_hosts::peers(builder, balancer));
+    findings.extend(former_hosts::replicas(builder, balancer));
     findings.extend(adverts::find(builder, balancer));
     findings.extend(configured_manually(builder.observed, balancer));
     if Placement::of(builder.inventory, builder.observed).leaving(Service::LoadBalancer).is_empty() {
@@ -150,7 +150,10 @@ fn taken(inventory: &Inventory, facts: &Facts, balancer: &LoadBalancer) -> Optio
 }
 
 /// Another machine that answers for the address beside the balancers: its hardware address, and a balancer that has seen it.
-pub(crate) fn stranger<'f>(inventory: &'f Inventory, facts: &'f Facts) -> Option<(&'f HostName, &'f str)> {
+pub(crate) fn foreign_holder<'f>(
+    inventory: &'f Inventory,
+    facts: &'f Facts,
+) -> Option<(&'f HostName, &'f str)> {
     let hosts = &inventory.load_balancer.as_ref()?.hosts;
     // The hardware addresses of an unreachable balancer are unknown.
     let observed: Vec<&HostFacts> = hosts.iter().map(|host| facts.host(host)).collect::<Option<_>>()?;

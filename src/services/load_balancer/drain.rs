@@ -138,7 +138,7 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
     // An earlier run may have ended between writing the file and the reload.
     let observed =
         job.host().filter(|observed| stamps.iter().any(|files| observed.runs_with(HAPROXY, files)));
-    let servers = observed.map(super::departed::servers).unwrap_or_default();
+    let servers = observed.map(super::former_hosts::servers).unwrap_or_default();
 
     inventory.kuboard.hosts.iter().all(|host| {
         let wanted = (inventory.address(host), inventory.kuboard.http_port).into();

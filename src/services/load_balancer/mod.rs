@@ -5,18 +5,18 @@ mod address;
 mod adverts;
 mod causes;
 mod certificate;
-mod departed;
 mod drain;
 mod external;
 mod files;
 mod foreign;
-mod installed;
+mod former_hosts;
 mod judge;
 mod packages;
 mod place;
 mod profile;
 mod requests;
 mod rollout;
+mod running_balancers;
 mod served;
 mod strict_audit;
 mod switch;
@@ -33,8 +33,8 @@ use crate::resource::HostName;
 use crate::services::common::placement::Placement;
 use crate::services::common::units;
 
+pub(crate) use address::foreign_holder;
 pub use address::has_unapplied_address;
-pub(crate) use address::stranger;
 pub use causes::cause;
 pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
 pub(crate) use certificate::check_served;
@@ -46,10 +46,10 @@ pub(crate) use drain::{
 pub use external::external_configuration;
 pub(crate) use files::FULL_HAPROXY;
 pub use files::machine_name;
-pub(crate) use installed::find_installed;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
+pub(crate) use running_balancers::find_installed;
 pub(crate) use served::{renewal, served_expiry};
 pub(crate) use strict_audit::ends as ends_strict_audit;
 pub use strict_audit::users_of_health_page;
@@ -85,7 +85,7 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     let before = builder.job_ids();
     for host in Placement::of(builder.inventory, &builder.facts).leaving(Service::LoadBalancer) {
         builder.stage("balancer", choose("Load balancer", "负载均衡"));
-        departed::retire(builder, host, &before);
+        former_hosts::retire(builder, host, &before);
     }
 }
 

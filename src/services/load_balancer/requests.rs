@@ -7,7 +7,7 @@ use crate::facts::health::BalancerVerdict;
 use crate::facts::model::{HostFacts, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::facts::service::{Advert, BalancerFacts};
-use crate::facts::traffic::Entrance;
+use crate::facts::traffic::PublicPort;
 use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
 use crate::language::tr;
@@ -137,7 +137,7 @@ fn read(output: &str, facts: &mut HostFacts) {
                 (observed.answers, observed.refuses) = (Observed::Known(is_answer(value)), value == REFUSES);
                 facts.capabilities.balancer.lacks_version_page = value == REPLICA;
             }
-            Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = entrance(value),
+            Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = public_port(value),
             Some(("verdict", value)) => facts.health.balancer = verdict(value),
 
             Some(("listened", _)) => listened = true,
@@ -187,11 +187,11 @@ fn is_answer(word: &str) -> bool {
 }
 
 /// A socket and its answer: `10.0.0.40:80 yes`.
-fn entrance(text: &str) -> Option<Entrance> {
+fn public_port(text: &str) -> Option<PublicPort> {
     let (socket, answer) = text.split_once(' ')?;
     let (address, port) = socket.rsplit_once(':')?;
     let socket = SocketAddr::new(address.parse().ok()?, port.parse().ok()?);
-    Some(Entrance { socket, answers: is_answer(answer), refuses: answer == REFUSES })
+    Some(PublicPort { socket, answers: is_answer(answer), refuses: answer == REFUSES })
 }
 
 /// The backend and the name of a server in a row of HAProxy's statistics, and why it gets no requests.

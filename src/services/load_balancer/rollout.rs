@@ -25,8 +25,8 @@ use super::files::{self, SCRIPT_DIRECTORY, Wanted};
 use super::place::{Placement, place};
 use super::requests::{Public, hex};
 use super::{
-    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, departed, foreign, packages,
-    strict_audit, switch,
+    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, foreign, former_hosts,
+    packages, strict_audit, switch,
 };
 
 pub(super) const STAGE: &str = "balancer";
@@ -156,7 +156,7 @@ fn configure(
 
     for former in std::mem::take(&mut progress.former) {
         let before: Vec<JobId> = keys.values().chain([&id]).cloned().collect();
-        progress.stopped.push(departed::retire(builder, &former, &before));
+        progress.stopped.push(former_hosts::retire(builder, &former, &before));
         progress.changed = true;
     }
 
@@ -190,7 +190,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         job.file(certificate);
     }
     if foreign::configure(job, wanted.observed, HAPROXY, wanted.haproxy()?)
-        && job.host().is_some_and(|observed| !forward::strangers(wanted.inventory, observed).is_empty())
+        && job.host().is_some_and(|observed| !forward::foreign_clients(wanted.inventory, observed).is_empty())
     {
         job.risk(Risk::Replace);
     }

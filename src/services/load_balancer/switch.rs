@@ -1,6 +1,6 @@
 //! When HAProxy may load a configuration that has none of the replicas that serve now, because they move to other hosts or another port.
 
-use super::{departed, strict_audit};
+use super::{former_hosts, strict_audit};
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
 use crate::plan::builder::PlanBuilder;
@@ -20,7 +20,7 @@ pub(super) fn awaits_replica(builder: &PlanBuilder<'_>) -> bool {
 pub(crate) fn changes_port(inventory: &Inventory, facts: &Facts) -> bool {
     facts
         .reached()
-        .flat_map(departed::servers)
+        .flat_map(former_hosts::servers)
         .any(|(_, server)| server.port() != inventory.kuboard.http_port)
 }
 

@@ -60,7 +60,7 @@ fn outcome(inventory: &Inventory, facts: &Facts, connection: &Connection<'_>) ->
     let works = match connection.from {
         Origin::Replica(from) => from_container(facts.host(from)?, socket),
         Origin::Host(from) => from_host(inventory, facts.host(from)?, (service, host), socket, server),
-        Origin::Users if connection.is_entrance(inventory) && !is_new(inventory, facts, connection) => {
+        Origin::Users if connection.is_public_port(inventory) && !is_new(inventory, facts, connection) => {
             (server.capabilities.network.answer_to_user == Some(Answer::Ours)).then_some(true)
         }
         Origin::Users | Origin::Clients(_) => None,

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::commands;
-use super::entrance::has_failed;
 use super::evidence::{is_new, stands_for, works};
 use super::opening::{Filter, Opening, Openings, Traffic};
 use super::path::{Paths, docker_writes_rules};
+use super::public_port::has_failed;
 use super::table::Connection;
 use super::{BLOCKED, Harm, Problem, Stake};
 use crate::event::Cause;
@@ -22,7 +22,7 @@ use crate::services::kuboard;
 struct Blocked {
     openings: Openings,
     harm: Harm,
-    closes_entrance: bool,
+    closes_public_port: bool,
     stake: Stake,
     /// Whether a connection has failed that no rule explains.
     is_unexplained: bool,
@@ -74,12 +74,12 @@ fn add_stopped<'f>(
         let opening = Opening::of(&passage.packet, connection.is_public);
         host.openings.add(Some(Filter::of(stop, &passage.packet, passage.observed)), opening);
         host.stake = host.stake.max(connection.stake(inventory));
-        host.closes_entrance |= connection.is_entrance(inventory);
+        host.closes_public_port |= connection.is_public_port(inventory);
         host.harm = host.harm.max(match works {
             _ if connection.is_optional => Harm::Optional,
             _ if is_new(inventory, facts, connection) => Harm::FailsUp,
             Some(_) => Harm::Fails,
-            None if connection.is_entrance(inventory) && has_failed(inventory, facts, passage.host) => {
+            None if connection.is_public_port(inventory) && has_failed(inventory, facts, passage.host) => {
                 Harm::Fails
             }
             None => Harm::Latent,
@@ -180,7 +180,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         ),
         cause: Cause::new(code, message, hint.join("\n")),
         harm: blocked.harm,
-        closes_entrance: blocked.closes_entrance,
+        closes_public_port: blocked.closes_public_port,
         stake: blocked.stake,
     }
 }
@@ -202,18 +202,19 @@ pub(super) fn missing_docker_rules<'f>(
     }
 
     // Without NAT, Docker's proxy process receives the connections.
-    let entrances = connections
+    let public_ports = connections
         .iter()
-        .filter(|connection| connection.is_entrance(paths.inventory) && connection.is_published);
-    let mut arrivals =
-        entrances.filter_map(|connection| paths.arrival(connection)).filter(|arrival| arrival.host == host);
-    let closes_entrance = arrivals.any(|arrival| arrival.stops_for_certain());
+        .filter(|connection| connection.is_public_port(paths.inventory) && connection.is_published);
+    let mut arrivals = public_ports
+        .filter_map(|connection| paths.arrival(connection))
+        .filter(|arrival| arrival.host == host);
+    let closes_public_port = arrivals.any(|arrival| arrival.stops_for_certain());
     Some(Problem {
         host: host.clone(),
         reason: tr!("Docker's firewall rules are missing on {host}", "{host} 上缺少 Docker 的防火墙规则"),
         cause: kuboard::missing_rules(),
         harm: if kuboard::runs(observed) { Harm::Fails } else { Harm::FailsUp },
-        closes_entrance,
+        closes_public_port,
         stake: Stake::Replicas,
     })
 }

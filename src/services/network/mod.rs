@@ -3,20 +3,20 @@
 //! Real connections show that a path fails. The rules of the hosts show where, and they judge the paths that nothing can test.
 
 mod commands;
-mod entrance;
 mod evidence;
 mod firewall;
 mod mtu;
 mod nat;
 mod opening;
 mod path;
+mod public_port;
 mod table;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use entrance::{locks_users_out, socket_to_test};
 pub(crate) use evidence::{has_run, is_admitted, is_new};
 pub(crate) use firewall::allow_port;
+pub(crate) use public_port::{locks_users_out, socket_to_test};
 pub(crate) use table::{Connection, Origin, connections};
 
 use self::path::{Passage, Paths};
@@ -56,7 +56,7 @@ pub(crate) struct Problem {
     pub cause: Cause,
     pub harm: Harm,
     /// Whether users cannot open Kuboard through this host.
-    pub closes_entrance: bool,
+    pub closes_public_port: bool,
     pub stake: Stake,
 }
 
@@ -156,7 +156,7 @@ fn causes(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
         match blocked.iter_mut().find(|problem| problem.explains(&missing.host, &missing.cause.code)) {
             Some(problem) => {
                 problem.harm = problem.harm.max(missing.harm);
-                problem.closes_entrance |= missing.closes_entrance;
+                problem.closes_public_port |= missing.closes_public_port;
                 problem.stake = problem.stake.max(missing.stake);
             }
             None => problems.push(missing),
@@ -176,14 +176,13 @@ pub(crate) fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
     if any_host(facts, |network| network.answer_to_user.is_some()) {
         let paths = Paths::new(inventory, facts);
-        let open = inventory
-            .hosts
-            .keys()
-            .filter(|host| problems.iter().all(|problem| problem.host != **host || !problem.closes_entrance));
-        let entrances = open
+        let open = inventory.hosts.keys().filter(|host| {
+            problems.iter().all(|problem| problem.host != **host || !problem.closes_public_port)
+        });
+        let public_ports = open
             .flat_map(|host| table::to_host(inventory, host))
-            .filter(|connection| connection.is_entrance(inventory));
-        findings.extend(entrances.filter_map(|entrance| entrance::untested(&paths, &entrance)));
+            .filter(|connection| connection.is_public_port(inventory));
+        findings.extend(public_ports.filter_map(|public_port| public_port::untested(&paths, &public_port)));
     }
 
     for Problem { host, cause, harm, .. } in problems {

@@ -109,7 +109,7 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
         ),
         cause: Cause::new("network.mtu", message, hint),
         harm: if is_new { Harm::FailsUp } else { Harm::Fails },
-        closes_entrance: false,
+        closes_public_port: false,
         stake: if members.contains(host) && peers.iter().any(|peer| members.contains(peer)) {
             Stake::Members
         } else {

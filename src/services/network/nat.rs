@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::entrance::has_stranger;
 use super::evidence::{has_run, works};
 use super::path::Paths;
+use super::public_port::has_foreign_listener;
 use super::table::Connection;
 use super::{Harm, Problem, Stake};
 use crate::codes::PORT_TAKEN;
@@ -26,7 +26,7 @@ struct Taken<'f> {
     /// Whether Docker's rule still comes first.
     is_ours: bool,
     harm: Harm,
-    closes_entrance: bool,
+    closes_public_port: bool,
     stake: Stake,
 }
 
@@ -48,7 +48,7 @@ pub(super) fn problems<'f>(
         let is_answered = if observed.capabilities.network.strangers.contains(&port) {
             connection.address == inventory.address(host) || may_translate()
         } else {
-            has_stranger(inventory, observed, connection) && may_translate()
+            has_foreign_listener(inventory, observed, connection) && may_translate()
         };
         let works = works(inventory, paths.facts, connection);
         let is_translated =
@@ -61,7 +61,7 @@ pub(super) fn problems<'f>(
         found.addresses.insert(connection.address);
         found.rule = found.rule.take().or(rule);
         found.stake = found.stake.max(connection.stake(inventory));
-        found.closes_entrance |= connection.is_entrance(inventory);
+        found.closes_public_port |= connection.is_public_port(inventory);
         found.harm = found.harm.max(match connection.is_optional {
             _ if is_new => Harm::FailsUp,
             true => Harm::Optional,
@@ -168,7 +168,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         },
         cause: Cause::new(PORT_TAKEN, message, hint),
         harm: taken.harm,
-        closes_entrance: taken.closes_entrance,
+        closes_public_port: taken.closes_public_port,
         stake: taken.stake,
     }
 }

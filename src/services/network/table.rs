@@ -65,7 +65,7 @@ impl Connection<'_> {
     }
 
     /// Whether browsers open Kuboard through it.
-    pub fn is_entrance(&self, inventory: &Inventory) -> bool {
+    pub fn is_public_port(&self, inventory: &Inventory) -> bool {
         let port = match &inventory.load_balancer {
             Some(balancer) if !self.is_published => balancer.port,
             _ => inventory.kuboard.http_port,

@@ -93,7 +93,7 @@ fn standby_with_a_closed_public_port_is_reported() {
     assert!(!undeclared.cause.hint.contains("/etc/"), "{}", undeclared.cause.hint);
 
     let problem = only(&manual(), &with_rules(&manual(), "lb-2", &format!("{rules}\ndeclares :INPUT")));
-    assert_eq!((problem.harm, problem.closes_entrance), (Harm::Latent, true));
+    assert_eq!((problem.harm, problem.closes_public_port), (Harm::Latent, true));
     expect![[r#"
         on lb-2:
           iptables -I INPUT -d 10.99.16.20 -p tcp --dport 80 -j ACCEPT
@@ -152,7 +152,7 @@ fn firewall_off_still_finds_nat() {
     let inventory = Inventory { firewall: Firewall::Off, ..single() };
     let rules = "*filter\n:INPUT DROP\n*nat\n:PREROUTING ACCEPT\n-A PREROUTING -p tcp --dport 80 -j REDIRECT";
     let problem = only(&inventory, &with_rules(&inventory, "box", rules));
-    assert_eq!((problem.cause.code.as_str(), problem.closes_entrance), (PORT_TAKEN, true));
+    assert_eq!((problem.cause.code.as_str(), problem.closes_public_port), (PORT_TAKEN, true));
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn foreign_answer_is_blamed_only_on_a_host_that_may_translate() {
 }
 
 #[test]
-fn entrance_that_no_machine_reaches_gets_a_note() {
+fn public_port_that_no_machine_reaches_gets_a_note() {
     let mut facts = with_rules(&single(), "box", "");
     let mut codes = |answer| {
         facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(answer);

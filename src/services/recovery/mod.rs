@@ -49,12 +49,12 @@ pub(crate) fn paths(inventory: &Inventory, host: &HostName) -> BTreeSet<String> 
 }
 
 /// The directories that a user of the service must enter, each after that user.
-pub(crate) fn doors(service: Service, profile: &Profile) -> BTreeSet<(&'static str, &str)> {
-    let mut doors = diagnosis::path::doors(profile);
+pub(crate) fn needed_access(service: Service, profile: &Profile) -> BTreeSet<(&'static str, &str)> {
+    let mut needed_access = diagnosis::path::needed_access(profile);
     let runs_scripts = profile.units.iter().any(|unit| unit == units::KEEPALIVED.name);
-    doors.extend((service == Service::Etcd).then_some((profile.user, COMMANDS)));
-    doors.extend(runs_scripts.then_some(("nobody", SCRIPTS)));
-    doors
+    needed_access.extend((service == Service::Etcd).then_some((profile.user, COMMANDS)));
+    needed_access.extend(runs_scripts.then_some(("nobody", SCRIPTS)));
+    needed_access
 }
 
 /// Adds what to observe. Call it after Kuboard's requests, which find Docker's data directory.
@@ -71,10 +71,11 @@ pub(crate) fn requests(
     requests.files.extend(drop_ins.map(|path| (path, FileRequest::default())));
     requests.files.extend([SCRIPT, UNIT_FILE].map(|path| (path.to_owned(), FileRequest::Hidden)));
     requests.units.insert(UNIT.to_owned(), Vec::new());
-    let doors = profiles.iter().flat_map(|(service, profile)| doors(*service, profile)).collect();
+    let needed_access =
+        profiles.iter().flat_map(|(service, profile)| needed_access(*service, profile)).collect();
     let mut routes = paths(inventory, host);
     routes.insert(PROGRAMS.to_owned());
-    requests.probes.push(paths::probe(&routes, &doors));
+    requests.probes.push(paths::probe(&routes, &needed_access));
 }
 
 /// The job that writes the drop-ins of a host. If a new unit starts before it, systemd needs a reload.

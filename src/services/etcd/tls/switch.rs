@@ -9,7 +9,7 @@ use super::super::config::InitialState;
 use super::super::jobs::{STAMP, formed_probe};
 use super::super::member_files::files_with;
 use super::super::member_view::MemberView;
-use super::super::questions::{CHANGE, LIST, argument, change, decimal};
+use super::super::preconditions::{CHANGE, LIST, argument, change, decimal};
 use super::super::{MemberState, UNIT, assess, healthy_guard, read};
 use super::{Listeners, certificates};
 use crate::facts::model::Observed;

@@ -9,7 +9,7 @@ use super::super::member_view::MemberView;
 use super::super::repair::needs_replacement;
 use super::super::rolling_update::{ROLL, Round};
 use super::super::{CURRENT, assess};
-use super::questions::{self, Question, STORAGE_3_5, STORAGE_3_6};
+use super::preconditions::{self, Question, STORAGE_3_5, STORAGE_3_6};
 use super::{Direction, is_upper, reports_storage};
 use super::{Versions, is_old, linked_version, running_directory};
 use crate::catalog::EtcdVersion;
@@ -113,7 +113,7 @@ impl EtcdPlanner<'_, '_> {
             "in this mode, no member can join and the data stays that of 3.5",
             "在这种模式下成员无法加入，数据也停留在 3.5 的格式",
         );
-        vec![self.wait_for("etcd.cancel-downgrade", host, &questions::NOT_DOWNGRADING, why, &after)]
+        vec![self.wait_for("etcd.cancel-downgrade", host, &preconditions::NOT_DOWNGRADING, why, &after)]
     }
 
     fn upgrade(&mut self, versions: &Versions<'_>, repaired: &[JobId]) {
@@ -136,7 +136,7 @@ impl EtcdPlanner<'_, '_> {
             last = vec![self.store_members(view.host, &last)];
         }
         let checked: Vec<JobId> = with_3_5.map(|(view, _)| self.check_v2_store(view.host, &last)).collect();
-        let last = self.restart_with_leader(&self.round(&questions::RECENT), leader.as_ref(), checked);
+        let last = self.restart_with_leader(&self.round(&preconditions::RECENT), leader.as_ref(), checked);
         self.await_upgrade(&last);
     }
 
@@ -144,10 +144,10 @@ impl EtcdPlanner<'_, '_> {
         let Some(host) = self.members.first().cloned() else { return };
         let saved = self.back_up(repaired);
         let why = choose("etcd 3.5 does not start with the data of 3.6", "etcd 3.5 无法用 3.6 的数据启动");
-        let converted = self.wait_for("etcd.downgrade", &host, &questions::DOWNGRADED, why, &saved);
-        let last = self.restart_members(&self.round(&questions::STILL_DOWNGRADED), vec![converted]);
+        let converted = self.wait_for("etcd.downgrade", &host, &preconditions::DOWNGRADED, why, &saved);
+        let last = self.restart_members(&self.round(&preconditions::STILL_DOWNGRADED), vec![converted]);
         let why = choose("the rollback is complete", "回滚已完成");
-        self.wait_for("etcd.end-downgrade", &host, &questions::NOT_DOWNGRADING, why, &last);
+        self.wait_for("etcd.end-downgrade", &host, &preconditions::NOT_DOWNGRADING, why, &last);
     }
 
     fn await_upgrade(&mut self, after: &[JobId]) {
@@ -156,7 +156,7 @@ impl EtcdPlanner<'_, '_> {
             "etcd converts the data when all members run 3.6",
             "所有成员都运行 3.6 后，etcd 会转换数据",
         );
-        self.wait_for("etcd.upgraded", &host, &questions::UPGRADED, why, after);
+        self.wait_for("etcd.upgraded", &host, &preconditions::UPGRADED, why, after);
     }
 
     /// The finding if not all members will be healthy after the jobs so far. etcd changes the format only when all answer.
@@ -285,9 +285,9 @@ fn explain_stop(versions: &Versions<'_>, intermediate: &Artifact) -> Finding {
 pub(in super::super) fn effects(step: &Step, inventory: &Inventory, facts: &mut Facts) {
     let Action::Await(probe) = &step.action else { return };
     let (downgrading, storage) = match probe.name {
-        name if name == questions::DOWNGRADED.name => (true, Some(STORAGE_3_5)),
-        name if name == questions::UPGRADED.name => (false, Some(STORAGE_3_6)),
-        name if name == questions::NOT_DOWNGRADING.name => (false, None),
+        name if name == preconditions::DOWNGRADED.name => (true, Some(STORAGE_3_5)),
+        name if name == preconditions::UPGRADED.name => (false, Some(STORAGE_3_6)),
+        name if name == preconditions::NOT_DOWNGRADING.name => (false, None),
         _ => return,
     };
     for member in &inventory.etcd.hosts {

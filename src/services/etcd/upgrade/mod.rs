@@ -11,7 +11,7 @@
 //! starts with the release of its link. Only an uninstallation, which deletes the link, needs a record.
 
 mod jobs;
-mod questions;
+mod preconditions;
 mod refusal;
 mod releases;
 

@@ -21,18 +21,18 @@ pub(crate) fn socket_to_test(inventory: &Inventory, host: &HostName) -> Option<S
     if inventory.firewall == Firewall::Off || floating_hosts(inventory).len() > 1 {
         return None;
     }
-    let entrance =
-        to_host(inventory, host).into_iter().find(|connection| connection.is_entrance(inventory))?;
-    Some(SocketAddr::new(entrance.address, entrance.port?))
+    let public_port =
+        to_host(inventory, host).into_iter().find(|connection| connection.is_public_port(inventory))?;
+    Some(SocketAddr::new(public_port.address, public_port.port?))
 }
 
-/// Whether no entrance is left: at each one, a request has failed and a problem explains why.
+/// Whether no public port is left: at each one, a request has failed and a problem explains why.
 pub(crate) fn locks_users_out(inventory: &Inventory, facts: &Facts, problems: &[Problem]) -> bool {
     let balancers = floating_hosts(inventory);
     let hosts = if balancers.is_empty() { &inventory.kuboard.hosts } else { balancers };
     let is_closed = |host: &HostName| {
         has_failed(inventory, facts, host)
-            && problems.iter().any(|problem| problem.closes_entrance && problem.host == *host)
+            && problems.iter().any(|problem| problem.closes_public_port && problem.host == *host)
     };
     !hosts.is_empty() && hosts.iter().all(is_closed)
 }
@@ -47,8 +47,8 @@ pub(super) fn has_failed(inventory: &Inventory, facts: &Facts, host: &HostName) 
         && tested == Url::parse(&inventory.kuboard.url).ok()
 }
 
-fn answers_locally(observed: &HostFacts, entrance: &Connection<'_>) -> bool {
-    let answers = if entrance.is_published {
+fn answers_locally(observed: &HostFacts, public_port: &Connection<'_>) -> bool {
+    let answers = if public_port.is_published {
         observed.kuboard.as_ref().map(|replica| &replica.web)
     } else {
         observed.balancer.as_ref().map(|balancer| &balancer.answers)
@@ -57,27 +57,31 @@ fn answers_locally(observed: &HostFacts, entrance: &Connection<'_>) -> bool {
 }
 
 /// Whether Kuboard answers on its host, and something else answers the machine that runs kuboard-ha.
-pub(super) fn has_stranger(inventory: &Inventory, observed: &HostFacts, connection: &Connection<'_>) -> bool {
+pub(super) fn has_foreign_listener(
+    inventory: &Inventory,
+    observed: &HostFacts,
+    connection: &Connection<'_>,
+) -> bool {
     observed.capabilities.network.answer_to_user == Some(Answer::Other)
-        && connection.is_entrance(inventory)
+        && connection.is_public_port(inventory)
         && answers_locally(observed, connection)
 }
 
-/// The note about an entrance that no machine could test, although the rules of its host leave it open.
-pub(super) fn untested<'f>(paths: &'f Paths<'f>, entrance: &Connection<'f>) -> Option<Finding> {
-    let (_, host) = entrance.to?;
+/// The note about a public port that no machine could test, although the rules of its host leave it open.
+pub(super) fn untested<'f>(paths: &'f Paths<'f>, public_port: &Connection<'f>) -> Option<Finding> {
+    let (_, host) = public_port.to?;
     let observed = paths.facts.host(host)?;
     let tests = &paths.facts.connections;
     let has_passed = observed.capabilities.network.answer_to_user? == Answer::Ours
-        || tests.iter().any(|test| test.works && stands_for(test, entrance));
+        || tests.iter().any(|test| test.works && stands_for(test, public_port));
     // Otherwise nothing has listened, and that has its own finding.
-    let could_answer = answers_locally(observed, entrance) || !tests.is_empty();
+    let could_answer = answers_locally(observed, public_port) || !tests.is_empty();
     if has_passed || !could_answer {
         return None;
     }
 
-    let socket = SocketAddr::new(entrance.address, entrance.port?);
-    let rules = if paths.passages(entrance).iter().all(Passage::passes_for_certain) {
+    let socket = SocketAddr::new(public_port.address, public_port.port?);
+    let rules = if paths.passages(public_port).iter().all(Passage::passes_for_certain) {
         choose("The rules of the host admit them", "主机的规则允许用户访问")
     } else {
         choose("The rules of the host may admit only some of them", "主机的规则可能只允许部分用户访问")

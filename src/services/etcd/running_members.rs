@@ -1,7 +1,7 @@
 //! The members that run, with the settings that they have.
 
-use super::former_members::advertised;
 use super::member_view::{MemberView, listing};
+use super::stopped_cluster::advertised;
 use super::{ENV_FILE, peer_url, read};
 use crate::facts::late::NO_ANSWER;
 use crate::facts::probe::http::answers;

@@ -23,7 +23,7 @@ const LOGIN_PATH: &str = "/sso/auth?access_type=offline&client_id=kuboard-sso&re
     &scope=openid+profile+email+groups&state=%2F";
 const REQUEST: &str = "GET /kuboard-resources/version.json HTTP/1.0\r\nHost: kuboard\r\n\r\n";
 
-/// Asks Kuboard for its version. `None` if other hosts test the entrance.
+/// Asks Kuboard for its version. `None` if other hosts test the public port.
 pub(super) async fn ask_kuboard(inventory: &Inventory, host: &HostName, pace: Pace) -> Option<Answer> {
     Some(ask(inventory, host, socket_to_test(inventory, host)?, pace, is_kuboard).await)
 }

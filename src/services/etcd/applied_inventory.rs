@@ -6,9 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use super::assessment::Assessment;
-use super::former_members::{peer_address, peers};
 use super::member_view::MemberView;
 use super::repair::display_name;
+use super::stopped_cluster::{peer_address, peers};
 use super::tls::Listeners;
 use super::{ENV_FILE, assess, config, immutable_settings, upgrade};
 use crate::codes::REPAIR_REFUSED;

@@ -30,7 +30,7 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[Jo
 pub(super) fn peers(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Finding> {
     let mut found: BTreeMap<IpAddr, bool> = BTreeMap::new();
     for observed in balancer.hosts.iter().filter_map(|host| builder.observed.host(host)?.balancer.as_ref()) {
-        for (peer, answers) in observed.peers.iter().filter(|(peer, _)| is_stranger(builder, **peer)) {
+        for (peer, answers) in observed.peers.iter().filter(|(peer, _)| is_foreign(builder, **peer)) {
             *found.entry(*peer).or_default() |= answers;
         }
     }
@@ -84,7 +84,7 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
     for host in &balancer.hosts {
         for (name, server) in builder.observed.host(host).map(servers).unwrap_or_default() {
             let ip = server.ip();
-            if is_stranger(builder, ip) && !builder.inventory.hosts.contains_key(&HostName::new(&*name)) {
+            if is_foreign(builder, ip) && !builder.inventory.hosts.contains_key(&HostName::new(&*name)) {
                 found.insert((name, ip));
             }
         }
@@ -130,7 +130,7 @@ pub(super) fn servers(observed: &HostFacts) -> Vec<(String, SocketAddr)> {
 }
 
 /// Whether no host of the inventory has this address, neither in the inventory nor on one of its interfaces.
-fn is_stranger(builder: &PlanBuilder<'_>, ip: IpAddr) -> bool {
+fn is_foreign(builder: &PlanBuilder<'_>, ip: IpAddr) -> bool {
     let is_listed = builder.inventory.hosts.keys().any(|host| builder.inventory.address(host) == ip);
     let mut observed = builder.observed.reached().flat_map(|observed| &observed.addresses);
 

@@ -3,7 +3,7 @@
 use super::address::has_unapplied_address;
 use super::files::{HAPROXY_CFG, KEEPALIVED_CONF, MACHINE_SCRIPT, bracketed};
 use crate::facts::signs::Sign;
-use crate::facts::traffic::Entrance;
+use crate::facts::traffic::PublicPort;
 use crate::facts::{HostFacts, Observed, history};
 use crate::inventory::Service;
 use crate::inventory::model::LoadBalancer;
@@ -46,9 +46,9 @@ pub(crate) fn find_installed(installed: &mut Installed<'_>) {
 }
 
 fn serves(observed: &HostFacts) -> bool {
-    let has_entrance = observed.capabilities.balancer.installed_entrance.is_some_and(|own| own.answers);
+    let has_public_port = observed.capabilities.balancer.installed_entrance.is_some_and(|own| own.answers);
     let balancer = observed.balancer.as_ref();
-    has_entrance || balancer.is_some_and(|own| own.holds_address || own.healthy == Observed::Known(true))
+    has_public_port || balancer.is_some_and(|own| own.holds_address || own.healthy == Observed::Known(true))
 }
 
 /// Whether a balancer forwards this port, or answers on it itself.
@@ -104,15 +104,15 @@ fn take_entrance(
 ) {
     let probed =
         set_up.iter().filter(|(host, observed)| balancer.hosts.contains(host) && observed.balancer.is_some());
-    let entrances =
+    let public_ports =
         probed.map(|(host, observed)| Some((*host, observed.capabilities.balancer.installed_entrance?)));
 
-    if let Some(entrances) = entrances.collect::<Option<Vec<_>>>()
-        && let Some((_, first)) = entrances.first()
+    if let Some(public_ports) = public_ports.collect::<Option<Vec<_>>>()
+        && let Some((_, first)) = public_ports.first()
     {
         (balancer.address, balancer.port) = (first.socket.ip(), first.socket.port());
-        for (host, entrance) in &entrances {
-            installed.correct(host, |observed| take_answer(observed, *entrance));
+        for (host, public_port) in &public_ports {
+            installed.correct(host, |observed| take_answer(observed, *public_port));
         }
     } else if has_unapplied_address(installed.wanted, installed.observed) {
         // Facts that 1.2 has saved have only the answer at the address of the inventory.
@@ -122,12 +122,12 @@ fn take_entrance(
     }
 }
 
-fn take_answer(observed: &mut HostFacts, entrance: Entrance) {
-    let address = entrance.socket.ip();
+fn take_answer(observed: &mut HostFacts, public_port: PublicPort) {
+    let address = public_port.socket.ip();
     let holds_address = address.is_loopback() || observed.addresses.iter().any(|held| held.ip == address);
 
     let balancer = observed.balancer.get_or_insert_default();
-    (balancer.answers, balancer.refuses) = (Observed::Known(entrance.answers), entrance.refuses);
+    (balancer.answers, balancer.refuses) = (Observed::Known(public_port.answers), public_port.refuses);
     (balancer.holds_address, balancer.neighbour) = (holds_address, None);
 }
 
