@@ -13,7 +13,7 @@ pub const ADOPTED: &str = "adopted";
 impl JobBuilder<'_, '_> {
     /// A file of the user that kuboard-ha may replace from now on. A copy of it stays beside it.
     pub fn adopt(&mut self, path: &str) {
-        let found = self.host().and_then(|host| host.files.get(path)).and_then(Observed::known);
+        let found = self.predicted().and_then(|host| host.files.get(path)).and_then(Observed::known);
         if !matches!(found, Some(Some(FileFact { state: FileState::Foreign(_), .. }))) {
             return;
         }

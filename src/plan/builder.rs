@@ -55,7 +55,7 @@ pub struct PlanBuilder<'a> {
     pub inventory: &'a Inventory,
     /// The observed state.
     pub observed: &'a Facts,
-    /// The state after the steps so far.
+    /// The predicted state: the observed one after the steps so far.
     pub facts: Facts,
     /// What worked in the observed state.
     pub(crate) availability: Availability,
@@ -107,6 +107,11 @@ impl<'a> PlanBuilder<'a> {
             first_replica: None,
             only_repairs: false,
         }
+    }
+
+    /// The facts of a host after the steps so far; `None` if the host is unreachable.
+    pub(crate) fn predicted(&self, host: &HostName) -> Option<&HostFacts> {
+        self.facts.host(host)
     }
 
     pub(crate) fn with_availability(self, availability: Availability) -> Self {
@@ -281,9 +286,14 @@ impl<'a> JobBuilder<'_, 'a> {
         self
     }
 
-    /// The facts of its host after the steps so far; `None` if the host is unreachable.
+    /// The predicted facts of its host, after the steps so far; `None` if the host is unreachable.
     pub fn host(&self) -> Option<&HostFacts> {
-        self.builder.facts.host(&self.job.host)
+        self.predicted()
+    }
+
+    /// The predicted facts of its host; `None` if the host is unreachable.
+    pub(crate) fn predicted(&self) -> Option<&HostFacts> {
+        self.builder.predicted(&self.job.host)
     }
 
     /// The facts of all hosts after the steps so far.
@@ -327,7 +337,7 @@ impl<'a> JobBuilder<'_, 'a> {
         risk: Risk,
         limit: Duration,
     ) -> &mut Self {
-        let Some(before) = self.host() else { return self };
+        let Some(before) = self.predicted() else { return self };
         for finding in hand_edits::findings(&action, &self.job.host, before) {
             self.builder.find(finding);
         }

@@ -39,7 +39,7 @@ impl FileWanted {
 impl JobBuilder<'_, '_> {
     /// A system user with a group of the same name. Returns whether a step was added, like all methods below.
     pub fn user(&mut self, name: &str, home: &str) -> bool {
-        if self.host().and_then(|host| host.users.get(name)) == Some(&true) {
+        if self.predicted().and_then(|host| host.users.get(name)) == Some(&true) {
             return false;
         }
         self.needs_account_files();
@@ -63,15 +63,15 @@ impl JobBuilder<'_, '_> {
             self.find(Severity::Blocked, FILE_FOREIGN, message, hint);
             return false;
         }
-        let observed = self.host().and_then(|host| host.directories.get(path)).cloned().flatten();
-        let reason = match observed {
+        let predicted = self.predicted().and_then(|host| host.directories.get(path)).cloned().flatten();
+        let reason = match predicted {
             None => Reason::Missing,
-            Some(_) if self.host().is_some_and(|host| host.foreign_in(path).is_some()) => return false,
-            Some(observed) if observed.mode != mode => {
-                Reason::Differs(tr!("mode {:04o} -> {mode:04o}", "权限 {:04o} -> {mode:04o}", observed.mode))
+            Some(_) if self.predicted().is_some_and(|host| host.foreign_in(path).is_some()) => return false,
+            Some(predicted) if predicted.mode != mode => {
+                Reason::Differs(tr!("mode {:04o} -> {mode:04o}", "权限 {:04o} -> {mode:04o}", predicted.mode))
             }
-            Some(observed) if observed.owner != owner => {
-                Reason::Differs(tr!("owner {} -> {owner}", "属主 {} -> {owner}", observed.owner))
+            Some(predicted) if predicted.owner != owner => {
+                Reason::Differs(tr!("owner {} -> {owner}", "属主 {} -> {owner}", predicted.owner))
             }
             Some(_) => return false,
         };
@@ -82,7 +82,7 @@ impl JobBuilder<'_, '_> {
 
     /// An archive on the host, for `install` or for an image.
     pub fn stage_artifact(&mut self, artifact: &Artifact) -> bool {
-        if self.host().is_some_and(|host| host.staged.contains(&artifact.sha256)) {
+        if self.predicted().is_some_and(|host| host.staged.contains(&artifact.sha256)) {
             return false;
         }
         let action = Action::Stage { artifact: artifact.clone() };
@@ -100,7 +100,7 @@ impl JobBuilder<'_, '_> {
 
     /// Whether `directory` contains an unpacked archive that was not changed since.
     pub fn is_installed(&self, directory: &str) -> bool {
-        self.host()
+        self.predicted()
             .and_then(|host| host.installs.get(directory))
             .and_then(Option::as_ref)
             .is_some_and(|install| install.intact)
@@ -114,9 +114,9 @@ impl JobBuilder<'_, '_> {
         members: &[&str],
         program: Option<&'static str>,
     ) -> bool {
-        let observed = self.host().and_then(|host| host.installs.get(directory)).cloned().flatten();
-        let reason = match observed {
-            Some(observed) if observed.intact => return false,
+        let predicted = self.predicted().and_then(|host| host.installs.get(directory)).cloned().flatten();
+        let reason = match predicted {
+            Some(predicted) if predicted.intact => return false,
             Some(_) => Reason::Differs(tr!(
                 "its files were changed after the installation",
                 "它的文件在安装后被修改过"
@@ -135,14 +135,14 @@ impl JobBuilder<'_, '_> {
 
     /// A symbolic link. A file or link in its place that kuboard-ha did not create blocks.
     pub fn link(&mut self, path: &str, target: &str) -> bool {
-        let observed = self.host().and_then(|host| host.links.get(path)).cloned().flatten();
-        let reason = match observed {
-            Some(observed) if observed == target => return false,
-            Some(observed) => Reason::Differs(format!("{observed} -> {target}")),
+        let predicted = self.predicted().and_then(|host| host.links.get(path)).cloned().flatten();
+        let reason = match predicted {
+            Some(predicted) if predicted == target => return false,
+            Some(predicted) => Reason::Differs(format!("{predicted} -> {target}")),
             None => Reason::Missing,
         };
         if let Some(Observed::Known(Some(FileFact { state: FileState::Foreign(_), .. }))) =
-            self.host().and_then(|host| host.files.get(path))
+            self.predicted().and_then(|host| host.files.get(path))
         {
             self.foreign(path);
             return false;
@@ -154,7 +154,7 @@ impl JobBuilder<'_, '_> {
 
     /// A file. A file in its place that kuboard-ha did not write blocks.
     pub fn file(&mut self, wanted: FileWanted) -> bool {
-        let Some(predicted) = self.host() else { return false };
+        let Some(predicted) = self.predicted() else { return false };
         let key = wanted.content.key(&predicted.secrets);
 
         let reason = match predicted.files.get(&wanted.path) {
@@ -200,7 +200,7 @@ impl JobBuilder<'_, '_> {
 
     /// Stops a unit of ours that is no longer wanted. It keeps running if somebody deletes its file.
     pub(crate) fn no_unit(&mut self, unit: &str, file: &str, why: &str) {
-        let change = match self.host() {
+        let change = match self.predicted() {
             Some(host) if host.own_text(file).is_some() => UnitChange::DisableNow,
             Some(host) if host.is_edited(file) && !host.may_be_taken(file) => UnitChange::DisableNow,
             Some(host) if host.has_written(file) && host.runs(unit) => UnitChange::Stop,
@@ -211,12 +211,13 @@ impl JobBuilder<'_, '_> {
 
     /// Deletes a file that is no longer wanted, if kuboard-ha wrote it.
     pub fn no_file(&mut self, path: &str, why: &str) -> bool {
-        let is_ours = self.host().is_some_and(|host| match host.files.get(path).and_then(Observed::known) {
-            Some(Some(file)) => matches!(file.state, FileState::Ours { .. }),
-            // Somebody has deleted it, but its record is left.
-            Some(None) => host.has_written(path),
-            None => false,
-        });
+        let is_ours =
+            self.predicted().is_some_and(|host| match host.files.get(path).and_then(Observed::known) {
+                Some(Some(file)) => matches!(file.state, FileState::Ours { .. }),
+                // Somebody has deleted it, but its record is left.
+                Some(None) => host.has_written(path),
+                None => false,
+            });
         if !is_ours {
             return false;
         }
@@ -235,7 +236,7 @@ impl JobBuilder<'_, '_> {
     pub fn sysctl(&mut self, path: &str, settings: &[(&str, &str)]) -> bool {
         let settings: BTreeMap<String, String> =
             settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let Some(predicted) = self.host() else { return false };
+        let Some(predicted) = self.predicted() else { return false };
 
         let differing: Vec<String> = settings
             .iter()
@@ -272,8 +273,8 @@ impl JobBuilder<'_, '_> {
 
     /// A unit that starts at boot.
     pub fn enabled(&mut self, unit: &str) -> bool {
-        let observed = self.host().and_then(|host| host.units.get(unit)).and_then(Option::as_ref);
-        if observed.is_some_and(|state| state.enabled) {
+        let predicted = self.predicted().and_then(|host| host.units.get(unit)).and_then(Option::as_ref);
+        if predicted.is_some_and(|state| state.enabled) {
             return false;
         }
         let reason = Reason::Needed(tr!("so that it starts at boot", "以便开机启动"));
@@ -283,8 +284,8 @@ impl JobBuilder<'_, '_> {
 
     /// Reloads the unit files if systemd asks for it or this job wrote one.
     pub fn reloaded_units(&mut self, unit: &str) -> bool {
-        let observed = self.host().and_then(|host| host.units.get(unit)).and_then(Option::as_ref);
-        if !observed.is_some_and(|state| state.needs_reload) {
+        let predicted = self.predicted().and_then(|host| host.units.get(unit)).and_then(Option::as_ref);
+        if !predicted.is_some_and(|state| state.needs_reload) {
             return false;
         }
         let reason = Reason::Needed(tr!("the unit files have changed", "单元文件有变化"));
@@ -294,10 +295,10 @@ impl JobBuilder<'_, '_> {
 
     /// An entry of the manifest: `KIND NAME` and its value.
     pub fn record(&mut self, entry: &str, value: &str) -> bool {
-        let observed = self.host().and_then(|host| host.manifest.get(entry)).cloned();
-        let reason = match observed {
-            Some(observed) if observed == value => return false,
-            Some(observed) => Reason::Differs(format!("{observed} -> {value}")),
+        let predicted = self.predicted().and_then(|host| host.manifest.get(entry)).cloned();
+        let reason = match predicted {
+            Some(predicted) if predicted == value => return false,
+            Some(predicted) => Reason::Differs(format!("{predicted} -> {value}")),
             None => Reason::Missing,
         };
         let entries = BTreeMap::from([(entry.to_owned(), value.to_owned())]);
@@ -308,7 +309,7 @@ impl JobBuilder<'_, '_> {
 
     /// Removes an entry from the manifest, if it is there.
     pub fn forget(&mut self, entry: &str, reason: Reason) -> bool {
-        if !self.host().is_some_and(|host| host.manifest.contains_key(entry)) {
+        if !self.predicted().is_some_and(|host| host.manifest.contains_key(entry)) {
             return false;
         }
         let resource = ResourceId::new("manifest", entry.replace(' ', "/"));
@@ -318,7 +319,7 @@ impl JobBuilder<'_, '_> {
 
     /// The target of the link at this path, if there is one.
     fn link_at(&self, path: &str) -> Option<String> {
-        self.host()?.links.get(path)?.clone()
+        self.predicted()?.links.get(path)?.clone()
     }
 
     fn foreign(&mut self, path: &str) {

@@ -17,7 +17,7 @@ impl JobBuilder<'_, '_> {
     pub(crate) fn confirmed_operation(&mut self, record: &OperationRecord, why: &str, risk: Risk) {
         let entry = record.entry();
         let value = record.value();
-        if self.host().and_then(|observed| observed.manifest.get(&entry)) != Some(&value) {
+        if self.predicted().and_then(|predicted| predicted.manifest.get(&entry)) != Some(&value) {
             let resource = ResourceId::new("manifest", format!("operation/{}", record.kind.as_str()));
             let action = Action::Record { entries: [(entry, value)].into() };
             self.step(resource, action, Reason::Needed(why.to_owned()), risk, limits::QUICK);

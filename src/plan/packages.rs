@@ -16,14 +16,14 @@ const WITH_ACCOUNTS: [&str; 2] = ["docker.io", "haproxy"];
 impl JobBuilder<'_, '_> {
     /// Blocks the plan if the host cannot get another user.
     pub(super) fn needs_account_files(&mut self) {
-        if let Some(cause) = self.host().and_then(HostFacts::immutable_files) {
+        if let Some(cause) = self.predicted().and_then(HostFacts::immutable_files) {
             self.find(Severity::Blocked, &cause.code, cause.message, cause.hint);
         }
     }
 
     /// Packages of the distribution, by their Debian names. Any version is accepted. Returns whether a step was added.
     pub fn packages(&mut self, names: &[&str], why: &str) -> bool {
-        let Some(host) = self.host() else { return false };
+        let Some(host) = self.predicted() else { return false };
         let missing: Vec<String> =
             names.iter().filter(|name| !host.has_package(name)).map(|name| (*name).to_owned()).collect();
         if missing.is_empty() {

@@ -25,13 +25,13 @@ impl JobBuilder<'_, '_> {
         let is_kept = self.belongs_in_backup();
         let mut wanted: BTreeMap<SecretId, (Fingerprint, HostName)> = BTreeMap::new();
         for host in hosts {
-            let secrets = self.builder.facts.host(host).into_iter().flat_map(|observed| &observed.secrets);
+            let secrets = self.builder.predicted(host).into_iter().flat_map(|predicted| &predicted.secrets);
             for (id, print) in secrets.filter(|(id, _)| is_kept(id)) {
                 wanted.entry(id.clone()).or_insert_with(|| (print.clone(), host.clone()));
             }
         }
         for (id, (print, from)) in wanted {
-            let reason = match self.host().and_then(|observed| observed.secrets.get(&id.copy())) {
+            let reason = match self.predicted().and_then(|predicted| predicted.secrets.get(&id.copy())) {
                 Some(present) if *present == print => continue,
                 Some(_) => Reason::Differs(tr!("it has another value", "值不同")),
                 None => Reason::Missing,
@@ -54,7 +54,7 @@ impl JobBuilder<'_, '_> {
             // The copy on `from` is that of the backup.
             let copy = (self.host_name() != from).then(|| original.copy());
             for id in copy.into_iter().chain([original.clone()]) {
-                let present = self.host().and_then(|predicted| predicted.secrets.get(&id));
+                let present = self.predicted().and_then(|predicted| predicted.secrets.get(&id));
                 if present.is_some_and(|present| present != print) {
                     let reason = Reason::Differs(tr!("the backup has another value", "备份中的值不同"));
                     self.secret(id, SecretChange::Restore { from: from.clone() }, reason, Risk::Replace);

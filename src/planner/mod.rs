@@ -239,7 +239,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
 
 /// Removes archives that no job needs: an earlier run was interrupted before it removed them, or the inventory has another version now.
 fn clear_stages(builder: &mut PlanBuilder<'_>) {
-    let unused = |host: &HostName| Some((host.clone(), builder.facts.host(host)?.staged.clone()));
+    let unused = |host: &HostName| Some((host.clone(), builder.predicted(host)?.staged.clone()));
     let unused: Vec<_> = builder.inventory.hosts.keys().filter_map(unused).collect();
     for (host, archives) in unused.into_iter().filter(|(_, archives)| !archives.is_empty()) {
         builder.stage("archives", choose("Archives", "安装包"));

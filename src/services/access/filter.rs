@@ -68,7 +68,7 @@ pub(crate) fn is_wanted(observed: &HostFacts) -> bool {
 
 /// Adds the steps that install the filter. It is loaded with the lists, because those on the host may be outdated.
 pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
-    if !job.host().is_some_and(is_wanted) || !hosts(job.inventory()).contains(job.host_name()) {
+    if !job.predicted().is_some_and(is_wanted) || !hosts(job.inventory()).contains(job.host_name()) {
         return;
     }
     job.packages(
@@ -78,7 +78,7 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>) {
     // Users may have created this unit from an earlier hint of `etcd.exposed`.
     job.adopt(UNIT_FILE);
 
-    let Some(predicted) = job.host() else { return };
+    let Some(predicted) = job.predicted() else { return };
     match files(job.inventory(), job.host_name(), predicted) {
         Ok([script, unit]) => {
             job.file(script);
@@ -107,8 +107,8 @@ fn files(
 
 /// Adds the steps that give the present lists to the kernel, if the host has the filter. Returns whether one was needed.
 pub(crate) fn load(job: &mut JobBuilder<'_, '_>) -> bool {
-    let Some(observed) = job.host().filter(|observed| is_installed(observed)) else { return false };
-    let is_loaded = observed.capabilities.network.filters_ports && is_active(observed);
+    let Some(predicted) = job.predicted().filter(|predicted| is_installed(predicted)) else { return false };
+    let is_loaded = predicted.capabilities.network.filters_ports && is_active(predicted);
     let was_disabled = job.enabled(PORTS_UNIT);
     if !is_loaded {
         let reason =

@@ -35,7 +35,7 @@ impl FilterUnit {
     /// Adds a restart if the unit runs with other files than the present ones. The rules stay meanwhile.
     pub fn restart_if_outdated(&self, job: &mut JobBuilder<'_, '_>, is_rewritten: bool) {
         let Unit { name, file, .. } = self.unit;
-        let Some(predicted) = job.host() else { return };
+        let Some(predicted) = job.predicted() else { return };
         let files = [file, self.script];
 
         let may_use_edit = files.iter().any(|path| predicted.may_use_edit(path));

@@ -237,8 +237,11 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
 
 fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> Result<(), RenderError> {
     let inventory = job.inventory();
-    let rules =
-        rules(inventory, job.host_name(), &networks::admitted(inventory, job.host().unwrap_or(observed)));
+    let rules = rules(
+        inventory,
+        job.host_name(),
+        &networks::admitted(inventory, job.predicted().unwrap_or(observed)),
+    );
     let loopback_port = loopback_port(inventory, job.host_name());
     if rules.is_empty() {
         remove(job);
@@ -269,7 +272,7 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
     job.reloaded_units(OUTGOING.name);
     UNIT.restart_if_outdated(job, is_rewritten);
 
-    if !job.host().is_some_and(|predicted| {
+    if !job.predicted().is_some_and(|predicted| {
         predicted.capabilities.network.filters_outgoing && predicted.runs(OUTGOING.name)
     }) {
         let args = [

@@ -131,7 +131,7 @@ fn record(service: Service) -> String {
 }
 
 fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -> Option<JobId> {
-    let predicted = builder.facts.host(host)?;
+    let predicted = builder.predicted(host)?;
     let unit_file = format!("/etc/systemd/system/{}", service.unit());
     // If kuboard-ha did not write the unit, the service reports it.
     predicted.own_text(&unit_file)?;
@@ -149,7 +149,7 @@ fn restrict_one(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName
     after_services(&mut job);
     let path = service.access_file();
     let is_new = |text: &str| wanted.content(service).is_ok_and(|content| content.masked() != text);
-    if job.host().and_then(|observed| observed.own_text(&path)).is_none_or(is_new) {
+    if job.predicted().and_then(|predicted| predicted.own_text(&path)).is_none_or(is_new) {
         job.record(&record(service), UNCHECKED);
     }
 

@@ -63,7 +63,7 @@ pub(super) fn is_set_up(observed: &HostFacts) -> bool {
 pub fn plan(builder: &mut PlanBuilder<'_>) {
     let wanted = wanted(builder.inventory);
     for host in builder.inventory.hosts.keys() {
-        let is_former = builder.facts.host(host).is_some_and(is_set_up);
+        let is_former = builder.predicted(host).is_some_and(is_set_up);
         if is_former && wanted.is_none_or(|questdb| questdb.host != *host) {
             remove(builder, host);
         }
@@ -88,7 +88,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 /// Adds the job that takes a backup now.
 pub fn take(builder: &mut PlanBuilder<'_>) {
     let Some(questdb) = wanted(builder.inventory) else { return };
-    if builder.facts.host(&questdb.host).is_some_and(is_set_up) {
+    if builder.predicted(&questdb.host).is_some_and(is_set_up) {
         let mut job = builder.job("backup.take-audit-log", STAGE, &questdb.host);
         run_script(&mut job, SCRIPT, "", choose("it was requested", "已要求备份"));
         off_site::copy_now(&mut job, "audit-log");
@@ -116,7 +116,7 @@ pub(super) fn retry_failed(builder: &mut PlanBuilder<'_>) {
 /// Adds the job that saves the audit log before a retention deletes records. Call it after [`plan`].
 pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
     let host = &wanted(builder.inventory)?.host;
-    if !questdb::loses_records(builder) || !builder.facts.host(host).is_some_and(is_set_up) {
+    if !questdb::loses_records(builder) || !builder.predicted(host).is_some_and(is_set_up) {
         return None;
     }
 

@@ -75,7 +75,7 @@ impl DataIdentity {
         let can_read = !job.inventory().etcd.is_present() || etcd::serves(job.inventory(), job.facts(), host);
         let generation = self.journal.generation();
         let prefix = users_prefix(job.inventory());
-        let own = job.host().and_then(HostFacts::baseline);
+        let own = job.predicted().and_then(HostFacts::baseline);
         let own = own.filter(|own| own.generation == generation && own.prefix == prefix);
         match (&self.baseline, own) {
             // Hosts that read etcd at different moments have different revisions.

@@ -140,7 +140,7 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
     for host in hosts(builder) {
         let mut job = builder.job("backup.retry", STAGE, &host);
         job.after([&JobId::new(BASELINE_JOB, &host)]);
-        let failure = job.host().and_then(|observed| observed.backups.failure.as_ref());
+        let failure = job.predicted().and_then(|predicted| predicted.backups.failure.as_ref());
         if failure.is_some_and(|failure| !failure.is_temporary()) {
             retry(&mut job, SCRIPT, "etcd");
         }
@@ -246,7 +246,7 @@ fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     let is_external = builder.inventory.external_etcd.is_some();
     let service = if is_external { Service::Kuboard } else { Service::Etcd };
     let is_set_up =
-        |host: &&HostName| builder.facts.host(host).is_some_and(|observed| service.is_installed(observed));
+        |host: &&HostName| builder.predicted(host).is_some_and(|predicted| service.is_installed(predicted));
     members(builder.inventory).iter().filter(is_set_up).cloned().collect()
 }
 

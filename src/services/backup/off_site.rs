@@ -107,7 +107,7 @@ fn has_no_copy(builder: &PlanBuilder<'_>) -> bool {
 /// Adds the steps that send a copy, so that a mistake in the configuration shows now.
 fn test_storage(job: &mut JobBuilder<'_, '_>, new_backup: Option<&JobId>) {
     job.after(new_backup);
-    if new_backup.is_none() && !job.host().is_some_and(has_backup_to_copy) {
+    if new_backup.is_none() && !job.predicted().is_some_and(has_backup_to_copy) {
         let baseline = JobId::new(BASELINE_JOB, job.host_name());
         job.after([&baseline]);
         super::run(
@@ -121,7 +121,7 @@ fn test_storage(job: &mut JobBuilder<'_, '_>, new_backup: Option<&JobId>) {
 
 /// Adds the step that ends the recorded failure of a host, if the storage works again. The run continues if it does not.
 pub(super) fn repeat_failed_copy(job: &mut JobBuilder<'_, '_>) {
-    if job.host().is_some_and(|observed| observed.backups.copy_failure.is_some()) {
+    if job.predicted().is_some_and(|predicted| predicted.backups.copy_failure.is_some()) {
         copy(job, DATA, false);
     }
 }
@@ -137,7 +137,7 @@ fn is_about_to_copy(observed: &HostFacts) -> bool {
 fn host_with_backup(builder: &PlanBuilder<'_>) -> Option<HostName> {
     let mut candidates = std::iter::once(copying_host(builder)?).chain(hosts(builder));
     candidates.find(|host| {
-        builder.facts.host(host).is_some_and(has_backup_to_copy) || planned_backup(builder, host).is_some()
+        builder.predicted(host).is_some_and(has_backup_to_copy) || planned_backup(builder, host).is_some()
     })
 }
 
@@ -164,7 +164,7 @@ pub fn copy_now(job: &mut JobBuilder<'_, '_>, what: &str) {
 pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) {
     let Some(folder) = &job.inventory().backup.copy_to else { return };
     // Without the script, `up` has not run since `copy_to` was added.
-    if !job.host().is_some_and(|observed| observed.has_written(SCRIPT)) {
+    if !job.predicted().is_some_and(|predicted| predicted.has_written(SCRIPT)) {
         return;
     }
     let title = tr!("copy the newest backup to {}", "把最新的备份复制到 {}", folder.rclone);
@@ -207,7 +207,7 @@ pub(super) fn is_in_folder(inventory: &Inventory, name: &str) -> bool {
 fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
     let id = SecretId::new(SecretId::RCLONE_CONFIG);
     for host in builder.inventory.hosts.keys().filter(|host| !hosts.contains(host)) {
-        if !builder.facts.host(host).is_some_and(|observed| observed.secrets.contains_key(&id)) {
+        if !builder.predicted(host).is_some_and(|predicted| predicted.secrets.contains_key(&id)) {
             continue;
         }
         let title = tr!("remove the configuration of rclone", "删除 rclone 的配置");

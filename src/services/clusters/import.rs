@@ -207,7 +207,7 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
     };
 
     let entries = names.iter().map(|name| (entry(name), fingerprint(job.facts(), name))).collect();
-    let renew = kuboard::renew(inventory, host, job.host());
+    let renew = kuboard::renew(inventory, host, job.predicted());
     let mut steps = vec![
         step(ResourceId::new("manifest", "imports"), Action::Record { entries }, limits::QUICK),
         step(ResourceId::new("container", kuboard::CONTAINER), renew, limits::START),

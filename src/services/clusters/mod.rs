@@ -46,7 +46,7 @@ fn apiservers_entry(name: &str) -> String {
 
 /// Removes the records of finished imports. They describe data that was replaced, so `up` must import missing clusters again.
 pub(crate) fn forget_imports(job: &mut JobBuilder<'_, '_>) {
-    let entries = job.host().into_iter().flat_map(|observed| &observed.manifest);
+    let entries = job.predicted().into_iter().flat_map(|predicted| &predicted.manifest);
     let finished = entries.filter(|(entry, value)| entry.starts_with(IMPORTED) && *value != PENDING);
     for entry in finished.map(|(entry, _)| entry.clone()).collect::<Vec<_>>() {
         job.forget(

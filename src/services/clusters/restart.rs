@@ -36,7 +36,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostNam
     for host in hosts {
         let is_due =
             inventory.hosts.keys().any(|importer| recorded(builder, importer).contains(&entry(host)));
-        let Some(runs) = builder.facts.host(host).map(kuboard::runs) else {
+        let Some(runs) = builder.predicted(host).map(kuboard::runs) else {
             unreachable.push(entry(host));
             continue;
         };
@@ -65,7 +65,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, last_importer: Option<&HostNam
 
 /// The entries on `importer` after the jobs so far.
 fn recorded(builder: &PlanBuilder<'_>, importer: &HostName) -> Vec<String> {
-    let entries = builder.facts.host(importer).into_iter().flat_map(|observed| observed.manifest.keys());
+    let entries = builder.predicted(importer).into_iter().flat_map(|predicted| predicted.manifest.keys());
     entries.filter(|entry| entry.starts_with(ENTRY)).cloned().collect()
 }
 

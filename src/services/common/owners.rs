@@ -132,7 +132,7 @@ impl Belongings {
     /// Adds the job that stops it on one host.
     pub fn retire_on(&self, builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> JobId {
         let secrets =
-            builder.facts.host(host).map(|observed| self.secrets(builder.inventory, host, observed));
+            builder.predicted(host).map(|predicted| self.secrets(builder.inventory, host, predicted));
         builder.retire_host(&self.role(), host, &secrets.unwrap_or_default(), after)
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn install(job: &mut JobBuilder<'_, '_>, files: [FileWanted; 3], [ser
 
 /// Starts a timer, unless it runs.
 pub(crate) fn start(job: &mut JobBuilder<'_, '_>, timer: &str, why: &str) {
-    let state = job.host().and_then(|observed| observed.units.get(timer)).and_then(Option::as_ref);
+    let state = job.predicted().and_then(|predicted| predicted.units.get(timer)).and_then(Option::as_ref);
     if !state.is_some_and(|state| state.active == Active::Active) {
         job.unit(timer, UnitChange::Start, &[], Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
     }

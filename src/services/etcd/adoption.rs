@@ -247,7 +247,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
 
 /// Whether the data on this host still belongs to root.
 pub(super) fn has_root_data(job: &JobBuilder<'_, '_>) -> bool {
-    job.host().is_some_and(|observed| observed.manifest.contains_key(&Service::Etcd.adopted()))
+    job.predicted().is_some_and(|predicted| predicted.manifest.contains_key(&Service::Etcd.adopted()))
 }
 
 /// Adds the steps that stop the member and give its data to etcd's user.

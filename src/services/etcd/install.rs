@@ -76,7 +76,7 @@ pub(crate) fn provide_programs(builder: &mut PlanBuilder<'_>, host: &HostName) -
         return None;
     }
 
-    let predicted = builder.facts.host(host)?;
+    let predicted = builder.predicted(host)?;
     let linked = predicted.links.get(super::CURRENT).and_then(Option::as_ref);
     if linked.is_some_and(|directory| predicted.manifest.contains_key(&format!("install {directory}"))) {
         return None;

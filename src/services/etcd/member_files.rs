@@ -18,7 +18,7 @@ pub(super) fn links(job: &mut JobBuilder<'_, '_>, artifact: &Artifact) {
     for program in PROGRAMS {
         // Only the unit needs its link. The owner of the host may have the tools for another etcd.
         let path = format!("/usr/local/bin/{program}");
-        if program == "etcd" || !job.host().is_some_and(|observed| observed.has_foreign_file(&path)) {
+        if program == "etcd" || !job.predicted().is_some_and(|predicted| predicted.has_foreign_file(&path)) {
             job.link(&path, &format!("{CURRENT}/{program}"));
         }
     }

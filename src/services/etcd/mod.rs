@@ -159,9 +159,8 @@ pub fn retire(builder: &mut PlanBuilder<'_>) {
     let hosts = &builder.inventory.etcd.hosts;
     let is_member = |host| {
         builder
-            .facts
-            .host(host)
-            .is_some_and(|observed: &HostFacts| observed.manifest.contains_key(CLUSTER_ID))
+            .predicted(host)
+            .is_some_and(|predicted: &HostFacts| predicted.manifest.contains_key(CLUSTER_ID))
     };
     if hosts.iter().any(is_member) {
         owners::Belongings::of(Service::Etcd, builder.inventory).retire_leaving(builder);

@@ -146,7 +146,7 @@ impl VotingMembers {
 
         let mut healthy = assessment.hosts(|state| *state == MemberState::Healthy);
         healthy.sort_by_key(|host| Some(host) == assessment.leader.as_ref());
-        let etcd = |host: &HostName| planner.builder.facts.host(host)?.etcd.as_ref();
+        let etcd = |host: &HostName| planner.builder.predicted(host)?.etcd.as_ref();
         let answering = healthy.iter().filter_map(etcd).flat_map(|etcd| &etcd.answering);
         let mut alive: BTreeSet<String> =
             answering.filter(|(_, answers)| **answers).map(|(url, _)| url.clone()).collect();

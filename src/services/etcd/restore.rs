@@ -135,19 +135,19 @@ fn reason() -> Reason {
 }
 
 fn stop(job: &mut JobBuilder<'_, '_>) {
-    if job.host().is_some_and(|observed| observed.runs(UNIT)) {
+    if job.predicted().is_some_and(|predicted| predicted.runs(UNIT)) {
         let args = [("unit", UNIT.to_owned()), (TITLE, tr!("end the process of etcd", "结束 etcd 的进程"))];
         let end = Procedure::new("etcd.end", include_str!("sh/end.sh"), args);
         job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, limits::START);
     }
-    if job.host().is_some_and(|observed| matches!(observed.units.get(UNIT), Some(Some(_)))) {
+    if job.predicted().is_some_and(|predicted| matches!(predicted.units.get(UNIT), Some(Some(_)))) {
         job.unit(UNIT, UnitChange::Stop, &[], reason(), Risk::Replace, limits::START);
     }
 }
 
 /// Records the new cluster on the host of the job, unless it has a record.
 pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
-    if job.host().is_some_and(|observed| observed.recorded_cluster().is_none()) {
+    if job.predicted().is_some_and(|predicted| predicted.recorded_cluster().is_none()) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
         let record = record_cluster(job.inventory(), job.host_name());
         job.call(resource, record, Reason::Missing, Risk::None, limits::START);
@@ -157,8 +157,8 @@ pub(crate) fn record_restored_cluster(job: &mut JobBuilder<'_, '_>) {
 /// Stops the member, sets its data aside, and removes the records of its old cluster.
 pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
     let path = job.inventory().etcd.data_dir.clone();
-    let Some(observed) = job.host() else { return };
-    let has_data = observed.etcd.as_ref().is_some_and(|etcd| !etcd.entries.is_empty());
+    let Some(predicted) = job.predicted() else { return };
+    let has_data = predicted.etcd.as_ref().is_some_and(|etcd| !etcd.entries.is_empty());
 
     stop(job);
     if has_data {

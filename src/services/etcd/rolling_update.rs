@@ -311,7 +311,7 @@ fn settle_records(job: &mut JobBuilder<'_, '_>, records: &Records) {
     for entry in [super::upgrade::UNINSTALLED, super::stopped_cluster::MEMBERS] {
         job.forget(entry, Reason::Needed(tr!("the member runs again", "成员已重新运行")));
     }
-    if job.host().is_some_and(|observed| !observed.manifest.contains_key(CLUSTER_ID)) {
+    if job.predicted().is_some_and(|predicted| !predicted.manifest.contains_key(CLUSTER_ID)) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));
         job.call(resource, records.cluster.clone(), Reason::Missing, Risk::None, limits::QUICK);
     }

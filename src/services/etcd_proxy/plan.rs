@@ -108,7 +108,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
         job.after(&members_ready);
         configure(&mut job, &files);
-        if run(&mut job, is_new) || !job.host().is_some_and(reaches_etcd) {
+        if run(&mut job, is_new) || !job.predicted().is_some_and(reaches_etcd) {
             let reason = Reason::Needed(tr!("Kuboard stores its data there", "Kuboard 把数据存在那里"));
             job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
         }
@@ -143,11 +143,11 @@ fn reaches_etcd(observed: &HostFacts) -> bool {
 /// Adds the step that starts the proxy, or makes it use its files and its network if they have changed since its start; returns whether
 /// one is needed.
 pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
-    let Some(observed) = job.host() else { return false };
-    let state = observed.units.get(UNIT).and_then(Option::as_ref);
+    let Some(predicted) = job.predicted() else { return false };
+    let state = predicted.units.get(UNIT).and_then(Option::as_ref);
     let (reason, risk) = match state.filter(|state| state.active == Active::Active) {
-        Some(_) if observed.runs_with(UNIT, &STAMP) && !network_is_new => return false,
-        Some(state) if !network_is_new && can_reload(observed, &state.running) => {
+        Some(_) if predicted.runs_with(UNIT, &STAMP) && !network_is_new => return false,
+        Some(state) if !network_is_new && can_reload(predicted, &state.running) => {
             let reason = Reason::Needed(tr!("so that it uses its new files", "使新文件生效"));
             job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, limits::UNIT);
             return true;

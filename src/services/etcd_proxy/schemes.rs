@@ -31,7 +31,7 @@ pub(crate) fn configured_members(observed: &HostFacts) -> Option<String> {
 /// The hosts with such a proxy, also if the inventory no longer needs it.
 fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     let hosts = builder.inventory.kuboard.hosts.iter();
-    hosts.filter(|host| builder.facts.host(host).is_some_and(is_for_managed_etcd)).cloned().collect()
+    hosts.filter(|host| builder.predicted(host).is_some_and(is_for_managed_etcd)).cloned().collect()
 }
 
 /// Adds the jobs that let the proxies use members without TLS too, or end this. Returns all jobs to wait for.

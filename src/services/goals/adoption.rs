@@ -98,7 +98,7 @@ fn record() -> OperationRecord {
 /// Adds the job that records the end of the adoption.
 fn end(builder: &mut PlanBuilder<'_>, after: &[JobId]) {
     let hosts = builder.inventory.hosts.keys();
-    let begun = hosts.filter(|host| builder.facts.host(host).is_some_and(HostFacts::is_adopting));
+    let begun = hosts.filter(|host| builder.predicted(host).is_some_and(HostFacts::is_adopting));
     for host in begun.collect::<Vec<_>>() {
         let mut job = builder.job("adoption.end", STAGE, host);
         job.after(after);

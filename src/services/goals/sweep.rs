@@ -29,7 +29,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         let before = builder.job_ids();
         builder.stage(stage, title);
         for host in builder.inventory.hosts.keys() {
-            if builder.facts.host(host).is_some_and(|observed| !is_before_1_3(observed)) {
+            if builder.predicted(host).is_some_and(|predicted| !is_before_1_3(predicted)) {
                 let mut job = builder.job(&format!("{stage}.delete"), stage, host);
                 add_steps(job.after(&before));
                 job.done();
@@ -42,7 +42,10 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
 fn former_roles(job: &mut JobBuilder<'_, '_>) {
     let (inventory, host) = (job.inventory(), &job.host_name().clone());
     // Another cluster may use the same paths.
-    if job.host().is_some_and(|observed| observed.clusters.iter().any(|name| *name != inventory.cluster)) {
+    if job
+        .predicted()
+        .is_some_and(|predicted| predicted.clusters.iter().any(|name| *name != inventory.cluster))
+    {
         return;
     }
     let placement = Placement::of(inventory, job.facts());
@@ -53,7 +56,7 @@ fn former_roles(job: &mut JobBuilder<'_, '_>) {
     for service in &absent {
         let row = Belongings::of(*service, inventory);
         let mut secrets =
-            job.host().map(|observed| row.secrets(inventory, host, observed)).unwrap_or_default();
+            job.predicted().map(|predicted| row.secrets(inventory, host, predicted)).unwrap_or_default();
         secrets.retain(|id| is_spare(job, id));
         if *service == Service::Questdb {
             questdb::remember_limits(job);
@@ -71,7 +74,7 @@ fn former_roles(job: &mut JobBuilder<'_, '_>) {
 
 /// Whether every host of its main owner has a secret, so that no other copy can be the last one.
 fn is_spare(job: &JobBuilder<'_, '_>, id: &SecretId) -> bool {
-    let has_it = |host| job.facts().host(host).is_some_and(|observed| observed.secrets.contains_key(id));
+    let has_it = |host| job.facts().host(host).is_some_and(|predicted| predicted.secrets.contains_key(id));
     owners(job.inventory(), id).first().is_some_and(|owner| owner.hosts(job.inventory()).iter().all(has_it))
 }
 
@@ -83,7 +86,7 @@ fn delete(
     mut files: Vec<String>,
     secrets: &[SecretId],
 ) -> bool {
-    files.retain(|path| job.host().is_some_and(|observed| observed.has_written(path)));
+    files.retain(|path| job.predicted().is_some_and(|predicted| predicted.has_written(path)));
     if files.is_empty() && secrets.is_empty() {
         return false;
     }
@@ -100,7 +103,7 @@ fn delete(
 fn unused_secrets(job: &mut JobBuilder<'_, '_>) {
     let named = job.inventory().supplied_secrets();
     let mut secrets = Vec::new();
-    for (id, fingerprint) in job.host().into_iter().flat_map(|observed| &observed.secrets) {
+    for (id, fingerprint) in job.predicted().into_iter().flat_map(|predicted| &predicted.secrets) {
         let original = id.original();
         if original.is_never_generated()
             && !named.contains_key(&original)

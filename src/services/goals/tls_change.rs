@@ -101,7 +101,7 @@ pub(crate) fn only_renews(plan: &Plan, job: &Job, step: &Step) -> bool {
 
 /// Why a replica would lose its connection to etcd.
 fn replica_obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
-    builder.inventory.kuboard.hosts.iter().find_map(|host| match builder.facts.host(host) {
+    builder.inventory.kuboard.hosts.iter().find_map(|host| match builder.predicted(host) {
         None => Some(tr!(
             "{host} is unreachable, and its replica must follow",
             "{host} 无法连接，而它的副本必须一起变更"

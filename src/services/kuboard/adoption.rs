@@ -179,7 +179,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     let key_file = folder_key(builder.inventory);
     let mut job = builder.job("kuboard.adopt", STAGE, host);
     job.after(after);
-    let facts = job.host().and_then(|observed| observed.kuboard.as_ref());
+    let facts = job.predicted().and_then(|predicted| predicted.kuboard.as_ref());
     let works = facts.is_some_and(|kuboard| kuboard.web.known() == Some(&true));
     let has_key_file = facts.is_some_and(|kuboard| kuboard.folder_key);
     let copy = format!("{ENV_FILE}.before-kuboard-ha");
@@ -212,7 +212,7 @@ pub fn public_key(builder: &mut PlanBuilder<'_>) {
     let public = Fingerprint::of(&builder.inventory.cluster, &id, &Secret::new(PUBLIC_KEY.to_owned()));
     let hosts = builder.inventory.kuboard.hosts.iter();
     let is_public = |host: &HostName| {
-        builder.facts.host(host).is_some_and(|facts| facts.secrets.get(&id) == Some(&public))
+        builder.predicted(host).is_some_and(|facts| facts.secrets.get(&id) == Some(&public))
     };
     if !hosts.clone().any(is_public) {
         return;

@@ -94,9 +94,9 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
 
 /// Whether a replica must start after QuestDB, because QuestDB has no table of Kuboard.
 pub fn needs_table(builder: &PlanBuilder<'_>) -> bool {
-    let observed = log_host(builder.inventory).and_then(|log| builder.facts.host(log));
-    let needs =
-        observed.is_some_and(|observed| !has_table(observed) && !observed.manifest.contains_key(NO_TABLE));
+    let predicted = log_host(builder.inventory).and_then(|log| builder.predicted(log));
+    let needs = predicted
+        .is_some_and(|predicted| !has_table(predicted) && !predicted.manifest.contains_key(NO_TABLE));
 
     needs && !lacks_table(builder.inventory, &builder.facts)
 }

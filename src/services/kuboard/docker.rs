@@ -215,14 +215,15 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
     let mut job = builder.installation(DOCKER_JOB, STAGE, host);
     job.after(before);
     keep_forwarding(&mut job);
-    let uses_archive = job.host().is_some_and(|observed| docker_archive::is_used(job.inventory(), observed));
+    let uses_archive =
+        job.predicted().is_some_and(|predicted| docker_archive::is_used(job.inventory(), predicted));
     if uses_archive {
         docker_archive::install(&mut job);
-    } else if let Some(predicted) = job.host().filter(|host| host.docker == Observed::Known(None)) {
+    } else if let Some(predicted) = job.predicted().filter(|host| host.docker == Observed::Known(None)) {
         job.packages(packages(predicted), choose("Kuboard runs in a container", "Kuboard 在容器中运行"));
     }
-    let running = job.host().and_then(|host| host.docker.known()?.as_ref()?.version.as_ref()).is_some();
-    let unit = job.host().and_then(|host| host.units.get(DOCKER_UNIT)).and_then(Option::as_ref);
+    let running = job.predicted().and_then(|host| host.docker.known()?.as_ref()?.version.as_ref()).is_some();
+    let unit = job.predicted().and_then(|host| host.units.get(DOCKER_UNIT)).and_then(Option::as_ref);
     let is_active = unit.is_some_and(|unit| unit.active == Active::Active);
     // If Docker runs without this unit, the user starts it in another way.
     if !(running && unit.is_none()) {
@@ -243,12 +244,13 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
 
 /// Adds the step that keeps a new Docker from cutting off pods, virtual machines or a VPN after a boot.
 fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
-    let Some(observed) = job.host().filter(|observed| observed.docker == Observed::Known(None)) else {
+    let Some(predicted) = job.predicted().filter(|predicted| predicted.docker == Observed::Known(None))
+    else {
         return;
     };
     let forwards =
-        observed.capabilities.docker_settings.as_ref().is_some_and(|settings| !settings.lacks_forwarding);
-    if !(forwards || observed.is_node()) || earlier_plans::is_before_1_2(observed) {
+        predicted.capabilities.docker_settings.as_ref().is_some_and(|settings| !settings.lacks_forwarding);
+    if !(forwards || predicted.is_node()) || earlier_plans::is_before_1_2(predicted) {
         return;
     }
 
@@ -288,7 +290,7 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
     let mut job = builder.installation(IMAGE_JOB, STAGE, host);
     job.after(before).after(&staged);
     let here = job
-        .host()
+        .predicted()
         .and_then(|host| host.docker.known()?.as_ref())
         .is_some_and(|docker| docker.images.contains_key(image));
     if here && !reports_other_processor(&mut job) {
@@ -328,15 +330,15 @@ pub fn image(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) -
 /// unless the source has been corrected. A replica that serves with it runs in an emulator.
 fn reports_other_processor(job: &mut JobBuilder<'_, '_>) -> bool {
     let image = &job.inventory().kuboard.image;
-    let Some(observed) = job.host() else { return false };
-    let Some(built) = &observed.capabilities.kuboard.other_image_architecture else { return false };
-    let container = observed.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
-    let is_in_use = state(job.inventory(), observed).serves().is_in_use();
+    let Some(predicted) = job.predicted() else { return false };
+    let Some(built) = &predicted.capabilities.kuboard.other_image_architecture else { return false };
+    let container = predicted.docker.known().and_then(|docker| docker.as_ref()?.containers.get(CONTAINER));
+    let is_in_use = state(job.inventory(), predicted).serves().is_in_use();
     if is_in_use && container.is_some_and(|container| container.image == *image) {
         return false;
     }
 
-    let cause = other_architecture(image, built, &observed.system.machine);
+    let cause = other_architecture(image, built, &predicted.system.machine);
     job.find(Severity::Warning, &cause.code, cause.message, cause.hint);
     true
 }

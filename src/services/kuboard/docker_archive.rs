@@ -153,15 +153,15 @@ fn has_images_elsewhere(observed: &HostFacts) -> bool {
 
 /// Adds the steps that install the programs and their units. A Docker that runs is not restarted.
 pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
-    let Some(observed) = job.host() else { return };
+    let Some(predicted) = job.predicted() else { return };
     // The preflight reports an unknown architecture.
-    let Some(arch) = observed.system.arch else { return };
+    let Some(arch) = predicted.system.arch else { return };
 
-    let why = if is_installed(observed) { None } else { unusable_package(job.inventory(), observed) };
-    let parent = containerd_parent(observed).to_owned();
-    let has_new_root = !is_installed(observed)
-        && observed.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
-    let artifact = match wanted_artifact(job.inventory(), observed, arch) {
+    let why = if is_installed(predicted) { None } else { unusable_package(job.inventory(), predicted) };
+    let parent = containerd_parent(predicted).to_owned();
+    let has_new_root = !is_installed(predicted)
+        && predicted.directories.get(DEFAULT_ROOT).and_then(Option::as_ref).is_none_or(|root| root.empty);
+    let artifact = match wanted_artifact(job.inventory(), predicted, arch) {
         Ok(artifact) => artifact,
         Err(error) => {
             let message = tr!("Cannot install Docker: {error}.", "无法安装 Docker：{error}。");
@@ -244,7 +244,7 @@ pub(super) fn is_outdated(inventory: &Inventory, observed: &HostFacts) -> bool {
 
 /// Adds the step that restarts an outdated Docker, and with it all containers. Returns whether one is needed.
 pub(super) fn restart(job: &mut JobBuilder<'_, '_>, risk: Risk) -> bool {
-    let is_needed = job.host().is_some_and(|observed| is_outdated(job.inventory(), observed));
+    let is_needed = job.predicted().is_some_and(|predicted| is_outdated(job.inventory(), predicted));
     if is_needed {
         let reason = Reason::Needed(tr!("so that it uses its new programs", "使新程序生效"));
         job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::READY);

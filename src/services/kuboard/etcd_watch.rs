@@ -79,7 +79,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     if !is_needed(job.inventory()) {
         return;
     }
-    let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
+    let has_selinux = job.predicted().is_some_and(|predicted| predicted.system.has_selinux());
     let files = match files(job.inventory(), job.host_name(), has_selinux) {
         Ok(files) => files,
         Err(error) => return job.defect("kuboard.template", &error),
@@ -92,10 +92,10 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
 }
 
 fn start(job: &mut JobBuilder<'_, '_>) {
-    let Some(observed) = job.host() else { return };
-    let state = observed.units.get(UNIT).and_then(Option::as_ref);
+    let Some(predicted) = job.predicted() else { return };
+    let state = predicted.units.get(UNIT).and_then(Option::as_ref);
     let (change, why) = match state.filter(|state| state.active == Active::Active) {
-        Some(_) if observed.runs_with(UNIT, &STAMP) => return,
+        Some(_) if predicted.runs_with(UNIT, &STAMP) => return,
         Some(_) => (UnitChange::Restart, choose("so that it uses its new settings", "使新设置生效")),
         None => (
             UnitChange::Start,

@@ -60,7 +60,8 @@ pub(crate) fn resume(builder: &mut PlanBuilder<'_>) {
         job.forget(PAUSED, reason.clone());
 
         // The wait knows only the ports of the inventory, and QuestDB may be the service that is blocked.
-        if job.host().is_some_and(|observed| replica::difference(inventory, host, observed).is_none()) {
+        if job.predicted().is_some_and(|predicted| replica::difference(inventory, host, predicted).is_none())
+        {
             let mut works = ready(inventory, host, &members, false);
             works.args.insert("questdb", String::new());
             job.wait(ResourceId::new("kuboard", "replica"), works, reason.clone(), limits::READY);

@@ -184,9 +184,8 @@ fn roll(
     }
     for host in serving {
         let restarts_docker = builder
-            .facts
-            .host(host)
-            .is_some_and(|observed| docker_archive::is_outdated(builder.inventory, observed));
+            .predicted(host)
+            .is_some_and(|predicted| docker_archive::is_outdated(builder.inventory, predicted));
         let is_outdated = restarts_docker || needs_new_container(builder, host, shared);
         if is_outdated && let Some(log) = audit_log::unreachable(builder, host) {
             audit_log::report_not_replaced(builder, host, log);

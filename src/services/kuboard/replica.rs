@@ -121,7 +121,7 @@ pub fn deploy(
         job.after_milestone(Milestone::AuditReady);
     }
     let working = !start_container(&mut job, created, docker_was_stopped, creates_table, Risk::None)
-        && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
+        && job.predicted().is_some_and(|predicted| is_ready(job.inventory(), predicted));
     let mut started = job.done();
 
     let is_external = inventory.external_etcd.is_some();
@@ -151,10 +151,10 @@ pub fn deploy(
 
 /// Whether the replica on `host` needs a new container, because its environment or options differ.
 pub fn needs_new_container(builder: &PlanBuilder<'_>, host: &HostName, shared: &SharedSettings) -> bool {
-    builder.facts.host(host).is_some_and(|observed| {
-        let env = shared.env.key(&observed.secrets).to_string();
-        recorded_key(ENV_FILE, observed) != Some(env.as_str())
-            || difference(builder.inventory, host, observed).is_some()
+    builder.predicted(host).is_some_and(|predicted| {
+        let env = shared.env.key(&predicted.secrets).to_string();
+        recorded_key(ENV_FILE, predicted) != Some(env.as_str())
+            || difference(builder.inventory, host, predicted).is_some()
     })
 }
 
@@ -176,7 +176,7 @@ pub fn replace(
     if replaced {
         audit_log::guard(&mut job);
     }
-    let working = !replaced && job.host().is_some_and(|observed| is_ready(job.inventory(), observed));
+    let working = !replaced && job.predicted().is_some_and(|predicted| is_ready(job.inventory(), predicted));
     await_ready(&mut job, shared, Readiness { works: working, was_serving: true });
     job.done()
 }
@@ -192,11 +192,11 @@ struct Readiness {
 /// Adds the wait until the replica works, and records that it has worked.
 fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness: Readiness) {
     let Readiness { works, was_serving } = readiness;
-    let has_signs = job.host().is_some_and(|observed| {
-        observed.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(observed)
+    let has_signs = job.predicted().is_some_and(|predicted| {
+        predicted.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(predicted)
     });
-    let is_second =
-        works && job.host().is_some_and(|observed| signs::deserves_second_check(observed, job.observed()));
+    let is_second = works
+        && job.predicted().is_some_and(|predicted| signs::deserves_second_check(predicted, job.observed()));
 
     if !works || !has_signs || is_second {
         let mut probe = ready(job.inventory(), job.host_name(), &shared.members, was_serving && !works);
@@ -212,8 +212,8 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness:
         }
         let reason = Reason::Needed(tr!("it must answer and accept logins", "它必须有响应并接受登录"));
         // After an outage of etcd, gRPC waits for up to 2 min before it connects again.
-        let recovers = job.host().is_some_and(|observed| {
-            has_passed_check(observed) && reaches_etcd(observed) && !may_be_starting(observed)
+        let recovers = job.predicted().is_some_and(|predicted| {
+            has_passed_check(predicted) && reaches_etcd(predicted) && !may_be_starting(predicted)
         });
         let limit = if recovers { limits::RECOVERY } else { limits::READY };
         job.wait(ResourceId::new("kuboard", "replica"), probe, reason, limit);
@@ -244,14 +244,15 @@ fn start_container(
             "审计表不存在，启动时会创建它"
         ))
     });
-    let Some(reason) = job.host().and_then(|observed| difference(inventory, &host, observed)).or(table)
+    let Some(reason) =
+        job.predicted().and_then(|predicted| difference(inventory, &host, predicted)).or(table)
     else {
         return false;
     };
 
-    let spec = spec(inventory, &host, job.host());
+    let spec = spec(inventory, &host, job.predicted());
     let resource = ResourceId::new("container", CONTAINER);
-    let served = job.host().is_some_and(|observed| observed.manifest.contains_key(SERVED));
+    let served = job.predicted().is_some_and(|predicted| predicted.manifest.contains_key(SERVED));
     if served {
         // If the new container fails its check, the next run must not treat it as a working one.
         job.record(SERVED, REPLACED);
@@ -287,12 +288,14 @@ fn prepare(
     job.after(before).after_milestone(Milestone::AuditPassword);
     write_files(&mut job, shared);
     etcd_watch::install(&mut job);
-    let docker = job.host().and_then(|observed| observed.docker.known()?.as_ref());
+    let docker = job.predicted().and_then(|predicted| predicted.docker.known()?.as_ref());
     let created =
         !docker_was_stopped && docker.is_some_and(|docker| !docker.containers.contains_key(CONTAINER));
     if created {
-        let create =
-            Action::Container { spec: spec(inventory, host, job.host()), change: ContainerChange::Create };
+        let create = Action::Container {
+            spec: spec(inventory, host, job.predicted()),
+            change: ContainerChange::Create,
+        };
         job.step(ResourceId::new("container", CONTAINER), create, Reason::Missing, Risk::None, limits::START);
     }
     (job.done(), created)
@@ -305,7 +308,7 @@ fn write_files(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings) {
     let endpoints = content::etcd_endpoints(inventory).join(",");
     let admin = format!("kind: KuboardAdminConfig\netcd:\n  endpoints: \"{endpoints}\"\n");
     job.file(FileWanted::new(ADMIN_FILE, 0o644, Content::text(admin)));
-    if job.host().is_some_and(|observed| !observed.has_written(BOOT_FILE)) {
+    if job.predicted().is_some_and(|predicted| !predicted.has_written(BOOT_FILE)) {
         recovery::write_ahead(job, units::DOCKER);
     }
     job.file(FileWanted::new(BOOT_FILE, 0o644, shared.boot.clone()));

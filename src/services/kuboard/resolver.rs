@@ -299,7 +299,7 @@ pub(super) fn take_servers(observed: &mut HostFacts) {
 
 /// Records the entries, after the container has got them.
 pub(super) fn record(job: &mut JobBuilder<'_, '_>) {
-    let entries = job.host().map(entries).unwrap_or_default();
+    let entries = job.predicted().map(entries).unwrap_or_default();
     if entries.is_empty() {
         job.forget(
             PASSED,

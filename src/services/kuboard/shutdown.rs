@@ -43,7 +43,7 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
     let is_stopped = |observed: &HostFacts| {
         engine(observed).is_none() && matches!(observed.units.get(DOCKER_UNIT), Some(Some(_)))
     };
-    if job.host().is_some_and(is_stopped) {
+    if job.predicted().is_some_and(is_stopped) {
         let reason =
             Reason::Needed(tr!("its next start would start the replica too", "否则它下次启动时也会启动副本"));
         job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, limits::READY);
@@ -52,9 +52,9 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
 
 /// Adds the step that stops the replica, so that Docker does not start it again. `was_stopped` says that an earlier run did it.
 pub(crate) fn shut_down(job: &mut JobBuilder<'_, '_>, was_stopped: bool) {
-    let Some(observed) = job.host().filter(|observed| is_set_up(observed)) else { return };
-    let may_exist = replica(observed).is_some() || engine(observed).is_none();
-    if !(replica(observed).is_some_and(|container| container.running) || may_exist && !was_stopped) {
+    let Some(predicted) = job.predicted().filter(|predicted| is_set_up(predicted)) else { return };
+    let may_exist = replica(predicted).is_some() || engine(predicted).is_none();
+    if !(replica(predicted).is_some_and(|container| container.running) || may_exist && !was_stopped) {
         return;
     }
     start_docker(job);
@@ -67,11 +67,11 @@ pub(crate) fn shut_down(job: &mut JobBuilder<'_, '_>, was_stopped: bool) {
 /// Adds the steps that remove the container, its network and the images that kuboard-ha has pulled or loaded. `was_removed` says that an
 /// earlier run did it.
 pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
-    let Some(observed) = job.host() else { return };
-    let has_files = Service::Kuboard.is_installed(observed);
+    let Some(predicted) = job.predicted() else { return };
+    let has_files = Service::Kuboard.is_installed(predicted);
     // A host that has lost the role still has the image.
-    let may_have_image = engine(observed).is_some() && !was_removed;
-    if is_set_up(observed) || may_have_image || removes_docker(observed) {
+    let may_have_image = engine(predicted).is_some() && !was_removed;
+    if is_set_up(predicted) || may_have_image || removes_docker(predicted) {
         start_docker(job);
         let args = [
             ("container", CONTAINER.to_owned()),
@@ -110,13 +110,13 @@ pub(crate) fn is_part_of_docker(path: &str) -> bool {
 
 /// Adds the step that stops the Docker from the archive. Its other files are deleted like those of every service.
 pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
-    if !job.host().is_some_and(removes_docker) {
+    if !job.predicted().is_some_and(removes_docker) {
         return;
     }
     let is_unused =
         Procedure::new("kuboard.no-containers", r#"found=$(docker ps -aq) && [ -z "$found" ]"#, []);
     job.guard(choose("Docker has no other containers", "Docker 没有其他容器"), is_unused);
-    let root = job.host().and_then(|observed| observed.manifest.get(DOCKER_ROOT));
+    let root = job.predicted().and_then(|predicted| predicted.manifest.get(DOCKER_ROOT));
     let data = root
         .map(|root| {
             tr!(

@@ -46,7 +46,7 @@ fn serves(builder: &PlanBuilder<'_>, host: &HostName) -> Serves {
     let faults = if observed.own == State::Broken(Breakage::NoEtcd) { Vec::new() } else { observed.faults };
 
     let predicted =
-        builder.facts.host(host).map(|predicted| state(builder.inventory, predicted)).unwrap_or_default();
+        builder.predicted(host).map(|predicted| state(builder.inventory, predicted)).unwrap_or_default();
     ServiceState { faults, ..predicted }.serves()
 }
 

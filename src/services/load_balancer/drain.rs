@@ -69,7 +69,7 @@ impl Drain<'_> {
             }
 
             for other in
-                job.host().map(drained).unwrap_or_default().iter().filter(|other| *other != self.replica)
+                job.predicted().map(drained).unwrap_or_default().iter().filter(|other| *other != self.replica)
             {
                 end(&mut job, other, left_behind(other));
             }
@@ -105,7 +105,7 @@ impl Drain<'_> {
     fn step(&self, job: &mut JobBuilder<'_, '_>) {
         let replica = self.replica;
         let entry = format!("{DRAINED}{replica}");
-        let recorded = job.host().and_then(|observed| observed.manifest.get(&entry));
+        let recorded = job.predicted().and_then(|predicted| predicted.manifest.get(&entry));
         // HAProxy may have forgotten the drain of an earlier `up`, so only a request can be done.
         let is_done = recorded.is_some_and(|id| self.request == Some(id));
         if is_done || !job.inventory().kuboard.hosts.contains(replica) {
@@ -136,9 +136,9 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
     let inventory = job.inventory();
     let stamps: [&[&str]; 2] = [&[files::HAPROXY_CFG], &[files::HAPROXY_CFG, files::CERTIFICATE]];
     // An earlier run may have ended between writing the file and the reload.
-    let observed =
-        job.host().filter(|observed| stamps.iter().any(|files| observed.runs_with(HAPROXY, files)));
-    let servers = observed.map(super::former_hosts::servers).unwrap_or_default();
+    let predicted =
+        job.predicted().filter(|predicted| stamps.iter().any(|files| predicted.runs_with(HAPROXY, files)));
+    let servers = predicted.map(super::former_hosts::servers).unwrap_or_default();
 
     inventory.kuboard.hosts.iter().all(|host| {
         let wanted = (inventory.address(host), inventory.kuboard.http_port).into();
@@ -149,7 +149,7 @@ fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
 /// Adds the jobs that end all drains that the jobs so far leave.
 pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
     for host in builder.inventory.hosts.keys() {
-        for replica in builder.facts.host(host).map(drained).unwrap_or_default() {
+        for replica in builder.predicted(host).map(drained).unwrap_or_default() {
             builder.stage(STAGE, choose("Load balancer", "负载均衡"));
             let mut job = builder.job(&format!("{END}.{replica}"), STAGE, host);
             // A HAProxy that does not answer is restarted first.

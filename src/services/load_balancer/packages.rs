@@ -38,15 +38,15 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
     let missing: Vec<&str> = needed
         .into_iter()
         .filter(|(name, unit)| {
-            job.host().is_some_and(|observed| {
-                !matches!(observed.packages.get(*name), Some(Some(_)))
-                    && !matches!(observed.units.get(*unit), Some(Some(_)))
+            job.predicted().is_some_and(|predicted| {
+                !matches!(predicted.packages.get(*name), Some(Some(_)))
+                    && !matches!(predicted.units.get(*unit), Some(Some(_)))
             })
         })
         .map(|(name, _)| name)
         .collect();
     if !missing.is_empty()
-        && let Some(observed) = job.host()
+        && let Some(predicted) = job.predicted()
     {
         let names = missing.join(" ");
         let message = tr!(
@@ -56,7 +56,7 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         let hint = tr!(
             "set load_balancer.packages: install, or install them on the host:\n  {}",
             "设置 load_balancer.packages: install，或者在主机上安装它们：\n  {}",
-            observed.system.install_command(&names)
+            predicted.system.install_command(&names)
         );
         job.find(Severity::Blocked, "balancer.packages-missing", message, hint);
     }

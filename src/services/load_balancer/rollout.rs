@@ -173,7 +173,7 @@ fn configure(
 
 /// Stops a program that kuboard-ha set up here and that the inventory no longer needs.
 fn unused(job: &mut JobBuilder<'_, '_>, unit: &str, configuration: &str) {
-    if job.host().and_then(|observed| observed.own_text(configuration)).is_none() {
+    if job.predicted().and_then(|predicted| predicted.own_text(configuration)).is_none() {
         return;
     }
     let reason = Reason::Needed(tr!("the inventory no longer needs it", "清单不再需要它"));
@@ -190,7 +190,9 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         job.file(certificate);
     }
     if foreign::configure(job, wanted.observed, HAPROXY, wanted.haproxy()?)
-        && job.host().is_some_and(|observed| !forward::foreign_clients(wanted.inventory, observed).is_empty())
+        && job
+            .predicted()
+            .is_some_and(|predicted| !forward::foreign_clients(wanted.inventory, predicted).is_empty())
     {
         job.risk(Risk::Replace);
     }
@@ -199,14 +201,14 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     }
     job.enabled(HAPROXY);
 
-    let observed = job.host().and_then(|observed| observed.balancer.as_ref());
-    let live = observed.and_then(|observed| observed.healthy.known()).copied();
-    let is_postponed = job.host().is_some_and(earlier_plans::keeps_haproxy);
+    let predicted = job.predicted().and_then(|predicted| predicted.balancer.as_ref());
+    let live = predicted.and_then(|predicted| predicted.healthy.known()).copied();
+    let is_postponed = job.predicted().is_some_and(earlier_plans::keeps_haproxy);
     // An empty digest matches every configuration.
     let digest = if is_postponed { String::new() } else { wanted.digest()? };
     let earlier = !is_postponed
-        && observed
-            .is_some_and(|observed| observed.configuration.as_ref().is_some_and(|runs| *runs != digest));
+        && predicted
+            .is_some_and(|predicted| predicted.configuration.as_ref().is_some_and(|runs| *runs != digest));
 
     let repair = match live {
         Some(false) => {
@@ -268,13 +270,13 @@ fn run(
     change: UnitChange,
     repair: Option<(UnitChange, &str)>,
 ) -> bool {
-    let Some(observed) = job.host() else { return false };
+    let Some(predicted) = job.predicted() else { return false };
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
-    let state = observed.units.get(unit).and_then(Option::as_ref);
+    let state = predicted.units.get(unit).and_then(Option::as_ref);
 
     let (change, reason, risk) = match state {
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
-            Observed::Known(Some(_)) if !observed.runs_with(unit, &stamp) => (
+            Observed::Known(Some(_)) if !predicted.runs_with(unit, &stamp) => (
                 change,
                 Reason::Needed(tr!("so that it uses its new configuration", "使新配置生效")),
                 Risk::Restart,
@@ -355,7 +357,7 @@ fn settle(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, hosts: &[HostN
 
 /// Whether the floating address answers requests from `host`. With `or_refuses`, the error of a strict audit counts too.
 fn answers(builder: &PlanBuilder<'_>, host: &HostName, or_refuses: bool) -> bool {
-    let predicted = builder.facts.host(host).and_then(|predicted| predicted.balancer.as_ref());
+    let predicted = builder.predicted(host).and_then(|predicted| predicted.balancer.as_ref());
     predicted
         .is_some_and(|balancer| balancer.answers == Observed::Known(true) || (or_refuses && balancer.refuses))
 }
@@ -399,7 +401,7 @@ pub(super) fn await_answer(
 /// Adds the job that restarts Keepalived on one host, because no host holds the address although everything runs.
 fn restart_keepalived(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, host: &HostName) -> JobId {
     let mut job = builder.job("balancer.wake", STAGE, host);
-    if job.host().is_some_and(address::is_active) {
+    if job.predicted().is_some_and(address::is_active) {
         let stamp = files::keepalived_stamp(job.inventory());
         let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
         let reason = Reason::Differs(tr!("no host holds {}", "没有主机持有 {}", balancer.address));

@@ -82,7 +82,7 @@ pub(super) fn prepare(job: &mut JobBuilder<'_, '_>) {
     job.after_milestone(Milestone::AuditReady);
     let address = inventory.address(&questdb.host);
     let page = format!("{}:{QUESTDB_HEALTH_PORT}", bracketed(address));
-    if job.host().and_then(health_page) == Some(page.as_str()) {
+    if job.predicted().and_then(health_page) == Some(page.as_str()) {
         return;
     }
     let args = [

@@ -52,7 +52,7 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
     let mut job = builder.job("monitoring.start", STAGE, host);
     // The balancer or the proxy to etcd may install HAProxy earlier in the plan.
     job.after([&installed, &JobId::new(BALANCER_PACKAGES_JOB, host), &JobId::new(PROXY_INSTALL_JOB, host)]);
-    let has_selinux = job.host().is_some_and(|observed| observed.system.has_selinux());
+    let has_selinux = job.predicted().is_some_and(|predicted| predicted.system.has_selinux());
     match files(inventory, host, listen, has_selinux) {
         Ok(files) => {
             for file in files {
@@ -73,10 +73,10 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
 /// Adds the step that starts the proxy with its present files; returns whether one is needed. A restart also closes the connections of
 /// addresses that were removed.
 fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
-    let Some(observed) = job.host() else { return false };
-    let state = observed.units.get(UNIT).and_then(Option::as_ref);
+    let Some(predicted) = job.predicted() else { return false };
+    let state = predicted.units.get(UNIT).and_then(Option::as_ref);
     let (why, risk) = match state.filter(|state| state.active == Active::Active) {
-        Some(_) if observed.runs_with(UNIT, &STAMP) => return false,
+        Some(_) if predicted.runs_with(UNIT, &STAMP) => return false,
         Some(_) => (choose("so that it uses its new settings", "使新设置生效"), Risk::Restart),
         None => (choose("it does not run", "没有运行"), Risk::None),
     };
@@ -97,7 +97,7 @@ fn answers(listen: SocketAddr) -> Procedure {
 /// Unlike other roles, this one ends at once, also while hosts are unreachable: nothing depends on it.
 fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let mut job = builder.job("monitoring.remove", STAGE, host);
-    if !job.host().is_some_and(|observed| STAMP.iter().any(|path| observed.has_written(path))) {
+    if !job.predicted().is_some_and(|predicted| STAMP.iter().any(|path| predicted.has_written(path))) {
         return;
     }
     let files = STAMP.map(str::to_owned);

@@ -58,7 +58,7 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
 pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) -> JobId {
     let mut job = builder.job("questdb.adopt", STAGE, host);
     job.after(after);
-    let found = job.host().and_then(|observed| observed.questdb.as_ref()?.by_hand.clone());
+    let found = job.predicted().and_then(|predicted| predicted.questdb.as_ref()?.by_hand.clone());
     if let Some(found) = found {
         job.record(&Service::Questdb.adopted(), &found.data_dir);
     }
@@ -68,7 +68,9 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
 /// Adds the step that stops the QuestDB of the user and copies its data, if it was taken over.
 pub(super) fn copy_data(job: &mut JobBuilder<'_, '_>, questdb: &Questdb) {
     let entry = Service::Questdb.adopted();
-    let Some(from) = job.host().and_then(|observed| observed.manifest.get(&entry)).cloned() else { return };
+    let Some(from) = job.predicted().and_then(|predicted| predicted.manifest.get(&entry)).cloned() else {
+        return;
+    };
     let args = [
         ("from", from.clone()),
         ("to", questdb.data_dir.clone()),

@@ -132,7 +132,7 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
 /// Adds the job that prepares Java, the user and the data directory, in parallel to the download of the release.
 pub(super) fn prepare(builder: &mut PlanBuilder<'_>, questdb: &Questdb) -> JobId {
     let mut job = builder.installation(QUESTDB_PREPARE_JOB, STAGE, &questdb.host);
-    let java = job.host().and_then(|host| host.questdb.as_ref()).and_then(|questdb| questdb.java);
+    let java = job.predicted().and_then(|host| host.questdb.as_ref()).and_then(|questdb| questdb.java);
     if questdb.flavour == QuestdbFlavour::NoJre && java.is_none_or(|java| java < JAVA_NEEDED) {
         job.packages(&[JAVA_PACKAGE], choose("QuestDB needs Java", "QuestDB 需要 Java"));
     }
@@ -167,8 +167,8 @@ fn start(
     let mut job = builder.job("questdb.start", STAGE, &questdb.host);
     job.after(before);
 
-    let fresh = job.host().is_some_and(|host| !host.manifest.contains_key(CLAIMED));
-    let first_start_failed = job.host().is_some_and(|host| data::first_start_failed(questdb, host));
+    let fresh = job.predicted().is_some_and(|host| !host.manifest.contains_key(CLAIMED));
+    let first_start_failed = job.predicted().is_some_and(|host| data::first_start_failed(questdb, host));
     if fresh {
         job.after([&recovery::job_on(&questdb.host)]);
         job.guard(
@@ -194,7 +194,7 @@ fn start(
     }
 
     let changed = run(&mut job, starts_empty);
-    let questdb_facts = job.host().and_then(|host| host.questdb.as_ref());
+    let questdb_facts = job.predicted().and_then(|host| host.questdb.as_ref());
     let answers = questdb_facts.is_some_and(|questdb| questdb.login == Observed::Known(true));
     if let Some(probe) = probe
         && (changed || !answers)
@@ -224,7 +224,7 @@ fn discard_failed_start(job: &mut JobBuilder<'_, '_>, data_dir: &str) {
 /// Adds the step that starts QuestDB, or restarts it if its files have changed since its start; returns whether one is needed. Starting
 /// an empty audit log in place of an existing one needs confirmation.
 fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
-    let Some(host) = job.host() else { return false };
+    let Some(host) = job.predicted() else { return false };
     let unit = host.units.get(UNIT).and_then(Option::as_ref);
     let (change, reason, risk) = match unit {
         Some(unit) if matches!(unit.active, Active::Active | Active::Reloading) => {
@@ -255,7 +255,7 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
 
 /// Raises kernel limits that are too low. Higher values stay.
 fn raise_limits(job: &mut JobBuilder<'_, '_>) {
-    let Some(host) = job.host() else { return };
+    let Some(host) = job.predicted() else { return };
     let settings: Vec<(&str, String)> = SYSCTLS
         .iter()
         .filter(|(name, least)| match host.sysctls.get(*name).and_then(|value| value.parse::<u64>().ok()) {
@@ -280,7 +280,7 @@ fn is_ours(host: &HostFacts, name: &str) -> bool {
 /// Adds the step that records the raised limits before their file is deleted. They last until the next boot, so a new installation
 /// would take them for those of the system.
 pub(crate) fn remember_limits(job: &mut JobBuilder<'_, '_>) {
-    let Some(host) = job.host().filter(|host| host.has_written(SYSCTL_FILE)) else { return };
+    let Some(host) = job.predicted().filter(|host| host.has_written(SYSCTL_FILE)) else { return };
     let raised: Vec<&str> =
         SYSCTLS.iter().map(|(name, _)| *name).filter(|name| is_ours(host, name)).collect();
     if !raised.is_empty() {

@@ -182,9 +182,9 @@ enum Saved {
 fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "confirmed") else { return };
-    let Some(observed) = job.host().cloned() else { return };
+    let Some(predicted) = job.predicted().cloned() else { return };
     procedure.args.insert(TITLE, tr!("delete audit records after {days} days", "删除 {days} 天前的审计记录"));
-    let which = match &observed.capabilities.questdb.audit_records {
+    let which = match &predicted.capabilities.questdb.audit_records {
         Some(AuditRecords::Expired { before, count }) => {
             procedure.args.insert("bound", before.clone());
             procedure.args.extend(count.map(|count| (RECORDS, count.to_string())));
@@ -195,8 +195,8 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
         }
         _ => tr!("all older ones, which could not be counted", "全部更早的记录（无法统计条数）"),
     };
-    if expired(&observed) != Some(0) {
-        announce(job, &observed, &which, saved);
+    if expired(&predicted) != Some(0) {
+        announce(job, &predicted, &which, saved);
     }
 
     let reason =
@@ -248,9 +248,9 @@ fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, sav
 
 /// Reports a table that cannot have a retention, with this severity, or else a failure of the timer.
 fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
-    let Some(observed) = job.host() else { return };
-    let unit = observed.units.get(RETENTION.name).and_then(Option::as_ref);
-    if let Some(AuditRecords::Lacks(what)) = &observed.capabilities.questdb.audit_records {
+    let Some(predicted) = job.predicted() else { return };
+    let unit = predicted.units.get(RETENTION.name).and_then(Option::as_ref);
+    if let Some(AuditRecords::Lacks(what)) = &predicted.capabilities.questdb.audit_records {
         let message = tr!(
             "QuestDB cannot delete old audit records, because the table {TABLE} lacks {what}.",
             "QuestDB 无法删除旧的审计记录，因为表 {TABLE} 缺少{what}。"
@@ -279,7 +279,7 @@ pub(super) fn retire(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let wanted = inventory.audit_retention().and(inventory.questdb.as_ref()).map(|questdb| &questdb.host);
     for host in inventory.hosts.keys().filter(|host| Some(*host) != wanted) {
-        if builder.facts.host(host).is_some_and(|observed| observed.manifest.contains_key(ENTRY)) {
+        if builder.predicted(host).is_some_and(|predicted| predicted.manifest.contains_key(ENTRY)) {
             let files = FILES.map(str::to_owned);
             let role = Role {
                 name: "retention",

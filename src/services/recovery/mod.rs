@@ -98,7 +98,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
 
 fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
     let inventory = job.inventory();
-    let Some(predicted) = job.host() else { return Ok(()) };
+    let Some(predicted) = job.predicted() else { return Ok(()) };
     let mut used = possible_units(inventory, job.host_name());
     used.retain(|unit| unit.is_used(predicted));
 
@@ -138,10 +138,10 @@ fn configure(job: &mut JobBuilder<'_, '_>) -> Result<(), RenderError> {
 
 /// Adds the step that writes the drop-in of a unit, for a job that reloads systemd anyway. That spares a second reload.
 pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
-    let Some(observed) = job.host().filter(|observed| unit.is_used(observed)) else { return };
+    let Some(predicted) = job.predicted().filter(|predicted| unit.is_used(predicted)) else { return };
     // The job of this module reports a broken template.
-    if let Ok(content) = unit.drop_in(job.inventory(), observed)
-        && !is_there(observed, unit.drop_in, &content)
+    if let Ok(content) = unit.drop_in(job.inventory(), predicted)
+        && !is_there(predicted, unit.drop_in, &content)
     {
         write(job, unit.drop_in, content);
     }
@@ -150,7 +150,7 @@ pub(crate) fn write_ahead(job: &mut JobBuilder<'_, '_>, unit: Unit) {
 /// Only kuboard-ha uses these names, so a file that is not in the manifest does not block. A copy of it is kept.
 /// Returns whether the file changes.
 pub(crate) fn write(job: &mut JobBuilder<'_, '_>, path: &str, content: Content) -> bool {
-    if job.host().is_some_and(|observed| foreign_digest(observed, path).is_some()) {
+    if job.predicted().is_some_and(|predicted| foreign_digest(predicted, path).is_some()) {
         let adopt = Action::Adopt { path: path.to_owned() };
         let reason = Reason::Needed(tr!("the manifest does not list it", "manifest 中没有它"));
         job.step(ResourceId::new("file", path), adopt, reason, Risk::None, limits::QUICK);

@@ -98,7 +98,7 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             continue;
         }
         let mut job = builder.installation("system.prepare", STAGE, host);
-        if job.host().is_some_and(|observed| observed.system.package_manager.is_some()) {
+        if job.predicted().is_some_and(|predicted| predicted.system.package_manager.is_some()) {
             job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));
         }
         if !is_source {
@@ -117,7 +117,7 @@ fn allow_haproxy(job: &mut JobBuilder<'_, '_>) {
     if !runs_haproxy(job.inventory(), job.host_name()) {
         return;
     }
-    let Some(predicted) = job.host() else { return };
+    let Some(predicted) = job.predicted() else { return };
     let Some(&is_on) = predicted.capabilities.selinux_booleans.get(HAPROXY_BOOLEAN) else { return };
     let is_recorded = predicted.manifest.contains_key(SELINUX_BOOLEAN);
     if is_on && is_recorded {

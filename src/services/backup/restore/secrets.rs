@@ -48,12 +48,12 @@ pub(super) fn predict_import(
     archive: &BackupArchive,
     taken: &BTreeSet<String>,
 ) {
-    let Some(observed) = builder.facts.host_mut(host) else { return };
-    observed.staged.remove(&archive.artifact.sha256);
+    let Some(predicted) = builder.facts.host_mut(host) else { return };
+    predicted.staged.remove(&archive.artifact.sha256);
     let is_imported = |id: &SecretId| id.belongs_to_services() || id.as_str() == SecretId::ETCD_CA;
     for (id, value) in archive.secrets.iter().filter(|(id, _)| is_imported(id)) {
-        if taken.contains(id.as_str()) || !observed.secrets.contains_key(&id.copy()) {
-            observed.secrets.insert(id.copy(), value.clone());
+        if taken.contains(id.as_str()) || !predicted.secrets.contains_key(&id.copy()) {
+            predicted.secrets.insert(id.copy(), value.clone());
         }
     }
 }
@@ -69,7 +69,7 @@ pub(super) fn replace(
     let mut copies = BTreeMap::new();
     let mut rotations = Vec::new();
     for id in restore.secrets.iter().map(|name| SecretId::new(name)) {
-        let Some(copy) = builder.facts.host(from).and_then(|observed| observed.secrets.get(&id.copy()))
+        let Some(copy) = builder.predicted(from).and_then(|predicted| predicted.secrets.get(&id.copy()))
         else {
             continue;
         };
@@ -95,7 +95,7 @@ pub(super) fn replace(
         job.restored_secrets(from, &copies);
         for rotation in &rotations {
             let id = SecretId::new(&rotation.subject);
-            if job.host().is_some_and(|predicted| predicted.secrets.contains_key(&id)) {
+            if job.predicted().is_some_and(|predicted| predicted.secrets.contains_key(&id)) {
                 job.operation(rotation);
             }
         }

@@ -113,8 +113,7 @@ pub(crate) fn distribute_authority(
         return false;
     }
     let Some(source) = holder(builder).or_else(|| first_holder(builder, hosts, after)) else { return false };
-    let print =
-        |builder: &PlanBuilder<'_>, host| builder.facts.host(host)?.secrets.get(&authority()).cloned();
+    let print = |builder: &PlanBuilder<'_>, host| builder.predicted(host)?.secrets.get(&authority()).cloned();
     for host in hosts.iter().filter(|host| **host != source) {
         let reason = match print(builder, host) {
             None => Reason::Missing,
@@ -133,7 +132,7 @@ pub(crate) fn distribute_authority(
 fn first_holder(builder: &mut PlanBuilder<'_>, hosts: &[HostName], after: &[JobId]) -> Option<HostName> {
     let inventory = builder.inventory;
     let has_copy = |host: &&HostName| {
-        builder.facts.host(host).is_some_and(|observed| observed.secrets.contains_key(&authority().copy()))
+        builder.predicted(host).is_some_and(|predicted| predicted.secrets.contains_key(&authority().copy()))
     };
     let imported = hosts.iter().find(has_copy);
     // A restore starts all members again.
@@ -299,7 +298,7 @@ pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
     let before = builder.job_ids();
 
     for host in inventory.hosts.keys() {
-        let Some(predicted) = builder.facts.host(host) else { continue };
+        let Some(predicted) = builder.predicted(host) else { continue };
         let (mut files, mut secrets) = (Vec::new(), Vec::new());
         if !are_needed || !inventory.etcd.hosts.contains(host) {
             files.extend([MEMBER, TRUSTED].map(str::to_owned));

@@ -53,7 +53,7 @@ fn has_state(facts: &Facts, host: &HostName) -> bool {
 /// The directories that have data of this cluster, by the records of the host.
 fn data_directories(job: &mut JobBuilder<'_, '_>) -> Vec<DataDirectory> {
     let inventory = job.inventory();
-    let Some(predicted) = job.host() else { return Vec::new() };
+    let Some(predicted) = job.predicted() else { return Vec::new() };
 
     let mut directories = Vec::new();
     if predicted.secrets.contains_key(&SecretId::new(SecretId::AGENT_KEY)) {
@@ -117,7 +117,8 @@ fn reason() -> Reason {
 
 /// What a step deletes, for the end of its title: `: conf, db`. Paths outside `directory` stay whole.
 fn named(job: &JobBuilder<'_, '_>, kind: &str, directory: &str) -> String {
-    let paths = job.host().and_then(|observed| observed.capabilities.files.ownership.deletable.get(kind));
+    let paths =
+        job.predicted().and_then(|predicted| predicted.capabilities.files.ownership.deletable.get(kind));
     let prefix = format!("{directory}/");
     let names: Vec<&str> =
         paths.into_iter().flatten().map(|path| path.strip_prefix(&prefix).unwrap_or(path)).collect();

@@ -106,7 +106,7 @@ impl<'a> DownPlanner<'_, 'a> {
 
 fn record_author(job: &mut JobBuilder<'_, '_>, shutdown: &Shutdown) {
     let author = shutdown.author();
-    if job.host().is_some_and(|observed| observed.manifest.get(STOPPED_BY) != Some(&author)) {
+    if job.predicted().is_some_and(|predicted| predicted.manifest.get(STOPPED_BY) != Some(&author)) {
         let action = Action::Record { entries: [(STOPPED_BY.to_owned(), author)].into() };
         let reason = Reason::Needed(tr!("`status` shows it", "`status` 会显示它"));
         job.step(ResourceId::new("manifest", "stopped/by"), action, reason, Risk::None, limits::QUICK);
@@ -115,7 +115,7 @@ fn record_author(job: &mut JobBuilder<'_, '_>, shutdown: &Shutdown) {
 
 /// Whether the host of a job has finished this part of the shutdown.
 fn is_done(job: &JobBuilder<'_, '_>, shutdown: &Shutdown, kind: OperationKind) -> bool {
-    job.host().is_some_and(|observed| shutdown.is_done_on(observed, kind))
+    job.predicted().is_some_and(|predicted| shutdown.is_done_on(predicted, kind))
 }
 
 /// Adds the jobs that end the last shutdown on the hosts that know it. All other jobs on these hosts wait for them.
@@ -127,7 +127,7 @@ pub(crate) fn start(builder: &mut PlanBuilder<'_>) {
     builder.stage(STAGE, choose("Records", "记录"));
     for host in builder.inventory.hosts.keys() {
         let mut job = builder.job("down.end", STAGE, host);
-        if job.host().is_some_and(|observed| records(observed).next().is_some()) {
+        if job.predicted().is_some_and(|predicted| records(predicted).next().is_some()) {
             job.operation(&record);
         }
         if !job.is_empty() {

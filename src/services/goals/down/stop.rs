@@ -34,7 +34,7 @@ impl DownPlanner<'_, '_> {
                 );
             }
             etcd::remember_members(job);
-            let mut units = job.host().map(own_units).unwrap_or_default();
+            let mut units = job.predicted().map(own_units).unwrap_or_default();
             units.retain(|unit| stops_first(unit));
             for unit in units {
                 stop_unit(
@@ -79,7 +79,7 @@ impl DownPlanner<'_, '_> {
 
     fn stop_service(&mut self, what: &str, hosts: &[HostName], unit: &str, why: &str) {
         self.on(hosts, what, STAGE, |job, shutdown| {
-            if job.host().is_some_and(|observed| own_units(observed).iter().any(|own| own == unit)) {
+            if job.predicted().is_some_and(|predicted| own_units(predicted).iter().any(|own| own == unit)) {
                 stop_unit(job, unit, has_stopped(job, shutdown), why);
             }
         });
@@ -142,7 +142,7 @@ fn is_taken(observed: &HostFacts, path: &str) -> bool {
 /// decides for them.
 pub(super) fn stop_unit(job: &mut JobBuilder<'_, '_>, unit: &str, was_stopped: bool, why: &str) {
     let reason = Reason::Needed(why.to_owned());
-    match job.host().and_then(|observed| observed.units.get(unit)) {
+    match job.predicted().and_then(|predicted| predicted.units.get(unit)) {
         Some(Some(state)) if state.enabled || !matches!(state.active, Active::Inactive | Active::Failed) => {
             job.unit(unit, UnitChange::DisableNow, &[], reason, Risk::Replace, limits::READY);
         }

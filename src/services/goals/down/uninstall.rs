@@ -32,11 +32,11 @@ impl DownPlanner<'_, '_> {
         });
         self.on_all("down.docker", STAGE, |job, _| kuboard::uninstall_docker(job));
         self.on_all("down.files", STAGE, |job, shutdown| {
-            let Some(observed) = job.host().cloned() else { return };
-            remove_files(job, &observed);
-            remove_programs(job, &observed);
-            if !job.is_empty() || !shutdown.is_done_on(&observed, OperationKind::Uninstall) {
-                tidy(job, &observed);
+            let Some(predicted) = job.predicted().cloned() else { return };
+            remove_files(job, &predicted);
+            remove_programs(job, &predicted);
+            if !job.is_empty() || !shutdown.is_done_on(&predicted, OperationKind::Uninstall) {
+                tidy(job, &predicted);
             }
         });
         self.record(STAGE, OperationKind::Uninstall, OperationState::Done);
@@ -45,7 +45,7 @@ impl DownPlanner<'_, '_> {
 
 fn remember_settings(job: &mut JobBuilder<'_, '_>) {
     for setting in [etcd::MEMBER, questdb::VERSION, questdb::AUDIT, kuboard::STORE, usage::LOGIN_TYPE] {
-        if let Some(value) = job.host().and_then(setting.read) {
+        if let Some(value) = job.predicted().and_then(setting.read) {
             job.record(&setting.entry(), &value);
         }
     }
