@@ -1,4 +1,4 @@
-//! What a service runs on a host and what it needs there. Planning, diagnosis and status use it.
+//! Describes what a service runs on a host and what it needs there. Planning, diagnosis and status use it.
 
 use std::net::IpAddr;
 

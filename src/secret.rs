@@ -220,7 +220,7 @@ impl SecretId {
         [Self::ETCD_TOKEN, Self::SSO_SECRET, Self::AGENT_KEY].contains(&self.as_str()).then_some(32)
     }
 
-    /// What is wrong with a value that a host returned. A value must never add a line to a file on another host.
+    /// Says what is wrong with a value that a host returned. A value must never add a line to a file on another host.
     pub fn fault(&self, value: &str) -> Option<&'static str> {
         match self.generated_length() {
             Some(length)

@@ -269,7 +269,7 @@ impl Error {
         }
     }
 
-    /// What to do next.
+    /// Says what to do next.
     pub fn hint(&self) -> String {
         match self {
             Self::Damaged { origin, .. } => proxy::hint(origin, None, self.own_hint()),

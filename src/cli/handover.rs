@@ -56,7 +56,7 @@ impl Handover<'_> {
         Ok(())
     }
 
-    /// What was written and what is missing, without any content.
+    /// Says what was written and what is missing, without any content.
     pub fn render(&self, folder: &Path, canvas: &Canvas) -> String {
         let (present, absent): (Vec<_>, Vec<_>) =
             self.relocated.files.iter().partition(|file| self.stored.get(&file.name).is_some());

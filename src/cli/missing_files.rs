@@ -1,4 +1,4 @@
-//! What to say if this machine lacks files or secrets of the inventory. The hosts have them.
+//! Says what to say if this machine lacks files or secrets of the inventory. The hosts have them.
 
 use std::path::PathBuf;
 

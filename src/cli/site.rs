@@ -107,7 +107,7 @@ impl Site {
         Ok(site)
     }
 
-    /// That note, if there is one.
+    /// Returns that note, if there is one.
     pub(crate) fn not_compared(&self) -> Option<&Finding> {
         self.advice.iter().find(|finding| finding.code == NOT_COMPARED)
     }
@@ -220,7 +220,7 @@ pub(super) fn is_default_inventory(name: &str) -> bool {
     name == std::env::var(VARIABLE).ok().filter(|path| !path.is_empty()).as_deref().unwrap_or(DEFAULT)
 }
 
-/// Where relative paths start. Standard input and `<(COMMAND)` have no folder of their own.
+/// Returns where relative paths start. Standard input and `<(COMMAND)` have no folder of their own.
 fn folder_of(inventory: &Path) -> &Path {
     let is_real = |folder: &&Path| !["", "/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(folder);
     inventory.parent().filter(is_real).unwrap_or(Path::new("."))

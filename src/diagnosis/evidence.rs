@@ -1,4 +1,4 @@
-//! What a host shows about a service that does not start.
+//! Describes what a host shows about a service that does not start.
 
 use std::net::IpAddr;
 

@@ -31,7 +31,7 @@ pub(crate) fn taken_with_key(key: Option<&str>, port: u16, at: &str, by: &str, t
     )
 }
 
-/// What to do about a port that is taken.
+/// Says what to do about a port that is taken.
 pub(crate) fn way_around(key: Option<&str>) -> String {
     match key {
         Some(key) => {

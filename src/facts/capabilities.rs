@@ -1,4 +1,4 @@
-//! What a host can run: versions of its programs, installed or offered, and the state of SELinux.
+//! Describes what a host can run: versions of its programs, installed or offered, and the state of SELinux.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

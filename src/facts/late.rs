@@ -1,4 +1,4 @@
-//! What gave no answer in time. A limit that ran out makes only that fact unknown, and is no evidence for another cause.
+//! Describes what gave no answer in time. A limit that ran out makes only that fact unknown, and is no evidence for another cause.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -129,7 +129,7 @@ impl Delays {
         self.late.contains(part) || self.unfinished.contains(part) || self.late.contains("units")
     }
 
-    /// What hangs. `mounts` is the output of [`MOUNTS`].
+    /// Says what hangs. `mounts` is the output of [`MOUNTS`].
     pub(crate) fn causes(&self, mounts: &str) -> BTreeSet<Late> {
         let mut causes = self.hanging.clone();
         causes.extend(

@@ -1,4 +1,4 @@
-//! What was observed on the hosts. Something absent is `Known(None)`, something unknown is `Unknown(why)`. An
+//! Describes what was observed on the hosts. Something absent is `Known(None)`, something unknown is `Unknown(why)`. An
 //! unreachable host never counts as a new one.
 
 mod disk;

@@ -1,4 +1,4 @@
-//! What to observe on a host: pure data, collected from the services, and turned into one script by `script`.
+//! Lists what to observe on a host: pure data, collected from the services, and turned into one script by `script`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -36,7 +36,7 @@ impl Sign {
         answers.find_map(|answer| answer.strip_prefix(self.word())?.strip_prefix('='))
     }
 
-    /// What a replica answered in place of this sign when it passed its check: a status, `html` or `none`.
+    /// Returns what a replica answered in place of this sign when it passed its check: a status, `html` or `none`.
     pub fn other_answer(self, observed: &HostFacts) -> Option<&str> {
         self.recorded(observed).filter(|answer| *answer != SHOWN)
     }

@@ -182,7 +182,7 @@ fn other_user(output: &str) -> Option<HostError> {
     (is_safe(user) && user != "NONE").then(|| HostError::new(HostErrorKind::Shell, message).hint(hint))
 }
 
-/// What PAM prints in place of running the shell or sudo.
+/// Returns what PAM prints in place of running the shell or sudo.
 fn refused_account(output: &str) -> Option<HostError> {
     let has = |words: &str| output.to_lowercase().contains(words);
     let (message, hint) = if has("password has expired") || has("password is expired") {

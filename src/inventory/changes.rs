@@ -51,7 +51,7 @@ fn for_cluster(key: &str, value: &str) -> Option<String> {
     Some(Vec::from_iter(items).join(", "))
 }
 
-/// What differs for the hosts between earlier [`whole_values`] and an inventory.
+/// Lists what differs for the hosts between earlier [`whole_values`] and an inventory.
 pub(crate) fn changes_since(before: &BTreeMap<String, String>, text: &str) -> Vec<InventoryChange> {
     differences(before, &whole_values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
 }
@@ -79,7 +79,7 @@ impl fmt::Display for InventoryChange {
     }
 }
 
-/// What differs between two inventories; nothing if one of them is empty or invalid.
+/// Lists what differs between two inventories; nothing if one of them is empty or invalid.
 pub fn changes(before: &str, after: &str) -> Vec<InventoryChange> {
     let (Some(before), Some(after)) = (leaves(before), leaves(after)) else { return Vec::new() };
     let masked = |InventoryChange { key, before, after }| {

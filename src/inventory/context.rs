@@ -1,4 +1,4 @@
-//! What the inventory needs from the machine that reads it. This layer does no I/O.
+//! Describes what the inventory needs from the machine that reads it. This layer does no I/O.
 
 use std::path::{Path, PathBuf};
 

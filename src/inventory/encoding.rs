@@ -26,7 +26,7 @@ pub(crate) enum NotText {
 }
 
 impl NotText {
-    /// What the user does next.
+    /// Says what the user does next.
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Encoding { .. } | Self::Utf16 => choose(SAVE_AS_UTF8, "请把文件另存为 UTF-8"),

@@ -33,7 +33,7 @@ pub(super) fn repeated(first: &MapEntry, again: &MapEntry) -> String {
     tr!("it is already on line {line}; remove one of them", "第 {line} 行已有这个键，请删除其中一个")
 }
 
-/// Where a key belongs that the mapping at `path` does not know.
+/// Says where a key belongs that the mapping at `path` does not know.
 pub(super) fn place_of(key: &str, path: &str, report: &Report) -> Option<String> {
     let has = |section: &str, key: &str| keys_at(section).is_some_and(|keys| keys.get(key).is_some());
     if path == "kuboard" && ["version", "tag"].contains(&key) {

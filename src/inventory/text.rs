@@ -7,7 +7,7 @@ pub fn row(line: &str, comment: &str) -> String {
     format!("{line:<38}  # {}\n", comment.replace(char::is_control, " "))
 }
 
-/// What the user does next, as comments with numbers.
+/// Says what the user does next, as comments with numbers.
 pub fn numbered<'s>(steps: impl IntoIterator<Item = &'s str>) -> String {
     steps.into_iter().zip(1..).map(|(step, number)| format!("# {number}. {step}\n")).collect()
 }

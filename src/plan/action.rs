@@ -1,4 +1,4 @@
-//! What a step does. Pure data, like the whole plan.
+//! Describes what a step does. Pure data, like the whole plan.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

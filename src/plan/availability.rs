@@ -1,4 +1,4 @@
-//! What works, and what may stop. `status` prints this, and every rolling change asks it.
+//! Decides what works, and what may stop. `status` prints this, and every rolling change asks it.
 
 use std::collections::BTreeMap;
 use std::fmt;

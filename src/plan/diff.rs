@@ -242,8 +242,8 @@ impl JobBuilder<'_, '_> {
             .iter()
             .filter(|(name, value)| predicted.sysctls.get(*name) != Some(value))
             .map(|(name, value)| {
-                let observed = predicted.sysctls.get(name).map_or("unset", String::as_str);
-                format!("{name} {observed} -> {value}")
+                let present = predicted.sysctls.get(name).map_or("unset", String::as_str);
+                format!("{name} {present} -> {value}")
             })
             .collect();
 

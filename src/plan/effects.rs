@@ -26,7 +26,7 @@ pub fn effects(step: &Step, host: &HostName, facts: &mut Facts) {
     }
 }
 
-/// What must exist on the host after a step: a kind that `promised` in steps.sh knows, and a name.
+/// Returns what must exist on the host after a step: a kind that `promised` in steps.sh knows, and a name.
 pub fn promises(action: &Action) -> Vec<(&'static str, &str)> {
     match action {
         Action::Install { directory: path, .. } | Action::MakeDir { path, .. } => vec![("directory", path)],

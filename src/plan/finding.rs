@@ -1,4 +1,4 @@
-//! What planning finds, and how serious it is.
+//! Describes what planning finds, and how serious it is.
 
 use serde::{Deserialize, Serialize};
 

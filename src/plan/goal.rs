@@ -1,4 +1,4 @@
-//! What a plan is for.
+//! Describes what a plan is for.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -97,7 +97,7 @@ fn rolling(inventory: &Inventory, facts: &Facts, request: &ExecRequest) -> Plann
     whole
 }
 
-/// What is wrong `now` and was not `before` a command, as findings that block.
+/// Lists what is wrong `now` and was not `before` a command, as findings that block.
 pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> Vec<Finding> {
     let mut findings = health::new_faults(inventory, before, now);
 

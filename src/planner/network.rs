@@ -13,7 +13,7 @@ use crate::services::access::networks::bridge_on;
 use crate::services::network::{self, Connection, Origin, has_run};
 use crate::services::{Service, kuboard};
 
-/// What each host must test. The observation tests the connections of services that run.
+/// Returns what each host must test. The observation tests the connections of services that run.
 pub fn requests(inventory: &Inventory, facts: &Facts) -> BTreeMap<HostName, ConnectionRequests> {
     let mut all: BTreeMap<HostName, ConnectionRequests> = BTreeMap::new();
     if inventory.firewall == Firewall::Off {

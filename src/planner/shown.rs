@@ -152,7 +152,7 @@ fn digests(findings: &[Finding]) -> BTreeMap<&str, String> {
     digests.collect()
 }
 
-/// What a run in the other language can recognise of these findings: their hosts, and the numbers in their messages.
+/// Returns what a run in the other language can recognise of these findings: their hosts, and the numbers in their messages.
 fn outline(findings: &[Finding], code: &str, reader: &str) -> String {
     let mut parts = BTreeSet::from([reader]);
     for finding in findings.iter().filter(|finding| finding.code == code) {

@@ -19,7 +19,7 @@ pub(crate) fn decoded(bytes: &[u8]) -> Result<String> {
     decode(bytes).map_err(|error| Error::new(ErrorKind::InvalidData, error))
 }
 
-/// What to do if the file exists, but its content cannot be used; `None` for other errors.
+/// Says what to do if the file exists, but its content cannot be used; `None` for other errors.
 pub(crate) fn hint(error: &Error) -> Option<&'static str> {
     if error.kind() == ErrorKind::FileTooLarge {
         return Some(choose("check that this is the right file", "请确认文件没有选错"));

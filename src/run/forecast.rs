@@ -1,4 +1,4 @@
-//! What `check` reports: the findings of the next plan, and those that would block a later plan of the same `up`.
+//! Finds what `check` reports: the findings of the next plan, and those that would block a later plan of the same `up`.
 
 use super::Target;
 use super::converge::ROUNDS;

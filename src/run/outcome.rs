@@ -142,7 +142,7 @@ impl From<RunErrorKind> for RunError {
     }
 }
 
-/// What a plan removes or replaces, one line each: `etcd2: remove etcd2 from the cluster (its data is gone)`.
+/// Lists what a plan removes or replaces, one line each: `etcd2: remove etcd2 from the cluster (its data is gone)`.
 pub fn losses(plan: &Plan) -> Vec<String> {
     let lost = plan.steps().filter(|(_, step)| step.risk == Risk::Replace);
     lost.map(|(job, step)| format!("{}: {} ({})", job.host, step_title(step), step.reason)).collect()

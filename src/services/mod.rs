@@ -39,7 +39,7 @@ pub use common::usage::{hosts_that_served, stores_users, users_are_expected, use
 pub use goals::{adoption, moving};
 pub(crate) use goals::{down, exec, sweep, tls_change};
 
-/// What the services observe on a host for its roles.
+/// Returns what the services observe on a host for its roles.
 pub fn requests(inventory: &Inventory, host: &HostName) -> FactRequests {
     let services = Service::on(inventory, host).into_iter();
     let profiles: Vec<_> = services.map(|service| (service, service.profile(inventory, host))).collect();
@@ -149,7 +149,7 @@ pub(crate) fn is_hindered(
 }
 
 impl Service {
-    /// What the service runs on a host and what it needs there.
+    /// Returns what the service runs on a host and what it needs there.
     pub fn profile(self, inventory: &Inventory, host: &HostName) -> Profile {
         match self {
             Self::Etcd => etcd::profile(inventory, host),

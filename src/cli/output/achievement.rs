@@ -1,4 +1,4 @@
-//! What a job has achieved when it ends: `etcd 3.5.6 installed`.
+//! Says what a job has achieved when it ends: `etcd 3.5.6 installed`.
 
 use crate::inventory::Service;
 use crate::language::{choose, tr};

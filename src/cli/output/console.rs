@@ -1,4 +1,4 @@
-//! Where output goes: results to stdout, everything else to stderr. No output error stops a run.
+//! Decides where output goes: results to stdout, everything else to stderr. No output error stops a run.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;

@@ -16,7 +16,7 @@ use crate::resource::HostName;
 use crate::run::Outcome;
 use crate::services::backup::{self, LastBackup};
 
-/// What the user confirms.
+/// Says what the user confirms.
 pub(crate) fn consequence(cluster: &str, extent: DownExtent) -> String {
     match extent {
         DownExtent::Stop => {

@@ -170,7 +170,7 @@ impl EventLines {
     }
 }
 
-/// What happens after a signal.
+/// Says what happens after a signal.
 pub fn finishing(signal: &str) -> String {
     tr!(
         "{signal}: finishing the current steps. A second signal stops at once",

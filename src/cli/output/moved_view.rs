@@ -1,4 +1,4 @@
-//! What users must know after their data has moved from another Kuboard.
+//! Says what users must know after their data has moved from another Kuboard.
 
 use crate::cli::language::{counted, tr};
 use crate::cli::output::outcome_view::hang;

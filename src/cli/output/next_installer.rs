@@ -1,4 +1,4 @@
-//! What the installer of Kubernetes or Rainbond needs to know about the load balancer, as lines to copy.
+//! Says what the installer of Kubernetes or Rainbond needs to know about the load balancer, as lines to copy.
 
 use std::net::SocketAddr;
 

@@ -110,7 +110,7 @@ impl PlanView<'_> {
         text + &long_hints(&self.notices.findings, canvas)
     }
 
-    /// What follows this plan, or else the hosts that it leaves alone.
+    /// Says what follows this plan, or else the hosts that it leaves alone.
     fn rest(&self) -> Option<String> {
         let plan = &self.planning.plan;
         if plan.is_empty() {
@@ -209,7 +209,7 @@ impl PlanView<'_> {
     }
 }
 
-/// What follows the first part of a run.
+/// Says what follows the first part of a run.
 fn next_part(planning: &Planning) -> String {
     if planning.findings.iter().any(|finding| finding.code == BACKUP_RESTORE) {
         tr!(
@@ -235,7 +235,7 @@ pub(super) fn service_title(service: Service) -> String {
     }
 }
 
-/// What the plan restarts, in a sentence.
+/// Says what the plan restarts, in a sentence.
 pub(super) fn restarts(plan: &Plan) -> Option<String> {
     let mut restarts: BTreeMap<Option<Service>, BTreeSet<&HostName>> = BTreeMap::new();
     for (job, _) in plan.steps().filter(|(_, step)| step.risk == Risk::Restart) {
@@ -253,7 +253,7 @@ pub(super) fn restarts(plan: &Plan) -> Option<String> {
     (!restarts.is_empty()).then(|| tr!("Restarts or reloads {}.", "将重启或重新加载 {}。", listed(&restarts)))
 }
 
-/// What the plan restarts, replaces or removes, in sentences.
+/// Says what the plan restarts, replaces or removes, in sentences.
 pub fn disruption(plan: &Plan) -> String {
     let mut sentences = Vec::from_iter(restarts(plan));
     match plan.steps().filter(|(_, step)| step.risk == Risk::Replace).count() {

@@ -110,7 +110,7 @@ pub(crate) struct ReplicaSetup {
     pub data_dir: String,
 }
 
-/// That of the container with this name, from the same output.
+/// Returns the value of the container with this name, from the same output.
 pub(crate) fn setup(lines: &[&str], name: &str) -> Option<ReplicaSetup> {
     let name = format!("/{name}");
     lines.iter().find_map(|line| {

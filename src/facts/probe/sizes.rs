@@ -1,4 +1,4 @@
-//! What has grown on a disk that is short of space.
+//! Finds what has grown on a disk that is short of space.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! What the hosts of a run share on this machine.
+//! Describes what the hosts of a run share on this machine.
 
 use crate::language::tr;
 use std::collections::BTreeMap;

@@ -76,7 +76,7 @@ fn guess(installation: &Installation) -> String {
     }
 }
 
-/// What the user does next, as a comment.
+/// Says what the user does next, as a comment.
 fn steps(inventory: &str) -> String {
     let change = inventory.contains(CHANGE).then_some("Change every line marked CHANGE.");
     let others = [
@@ -152,7 +152,7 @@ fn host_lines(machine: &ListedMachine, host: &BalancerHost, logins: &Logins) -> 
     Ok(format!("  {name}:\n{}    ssh:\n{ssh}", row(&format!("    address: {address}"), &comment)))
 }
 
-/// Where SSH connects, if that is not the address of the host.
+/// Returns where SSH connects, if that is not the address of the host.
 fn ssh_host(machine: &ListedMachine, own: Option<IpAddr>) -> Result<Option<LoginSetting>, Problem> {
     let keys = machine.keys;
     let Some(setting) = machine.setting(keys.ssh_host).or_else(|| machine.name_as_address()) else {

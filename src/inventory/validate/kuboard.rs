@@ -175,7 +175,7 @@ fn port(inventory: &Inventory, report: &Report) {
     }
 }
 
-/// What is wrong with the URL, and what to write instead; `None` if Kuboard, browsers and agents can use it.
+/// Says what is wrong with the URL, and what to write instead; `None` if Kuboard, browsers and agents can use it.
 fn url_error(url: &str) -> Option<(String, String)> {
     // First, because the later messages repeat parts of the URL.
     if url.contains('@') {

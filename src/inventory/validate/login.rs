@@ -89,7 +89,7 @@ pub(crate) fn callback_variable(login_type: &str) -> Option<&'static str> {
     }
 }
 
-/// That address for Kuboard at `url`. Its login server compares the whole text (eip-work/kuboard-press, issue 546).
+/// Returns that address for Kuboard at `url`. Its login server compares the whole text (eip-work/kuboard-press, issue 546).
 pub(crate) fn callback_url(url: &str) -> String {
     format!("{url}/sso/callback")
 }

@@ -1,4 +1,4 @@
-//! What keeps Prometheus from reading the metrics of a host.
+//! Finds what keeps Prometheus from reading the metrics of a host.
 
 use crate::diagnosis::port::{taken_with_key, unknown_process};
 use crate::facts::model::{HostFacts, Listener};

@@ -1,4 +1,4 @@
-//! What Docker and Kuboard's ports can do to a node of Kubernetes.
+//! Finds what Docker and Kuboard's ports can do to a node of Kubernetes.
 
 use crate::facts::probe::node::Installer;
 use crate::facts::rules::Ruleset;

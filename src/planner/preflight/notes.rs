@@ -1,4 +1,4 @@
-//! What the user should know before anything is built, and ports that are still open. Advice about
+//! Says what the user should know before anything is built, and ports that are still open. Advice about
 //! the inventory itself is given with its line in the file.
 
 use crate::facts::manifest::REPLICA_NETWORK;

@@ -105,7 +105,7 @@ pub(super) fn cause(inventory: &Inventory, job: &Job, evidence: &Evidence) -> Op
     services::explain(Service::of(job), inventory, evidence)
 }
 
-/// What to collect: the profile of the service, and the units and the path that the job changes.
+/// Returns what to collect: the profile of the service, and the units and the path that the job changes.
 fn profile(inventory: &Inventory, job: &Job, step: usize) -> Profile {
     let mut profile = Service::of(job).map_or_else(
         || Profile { title: choose("this step", "这个步骤"), ..Profile::default() },
@@ -198,7 +198,7 @@ mod tests {
     use crate::resource::{Arch, Sha256Digest};
     use crate::services::load_balancer::tests::bare;
 
-    /// What a host shows before anything is installed, after a step has printed an unknown error.
+    /// Returns what a host shows before anything is installed, after a step has printed an unknown error.
     fn on_new_host(profile: Profile) -> Evidence {
         let mut evidence = printed(profile.clone(), "error 4711");
         for name in profile.units {

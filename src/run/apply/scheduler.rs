@@ -208,7 +208,7 @@ impl<'a> Scheduler<'a> {
         }
     }
 
-    /// What is left of the limit of the job's waiting step.
+    /// Returns what is left of the limit of the job's waiting step.
     pub(super) fn remaining_wait(&self, index: usize) -> Duration {
         let spent = self.jobs[index].wait.as_ref().map_or(Duration::ZERO, |wait| wait.spent.0);
         self.limit(index).saturating_sub(spent)

@@ -92,7 +92,7 @@ fn mismatch(path: &Path, causes: Vec<String>) -> BundleError {
     BundleError { causes, ..BundleError::new(BundleErrorKind::Content, message, hint) }
 }
 
-/// What the inventory needs and the bundle does not have.
+/// Lists what the inventory needs and the bundle does not have.
 fn differences(index: &BundleIndex, inventory: &Inventory) -> BTreeSet<String> {
     let mut differences = BTreeSet::new();
     let image = &inventory.kuboard.image;

@@ -108,7 +108,7 @@ impl Hosts<'_> {
         stream::iter(rest).buffer_unordered(self.options.parallel).collect().await
     }
 
-    /// What speaks against the verdict "down". This machine tries Kuboard itself, because the hosts that it reaches may be the broken ones.
+    /// Says what speaks against the verdict "down". This machine tries Kuboard itself, because the hosts that it reaches may be the broken ones.
     pub(crate) async fn contact(&self, facts: &Facts, planning: &Planning) -> Contact {
         let inventory = self.target.inventory;
         let first = status(inventory, facts, planning);

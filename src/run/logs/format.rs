@@ -1,4 +1,4 @@
-//! What the journal and Docker have in common: a script that prints a log from where the last one ended.
+//! Describes what the journal and Docker have in common: a script that prints a log from where the last one ended.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ pub(super) struct LogRecord {
 
 /// A kind of log. It remembers what it has returned, so that a new script continues without duplicates.
 pub(super) trait LogFormat: Send + Sync {
-    /// What it reads, for messages.
+    /// Says what it reads, for messages.
     fn title(&self) -> &'static str;
 
     /// The next script. `since` is the start on the host's clock, and counts until the first record.

@@ -202,7 +202,7 @@ pub(super) fn artifact(name: &str, sha256: Sha256Digest) -> Artifact {
     Artifact { product: BACKUP.to_owned(), version: name.to_owned(), source: format!("{name}.tar"), sha256 }
 }
 
-/// Where agents connected with this inventory; `None` if it cannot be read. Its certificates and kubeconfigs may be lost, and are not needed.
+/// Returns where agents connected with this inventory; `None` if it cannot be read. Its certificates and kubeconfigs may be lost, and are not needed.
 fn agents(inventory: &str) -> Option<BTreeSet<String>> {
     Some(agent_addresses(&load_without_files(inventory)?))
 }

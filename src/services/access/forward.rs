@@ -55,7 +55,7 @@ pub(crate) fn lists(inventory: &Inventory) -> Vec<ForwardList> {
     lists
 }
 
-/// Where a service with an access list listens.
+/// Returns where a service with an access list listens.
 pub(super) fn sockets(service: Service, inventory: &Inventory) -> BTreeSet<SocketAddr> {
     let ports = service.restricted_ports(inventory);
     let addresses = service.hosts(inventory).iter().map(|host| inventory.address(host));
@@ -63,7 +63,7 @@ pub(super) fn sockets(service: Service, inventory: &Inventory) -> BTreeSet<Socke
     addresses.flat_map(|address| ports.iter().map(move |port| SocketAddr::new(address, *port))).collect()
 }
 
-/// Where a port leads, also through other forwarded ports.
+/// Returns where a port leads, also through other forwarded ports.
 fn behind(balancer: &LoadBalancer, port: u16) -> BTreeSet<SocketAddr> {
     let mut found = BTreeSet::new();
     let mut open = vec![port];

@@ -104,7 +104,7 @@ pub(crate) fn answers_to_replica(
     Some(answers)
 }
 
-/// What the exit status of curl, the status of the answer, and the answer or curl's error mean.
+/// Says what the exit status of curl, the status of the answer, and the answer or curl's error mean.
 fn answer(exit: &str, status: &str, text: &str) -> ApiserverAnswer {
     match (exit, status) {
         ("0", "200") => {

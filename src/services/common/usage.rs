@@ -26,7 +26,7 @@ pub fn users_prefix(inventory: &Inventory) -> &'static str {
     if stores_users(inventory) { "/kind/KuboardAuthUser/" } else { "/kind/" }
 }
 
-/// What happened to the data of the cluster.
+/// Says what happened to the data of the cluster.
 pub(crate) fn data_history<'f>(inventory: &'f Inventory, facts: &'f Facts) -> DataHistory<'f> {
     DataHistory::of(inventory, facts, users_prefix(inventory))
 }

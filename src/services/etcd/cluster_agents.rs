@@ -55,7 +55,7 @@ fn decoded_cluster(line: &str) -> Option<String> {
     key.rsplit('/').nth(1).filter(|name| is_word(name)).map(str::to_owned)
 }
 
-/// What a longer text contains in Base64 if it contains `text`. That depends on its position, so there are three forms. Characters that
+/// Returns what a longer text contains in Base64 if it contains `text`. That depends on its position, so there are three forms. Characters that
 /// also depend on the text around it are left out.
 fn encoded(text: &str) -> [String; 3] {
     [(0, 0), (1, 2), (2, 3)].map(|(before, skipped)| {

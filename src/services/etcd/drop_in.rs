@@ -64,7 +64,7 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
     Some(Finding::on(host, Severity::Blocked, "etcd.drop-in", message).hint(hint))
 }
 
-/// Where to correct the setting that etcd rejects with this line.
+/// Says where to correct the setting that etcd rejects with this line.
 pub(super) fn hint_for_setting(evidence: &Evidence, line: &str) -> String {
     // etcd names either the variable or its flag.
     let line = line.to_uppercase().replace('-', "_");

@@ -216,7 +216,7 @@ impl EtcdPlanner<'_, '_> {
         (!view.is_started() && !serves) || !view.has_wal() || restarts
     }
 
-    /// What a restart before the rolling update would change.
+    /// Returns what a restart before the rolling update would change.
     fn difference_at_start(&self, host: &HostName) -> Option<String> {
         self.difference_from(host, self.release_at_start(host).as_ref())
     }

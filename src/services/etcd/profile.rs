@@ -1,4 +1,4 @@
-//! What a member runs on its host and what it needs there.
+//! Describes what a member runs on its host and what it needs there.
 
 use super::config::quota;
 use super::{ENV_FILE, HOME, UNIT, USER};

@@ -68,7 +68,7 @@ impl FindingContext<'_> {
         Some(Finding::cluster(Severity::Blocked, "etcd.too-few-members", message).hint(hint))
     }
 
-    /// What to do if the disks of `hosts` are lost.
+    /// Says what to do if the disks of `hosts` are lost.
     pub(super) fn recovery_without_disks(&self, hosts: &str) -> String {
         tr!(
             "if the old disks of {hosts} still exist, mount them and run up again. If they are lost, {}",
@@ -77,7 +77,7 @@ impl FindingContext<'_> {
         )
     }
 
-    /// What a restore can continue with, the newest data first, or what to do before that.
+    /// Says what a restore can continue with, the newest data first, or what to do before that.
     fn recovery(&self) -> String {
         let members = match self.copies() {
             Ok(members) => members,

@@ -1,4 +1,4 @@
-//! What to observe on a member host.
+//! Lists what to observe on a member host.
 
 use super::authentication::NO_USER;
 use super::{CURRENT, ENV_FILE, HOME, PROGRAMS, UNIT, UNIT_FILE, USER, peer_url};

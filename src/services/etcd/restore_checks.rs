@@ -1,4 +1,4 @@
-//! What a restore must know about the members: whether their data may be replaced, which one has the present data, and which ones missed
+//! Describes what a restore must know about the members: whether their data may be replaced, which one has the present data, and which ones missed
 //! an earlier restore.
 
 use std::cmp::Reverse;

@@ -115,7 +115,7 @@ pub(super) fn findings(builder: &PlanBuilder<'_>, assessment: &Assessment) -> Ve
     findings
 }
 
-/// What shows that the disk is too slow, if anything does.
+/// Says what shows that the disk is too slow, if anything does.
 fn evidence(times: &FsyncTimes) -> Option<String> {
     match *times {
         FsyncTimes::Test { ref micros, timed_out } => test_evidence(micros, timed_out),

@@ -192,7 +192,7 @@ fn keys(
     Some(builder.secret(&SecretWanted { id, hosts, length: 0, consumed: true, generated_before: false }))
 }
 
-/// What it means to share an etcd.
+/// Says what it means to share an etcd.
 fn sharing(etcd: &ExternalEtcd) -> Finding {
     let members: Vec<String> = etcd.endpoints.iter().map(ToString::to_string).collect();
     let message = tr!(

@@ -1,4 +1,4 @@
-//! What to observe of the proxy on its host, and the wait for it.
+//! Lists what to observe of the proxy on its host, and the wait for it.
 
 use super::files::{CLIENT, CONFIGURATION, FOLDER, PLAIN, STAMP, UNIT, USER, member_name};
 use super::health;

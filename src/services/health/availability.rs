@@ -10,7 +10,7 @@ use crate::services::common::units::QUESTDB;
 use crate::services::etcd::{self, MemberState};
 use crate::services::{kuboard, load_balancer};
 
-/// What works, according to the facts.
+/// Returns what works, according to the facts.
 pub(crate) fn availability(inventory: &Inventory, facts: &Facts) -> Availability {
     availability_of(&installed(inventory, facts))
 }

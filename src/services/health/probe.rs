@@ -1,4 +1,4 @@
-//! What to observe, and how to read it. The probe of the balancer adds HAProxy's view of the replicas.
+//! Lists what to observe, and how to read it. The probe of the balancer adds HAProxy's view of the replicas.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! What runs. Health is judged by this, so that an edit of the inventory is only drift until `up` has applied it.
+//! Decides what runs. Health is judged by this, so that an edit of the inventory is only drift until `up` has applied it.
 
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};

@@ -25,7 +25,7 @@ pub fn imported_clusters<'a>(builder: &PlanBuilder<'a>) -> BTreeSet<&'a str> {
     members.flat_map(|etcd| etcd.clusters.iter().map(String::as_str)).collect()
 }
 
-/// Where the agents of imported clusters connect: to the URL and to each replica.
+/// Returns where the agents of imported clusters connect: to the URL and to each replica.
 pub fn agent_addresses(inventory: &Inventory) -> BTreeSet<String> {
     let endpoints = agent_endpoints(inventory).into_iter();
     endpoints.chain([inventory.kuboard.url.clone()]).collect()

@@ -265,7 +265,7 @@ pub fn ignored_admin_password(
     builder.facts.supplied.remove(id)
 }
 
-/// What a rotation of the secrets means for people and clusters.
+/// Says what a rotation of the secrets means for people and clusters.
 pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
     let rotates = |id: &str| builder.goal.rotates(&SecretId::new(id)).is_some();
     let mut findings = Vec::new();

@@ -66,7 +66,7 @@ pub fn env(inventory: &Inventory) -> Result<Content, RenderError> {
     render(ENV, &values)
 }
 
-/// Where agents of imported clusters connect to each replica: `10.99.16.21:10081`.
+/// Returns where agents of imported clusters connect to each replica: `10.99.16.21:10081`.
 pub fn agent_endpoints(inventory: &Inventory) -> Vec<String> {
     inventory.kuboard.hosts.iter().filter_map(|replica| agent_endpoint(inventory, replica)).collect()
 }
@@ -76,7 +76,7 @@ pub fn agent_endpoint(inventory: &Inventory, replica: &HostName) -> Option<Strin
     Some(endpoint(&inventory.host(replica)?.agent_address, inventory.kuboard.agent_port))
 }
 
-/// Where the replicas find etcd.
+/// Returns where the replicas find etcd.
 pub fn etcd_endpoints(inventory: &Inventory) -> Vec<String> {
     if inventory.uses_etcd_proxy() {
         return vec![etcd_proxy::endpoint()];

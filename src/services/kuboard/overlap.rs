@@ -49,7 +49,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
     )
 }
 
-/// What the host must reach. Containers are left out: one may be listed in `clients`, or run kuboard-ha.
+/// Returns what the host must reach. Containers are left out: one may be listed in `clients`, or run kuboard-ha.
 fn needed<'i>(inventory: &'i Inventory, facts: &Facts, observed: &HostFacts) -> Vec<(&'i str, Network)> {
     let is_container_of = |host: &HostFacts, network: &Network| {
         host.addresses.iter().any(|own| own.interface == "docker0" && own.network().contains(network))

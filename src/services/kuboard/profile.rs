@@ -1,4 +1,4 @@
-//! What a replica runs on its host, and what it needs there.
+//! Describes what a replica runs on its host, and what it needs there.
 
 use super::names::{CONTAINER, DOCKER_UNIT, ENV_FILE};
 use crate::facts::probe::docker_settings::DEFAULT_ROOT;

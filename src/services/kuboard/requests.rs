@@ -1,4 +1,4 @@
-//! What to observe of a replica on its host, and the waits for a replica.
+//! Lists what to observe of a replica on its host, and the waits for a replica.
 
 use crate::codes::KUBOARD_LOST_SIGN;
 use crate::facts::probe::docker_settings;

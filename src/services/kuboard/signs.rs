@@ -1,4 +1,4 @@
-//! What a missing sign of the image costs: a warning if this cluster has never shown it, and otherwise the run.
+//! Decides what a missing sign of the image costs: a warning if this cluster has never shown it, and otherwise the run.
 
 use super::audit_log::lacks_table;
 use crate::codes::{KUBOARD_LOST_SIGN, KUBOARD_MISSING_SIGN};

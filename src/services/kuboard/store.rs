@@ -85,12 +85,12 @@ fn sockets(list: &str) -> Option<Vec<SocketAddr>> {
     list.split(',').map(|socket| socket.parse().ok()).collect()
 }
 
-/// Where the replica on a host connects to etcd: the members, or its proxy.
+/// Returns where the replica on a host connects to etcd: the members, or its proxy.
 pub(crate) fn used_endpoints(observed: &HostFacts) -> Option<Vec<SocketAddr>> {
     sockets(endpoints(observed)?)
 }
 
-/// Where a replica connects to etcd once the inventory is applied.
+/// Returns where a replica connects to etcd once the inventory is applied.
 pub(super) fn wanted_endpoints(inventory: &Inventory) -> Vec<SocketAddr> {
     if inventory.uses_etcd_proxy() {
         return vec![(ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT).into()];

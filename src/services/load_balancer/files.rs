@@ -176,7 +176,7 @@ impl Wanted<'_> {
         render(template!("haproxy/haproxy.cfg"), &values)
     }
 
-    /// Where HAProxy serves its metrics; `None` without `monitoring`, or if the configuration might not load with the exporter.
+    /// Returns where HAProxy serves its metrics; `None` without `monitoring`, or if the configuration might not load with the exporter.
     fn metrics_address(self) -> Option<String> {
         let source = metrics_source(Service::LoadBalancer, self.inventory, self.balancer.hosts.first()?)?;
         self.observed.is_none_or(accepts_exporter).then(|| source.to_string())

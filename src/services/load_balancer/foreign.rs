@@ -51,7 +51,7 @@ pub(super) fn configure(
     is_written
 }
 
-/// What a running unit serves with a configuration of the user, even if that file is gone.
+/// Returns what a running unit serves with a configuration of the user, even if that file is gone.
 fn served(observed: &HostFacts, unit: &str, path: &str) -> Option<String> {
     let file: Option<&FileFact> = observed.files.get(path).and_then(|file| file.known()?.as_ref());
     let text = file.and_then(|file| file.text.as_deref()).unwrap_or_default();

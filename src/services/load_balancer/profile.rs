@@ -1,4 +1,4 @@
-//! What a balancer runs on its host, and what it needs there.
+//! Describes what a balancer runs on its host, and what it needs there.
 
 use super::files::{HAPROXY_CFG, KEEPALIVED_CONF};
 use super::{HAPROXY, KEEPALIVED};

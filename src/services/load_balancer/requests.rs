@@ -1,4 +1,4 @@
-//! What to observe on the balancer hosts, and how to read the probe's output.
+//! Lists what to observe on the balancer hosts, and how to read the probe's output.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

@@ -82,7 +82,7 @@ fn pairs(opening: &Opening) -> Vec<(Option<Network>, Option<Network>)> {
 }
 
 impl Commands {
-    /// What to do after the commands.
+    /// Says what to do after the commands.
     pub fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
         for (place, lines) in &self.unsaved {

@@ -1,4 +1,4 @@
-//! What real connections have shown: those of the observation, and those of the test before a service runs.
+//! Finds what real connections have shown: those of the observation, and those of the test before a service runs.
 
 use std::net::SocketAddr;
 

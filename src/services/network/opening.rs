@@ -1,4 +1,4 @@
-//! What a firewall must admit, and which firewall that is.
+//! Finds what a firewall must admit, and which firewall that is.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -16,7 +16,7 @@ use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
-/// Where the machine that runs kuboard-ha should open Kuboard on this host.
+/// Returns where the machine that runs kuboard-ha should open Kuboard on this host.
 pub(crate) fn socket_to_test(inventory: &Inventory, host: &HostName) -> Option<SocketAddr> {
     if inventory.firewall == Firewall::Off || floating_hosts(inventory).len() > 1 {
         return None;

@@ -1,4 +1,4 @@
-//! What QuestDB runs on its host, and what it needs there.
+//! Describes what QuestDB runs on its host, and what it needs there.
 
 use super::names::{UNIT, UNIT_FILE, USER};
 use crate::inventory::ports::ports_of;

@@ -1,4 +1,4 @@
-//! What to observe of QuestDB on its host, and the wait for QuestDB.
+//! Lists what to observe of QuestDB on its host, and the wait for QuestDB.
 
 use crate::event::Cause;
 use crate::facts::requests::{FactRequests, FileRequest, Probe};

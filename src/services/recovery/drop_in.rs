@@ -1,4 +1,4 @@
-//! What each unit needs to start again without a person, and the drop-in that says so.
+//! Describes what each unit needs to start again without a person, and the drop-in that says so.
 
 use minijinja::context;
 

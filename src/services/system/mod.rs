@@ -1,4 +1,4 @@
-//! What the services need of the operating system. It is set up before any other job on a host.
+//! Describes what the services need of the operating system. It is set up before any other job on a host.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! What a reason rests on. A request or an observed state decides that a cluster is down; an inference only explains it.
+//! Describes what a reason rests on. A request or an observed state decides that a cluster is down; an inference only explains it.
 
 use std::cmp::Reverse;
 

@@ -61,7 +61,7 @@ impl View<'_> {
         }
     }
 
-    /// What to do about the warnings of a healthy cluster.
+    /// Says what to do about the warnings of a healthy cluster.
     fn about_warnings(&self) -> Option<(String, String)> {
         if let Some(warning) = self.notices.pressing() {
             let advice = tr!("A warning needs attention", "有警告需要处理");

@@ -1,4 +1,4 @@
-//! What users must know about a restore, and why one is refused.
+//! Says what users must know about a restore, and why one is refused.
 
 use super::decision::NewData;
 use super::secrets;

@@ -20,7 +20,7 @@ pub(crate) fn has_member_with_client_tls(inventory: &Inventory, facts: &Facts, t
     hosts.any(|host| Listeners::kept(inventory, facts, host).client_tls == tls)
 }
 
-/// What all running members encrypt; `None` if no member runs.
+/// Returns what all running members encrypt; `None` if no member runs.
 pub(crate) fn in_effect(inventory: &Inventory, facts: &Facts) -> Option<EtcdTls> {
     let views = MemberView::all(inventory, facts);
     let running = views.iter().filter_map(MemberView::process);

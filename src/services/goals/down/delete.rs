@@ -115,7 +115,7 @@ fn reason() -> Reason {
     Reason::Needed("--delete-data".to_owned())
 }
 
-/// What a step deletes, for the end of its title: `: conf, db`. Paths outside `directory` stay whole.
+/// Says what a step deletes, for the end of its title: `: conf, db`. Paths outside `directory` stay whole.
 fn named(job: &JobBuilder<'_, '_>, kind: &str, directory: &str) -> String {
     let paths =
         job.predicted().and_then(|predicted| predicted.capabilities.files.ownership.deletable.get(kind));

@@ -1,4 +1,4 @@
-//! What the user must know before `down`, and what other commands say about a stopped cluster.
+//! Says what the user must know before `down`, and what other commands say about a stopped cluster.
 
 use super::DownPlanner;
 use crate::codes::{

@@ -1,4 +1,4 @@
-//! What `down` observes in addition, on every host: the inventory may no longer list a role that the host had.
+//! Lists what `down` observes in addition, on every host: the inventory may no longer list a role that the host had.
 
 use crate::facts::model::HostFacts;
 use crate::facts::ownership::may_hold_secrets;

@@ -90,7 +90,7 @@ pub(crate) fn order(
     hosts
 }
 
-/// What users will notice of a rolling request, although the cluster can spare each host.
+/// Says what users will notice of a rolling request, although the cluster can spare each host.
 pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(log) = inventory.audit_log().filter(|log| request.hosts.contains(&log.host)) {

@@ -293,7 +293,7 @@ impl InventoryText {
         }
     }
 
-    /// What the container or pod shows: image, ports and login.
+    /// Says what the container or pod shows: image, ports and login.
     fn kuboard(&mut self, login: &str, found: &ExistingKuboard) {
         let origin = match (&found.container, &found.pod_settings) {
             (Some(container), _) => format!("the container {}", container.name),
