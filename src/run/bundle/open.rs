@@ -164,6 +164,7 @@ pub(in crate::run) fn report_missing(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::artifact::bundle::BundleEntry;
     use crate::inventory::sample::members;
     use crate::resource::{Arch, Artifact};
 

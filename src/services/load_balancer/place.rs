@@ -41,6 +41,7 @@ pub(super) fn place(observed: &HostFacts, host: &Host, floating: IpAddr) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::model::Address;
     use crate::inventory::sample::host;
 
     /// Interface, address, prefix.
