@@ -1,5 +1,14 @@
 //! The time limits for work on hosts. They suit a quick host, and [`Pace::stretch`] lengthens them for a slow one. Shell scripts do the same
 //! with `timeout` from `shell/steps.sh`. `docs/reference.md` lists them for operators.
+//!
+//! # Slow, or dead
+//!
+//! The resident shell reports every few seconds how long its host needs to start a process. That gives the host's `limits::Pace`, which multiplies the limits of
+//! `src/limits.rs` and each `timeout` in a script. A wait counts its time at the present pace of the slowest host.
+//!
+//! The parts of an observation run side by side, and each has its limits. After a slow login, the script first measures its own start. If that was slow, it ends and runs again with longer limits. Late parts run again with three times the limits, up to the measured pace. What
+//! stays late is a `facts::late::Late`. If it hides files or units, the planner treats the host as unknown. An etcd member that stays late is unknown too, unless another fact
+//! shows a failure (`services::etcd::member_health`).
 
 use std::time::Duration;
 

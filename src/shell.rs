@@ -1,4 +1,27 @@
 //! Shell text as data: procedures with their arguments, and jobs in the form that a host receives.
+//!
+//! # What is ours
+//!
+//! A name proves nothing. `src/shell/ours.sh` has the rule, for steps, probes and the scripts of timers. What is not proven ours stays, and `down` lists it.
+//! In the data directories, steps run as their owner, so symlinks cannot mislead them. These are all places that delete, move, overwrite, or change an owner or a mode:
+//!
+//! | what | where | proof |
+//! |---|---|---|
+//! | write or link a file | `place_file`, `make_link` | the manifest lists it, or it links into `/opt/kuboard-ha`. A package's default, an adopted file and a hand edit get a copy first |
+//! | delete a file | `remove_file`, `retire.sh` | it has the digest that the manifest lists. A changed file is renamed if its path has `kuboard` in it, and otherwise only forgotten |
+//! | owner and mode of a directory | `make_dir`, `give_back` | it has no foreign entry; `created` has its former values |
+//! | remove an empty directory | `give_back`, `tidy.sh` | `created` lists it |
+//! | replace or delete programs | `unpack`, `programs.sh`, `tidy.sh` | `created` lists each path of the archive. Work directories have its digest in their name |
+//! | delete or set aside data | `data.sh`, `set_aside`, `clear_work`, `audit-log.j2` | the service writes that name, and its user owns it |
+//! | give adopted data to a service | `own_data.sh`, `copy_data.sh` | the user has confirmed the adoption; only `member` and the copy of `db` |
+//! | prune, replace or delete a backup | `store.sh`, `import.sh`, `save.sh`, `state.sh` | it has the id of the installation, or `created` lists it. Without an id, its directory must not be shared |
+//! | prune an off-site copy | `copy.j2` | its name has the id of the installation |
+//! | unfinished backups | `work_directory` | `backup-id` records its random name |
+//! | secrets, history, archives, reports | `state.sh`, `record.sh`, `places.sh`, `steps.sh` | root owns it, with one of our names, in the directory of the cluster |
+//! | Docker's data | `remove_docker.sh` | the manifest says that it was empty, and the entry is Docker's |
+//! | containers, images | `container_run`, `remove.sh`, `retire.sh` | our label, or `created`. If Docker does not answer, `retire.sh` reads the label from Docker's files, and turns the restart policy off there |
+//! | system users | `delete_user` | the whole entry is the one that `add_user` writes |
+//! | temporary files | `$WORK`, probes, `begin_file` | the same run has created them, or they end in `.kuboard-ha.new` |
 
 mod functions;
 

@@ -1,5 +1,39 @@
 //! The services of a cluster, one folder each: what to observe, jobs, findings and causes of failures. They stand on floors, and
 //! import only from those below (`tests/cli/layers.rs`). This file only dispatches and re-exports, so no service calls into it.
+//!
+//! 1. **Preparation** on all hosts: give the system what it lacks (tools, a packet filter, an SELinux boolean); generate and copy
+//!    secrets; install binaries, packages, Docker and Kuboard's image; allow new clients to connect to etcd and QuestDB. This
+//!    restarts no service, and neither do the drop-ins that restart services after a crash.
+//! 2. **etcd starts.** Members with data start first, then empty members one after another. In a new cluster, one member starts first and the others together,
+//!    all with the initial state "new". When they are healthy, `etcd.env` is written again with "existing", so that no later start can form a second cluster.
+//! 3. **etcd is updated** when all members are healthy. First, members are removed, replaced or added one at a time, with a
+//!    backup before the first removal. Only the leader sends data to a learner, and any member can become the leader. So a new member and a leaving one
+//!    first admit each other. If the host of the leaving member has left the inventory, that member is removed first. Then members with changed settings restart one after another, the leader last. A new version
+//!    follows a backup, and a change between 3.5 and 3.6 needs all members. Until then, each member starts with the release that it has (`services::etcd::upgrade`).
+//!
+//!    kuboard-ha does not change an external etcd. In place of 2 and 3, a proxy starts on each Kuboard host after Docker.
+//!    With `etcd.tls: all`, it starts after them. `services::tls_change` turns TLS off before the replicas change, and on after them.
+//! 4. **QuestDB** starts without waiting for etcd. It is ready when it accepts a login.
+//! 5. **Kuboard.** In a new Kuboard, the first replica starts after QuestDB, and writes the first keys and the audit table.
+//!    Then the others start. In an existing Kuboard, replicas that are down start first, then those in use
+//!    take turns. A replica is ready when users can log in. If etcd is new or only adds empty members, as after
+//!    a restore, replicas wait at most for its quorum.
+//!
+//!    A host does one thing at a time. So if QuestDB's host needs both Java and Docker, another host gets the first replica, and the rest
+//!    install Docker while that replica starts (`services::kuboard::first_start`). So a slow download of etcd or QuestDB also delays Docker and the image.
+//! 6. **The load balancer.** HAProxy and Keepalived start without waiting until Kuboard works. In a new cluster, a host with a replica installs
+//!    them while the last replicas start. If they already serve users, one host is
+//!    changed after another, and the holder of the floating address last. Then each balancer host waits until Kuboard answers at
+//!    this address.
+//! 7. **Kubernetes clusters.** One replica at a time restarts and imports the clusters of the inventory that Kuboard does not have.
+//!    Then the other replicas restart in turn.
+//! 8. **Lost roles.** Hosts that have lost a role stop the service, and delete its configuration and secrets. Its other files go with the sweep, after
+//!    the access lists have changed.
+//! 9. **Access lists.** Addresses that are no longer needed are removed from the access lists of etcd and QuestDB. If this locks
+//!    out a client that needs access, the previous list is restored.
+//! 10. **Health.** If a path of a user's request fails although its services run, `up` repairs it, or fails with the cause.
+//!
+//! The metrics proxies of `monitoring` start or stop without waiting for any of these services.
 
 use std::collections::BTreeSet;
 

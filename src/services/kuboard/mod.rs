@@ -1,4 +1,12 @@
 //! Kuboard: one replica per host, in a Docker container. Replicas keep their state in etcd and their audit log in QuestDB.
+//!
+//! # The failover to another member or replica
+//!
+//! Kuboard sends requests to all etcd members in turn, and has no keepalive. On its own, it would keep using a silent member for 15 min. So a member is avoided
+//! after it fails `/health`, which needs quorum, twice in a row. If all fail, all are used. `templates/kuboard/etcd-watch.j2` does that, or with TLS or an
+//! external etcd, the proxy. `net.ipv4.tcp_retries2=5` in the container ends any connection 13 s after a request that was not acknowledged.
+//!
+//! HAProxy avoids a replica after two failed checks or one failed login. Failed logins alone never exclude most replicas.
 
 mod admin_password;
 mod adoption;

@@ -1,5 +1,16 @@
 //! The load balancer: HAProxy distributes requests to the replicas, and Keepalived keeps the floating address on a host that users can
 //! reach. Without balancer hosts, the user runs a load balancer, and the plan shows its configuration.
+//!
+//! # The holder of the floating address
+//!
+//! With VRRP alone, a host that hears no adverts takes the address, whatever its priority. So Keepalived runs `src/services/load_balancer/judge.sh` every
+//! second. This script sets the priority of its host, and needs no port of its own.
+//!
+//! - Standbys judge the holder, by connecting to the address as users do. The holder cannot, because its own connections do not cross the network.
+//! - A fault only changes priorities, so a holder keeps the address until another host takes it.
+//! - A holder broadcasts a score of its health in beacons. These are ARP probes, which pass IP firewalls. If two hosts hold the address and VRRP is
+//!   blocked, the one with the lower score releases it. Each beacon names its sender, and a host obeys only its peers.
+//! - A holder sends beacons only after its score has changed, or when a peer asks for them. A standby asks while it misses adverts or loses packets.
 
 mod address;
 mod adverts;

@@ -1,6 +1,20 @@
 //! One table of the connections that a cluster needs, and one explanation of those that are broken.
 //!
 //! Real connections show that a path fails. The rules of the hosts show where, and they judge the paths that nothing can test.
+//!
+//! ```text
+//! inventory ──► table: from, to, port ──► evidence: real connections ──┬──► one problem for each host ──► check, status, up
+//!                                     └─► the packet rules of the hosts ┘
+//! ```
+//!
+//! `src/services/network/table.rs` lists each connection from its real client: a host, the container of a replica, or a user. Before a service is
+//! installed, the test starts an echo server on its port. The client expects its own words back, so an answer from another program does not count. Once the
+//! service runs, its health probes test the connection.
+//!
+//! Each observation also reads the rules of iptables and nftables, and `facts::rules` follows the first packet and its reply through them. That names the
+//! firewall, the chain and the direction. The result of a real connection outranks the rules. Without one, a packet counts as blocked only if that is certain.
+//! A rule that cannot be judged, such as one with an ipset, might let it pass. A table that was not read completely is left out, and users count as blocked
+//! only if every interface stops them.
 
 mod commands;
 mod evidence;
