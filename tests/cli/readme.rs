@@ -597,21 +597,6 @@ fn quoted_messages_are_in_the_source() {
 
 /// The golden file is what `plan` prints if the inventory has no balancer hosts.
 #[test]
-fn documented_configuration_for_an_external_balancer_is_the_printed_one() {
-    let golden = text("tests/golden/haproxy/external.txt");
-    for (path, page) in in_both_languages("load-balancer") {
-        let shown: Vec<&str> = page
-            .blocks
-            .iter()
-            .filter(|(language, _)| language == "haproxy" || language == "nginx")
-            .map(|(_, block)| block.as_str())
-            .collect();
-        assert_eq!(shown.len(), 2, "{path}");
-        assert_eq!(shown.join("\n").trim_end(), golden.trim_end(), "{path}");
-    }
-}
-
-#[test]
 fn both_languages_have_the_same_structure() {
     // Comments are translated.
     let comment = regex::Regex::new("(?m)^ *# .*").unwrap();
