@@ -6,6 +6,10 @@ use super::service::EtcdFacts;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(
+    clippy::struct_field_names,
+    reason = "saved facts have these names among the fields of other services"
+)]
 pub(crate) struct Etcd {
     /// When the member last wrote to its write-ahead log, in seconds since 1970.
     pub etcd_written: u64,

@@ -52,7 +52,7 @@ pub(crate) fn relocate(text: &str, login: &[(&str, String)]) -> Option<Relocated
     let mut result = Relocated { text: text.to_owned(), ..Relocated::default() };
 
     for (key, name) in PLACES {
-        result.file(key, name, tree.get(&Vec::from_iter(key.split('.'))));
+        result.file(key, name, tree.get(&key.split('.').collect::<Vec<_>>()));
     }
     for variable in entries(&tree, &["kuboard", "env"]).filter(|variable| variable.value.text().is_none()) {
         let name = &variable.key;
@@ -152,7 +152,7 @@ impl Relocated {
         match tree.entries().iter().find(|entry| entry.key == "ssh") {
             None => self.insert(tree, &[format!("ssh: {mapping}")]),
             Some(entry) if entry.is_unset => {
-                self.edits.push((entry.value.place.start..entry.value.place.end, mapping))
+                self.edits.push((entry.value.place.start..entry.value.place.end, mapping));
             }
             Some(entry) => self.insert(&entry.value, lines),
         }

@@ -74,7 +74,7 @@ fn changed_lines(old: &str, new: &str) -> String {
             // The host masks the whole value, the wanted text only the secret in it.
             Some(&"***") if value.contains("***") => {}
             Some(observed) if observed.len() + value.len() > 120 => {
-                changes.push(tr!("{name} changed", "修改 {name}"))
+                changes.push(tr!("{name} changed", "修改 {name}"));
             }
             Some(observed) => changes.push(format!("{name} {observed} -> {value}")),
             None => changes.push(tr!("{name} added", "新增 {name}")),

@@ -122,7 +122,7 @@ fn damaged_and_other_files_are_refused() {
 #[test]
 fn endless_header_and_compression_are_named() {
     let folder = Folder::new();
-    folder.write("cut.tar.age", &[&encrypted(b"backup")[..60], &[0; 1 << 20]].concat());
+    folder.write("cut.tar.age", &[&encrypted(b"backup")[..60], &vec![0; 1 << 20]].concat());
     folder.write(
         "long.tar.age",
         format!("age-encryption.org/v1\n{}--- x\n", "-> a\n\n".repeat(200_000)).as_bytes(),

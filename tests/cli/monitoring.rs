@@ -228,7 +228,7 @@ fn no_alert_fires_on_healthy_hosts_of_the_recommended_size() {
         json!({ "series": name, "values": format!("{value}+{step}x120") })
     });
     let expectation = json!({ "expr": "ALERTS", "eval_time": "2h", "exp_samples": [] });
-    let test = json!({ "interval": "1m", "input_series": Vec::from_iter(series), "promql_expr_test": [expectation] });
+    let test = json!({ "interval": "1m", "input_series": series.collect::<Vec<_>>(), "promql_expr_test": [expectation] });
 
     let rules = watched.read(RULES);
     let mut rules: Value = serde_saphyr::from_str(&rules).unwrap();

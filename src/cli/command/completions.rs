@@ -33,7 +33,7 @@ pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, Cli
     Ok(Exit::Ok)
 }
 
-/// clap_complete offers hidden options too, unless they have no name.
+/// `clap_complete` offers hidden options too, unless they have no name.
 fn with_offered_values(arg: Arg) -> Arg {
     match arg.get_id().as_str() {
         _ if arg.is_hide_set() => arg.long(Resettable::Reset),

@@ -95,7 +95,7 @@ mod tests {
             let text = reflowed(&without_links(page.text), &Canvas { width: 80, ..Canvas::PLAIN });
             let prose = text.lines().filter(|line| !line.starts_with("    ") && !line.starts_with('|'));
 
-            assert_eq!(Vec::from_iter(prose.filter(|line| columns(line) > 80)), [""; 0], "{code}");
+            assert_eq!(prose.filter(|line| columns(line) > 80).collect::<Vec<_>>(), [""; 0], "{code}");
             assert!(text.split_whitespace().eq(without_links(page.text).split_whitespace()), "{code}");
         }
     }

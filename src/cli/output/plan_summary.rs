@@ -9,7 +9,7 @@ use crate::facts::model::Facts;
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::goal::{DownExtent, Goal};
-use crate::plan::model::{Job, Plan, Risk};
+use crate::plan::model::{Job, Plan, Risk, Step};
 use crate::resource::HostName;
 
 /// What happens to a service on a host. Of several, the first one is named.
@@ -68,11 +68,8 @@ impl PlanSummary<'_> {
 
     /// `None` if the plan changes nothing there.
     fn of_host(&self, host: &HostName) -> Option<String> {
-        let jobs = self
-            .plan
-            .jobs
-            .iter()
-            .filter(|job| job.host == *host && !job.steps.iter().all(|step| step.is_minor()));
+        let jobs =
+            self.plan.jobs.iter().filter(|job| job.host == *host && !job.steps.iter().all(Step::is_minor));
         let jobs: Vec<&Job> = jobs.collect();
 
         let mut subjects: BTreeMap<Change, Vec<String>> = BTreeMap::new();

@@ -255,10 +255,10 @@ impl Login<'_> {
         let cause = match tokio::time::timeout(limit, login).await {
             Ok(Ok(status)) if status.success() => return Ok(Connection::new(folder, persistent)),
             Ok(Ok(status)) if status.code() == Some(NOT_FOUND) => {
-                not_started(choose("it is not installed", "尚未安装"))
+                Some(not_started(choose("it is not installed", "尚未安装")))
             }
             Ok(Ok(_)) => None,
-            Ok(Err(error)) => not_started(&error.to_string()),
+            Ok(Err(error)) => Some(not_started(&error.to_string())),
             Err(_) => {
                 let what = tr!(
                     "connection timed out: no login within {} s",
@@ -310,8 +310,8 @@ impl Login<'_> {
     }
 }
 
-fn not_started(why: &str) -> Option<LoginFailure> {
-    Some(LoginFailure::local(tr!("cannot start ssh on this machine: {why}", "无法在本机启动 ssh：{why}")))
+fn not_started(why: &str) -> LoginFailure {
+    LoginFailure::local(tr!("cannot start ssh on this machine: {why}", "无法在本机启动 ssh：{why}"))
 }
 
 /// The option that gives ssh a key. With `-i`, it would look for the file before it expands `%`.

@@ -134,7 +134,7 @@ fn line_problem(
     is_wrong: &dyn Fn(&MarkedLine, &Lookalike) -> bool,
     line: &MarkedLine,
 ) -> Option<Problem> {
-    let visible = line.marks.iter().filter(|mark| is_at(&shown, mark));
+    let visible = line.marks.iter().filter(|mark| is_at(shown, mark));
     let (wrong, rest): (Vec<_>, Vec<_>) = visible.partition(|mark| is_wrong(line, mark));
     let first = *wrong.first()?;
     let mut replaced = wrong;
@@ -143,7 +143,7 @@ fn line_problem(
     }
     replaced.sort_by_key(|mark| mark.at);
 
-    let written: String = corrected(&shown, line, &replaced).trim_end().chars().take(LONGEST).collect();
+    let written: String = corrected(shown, line, &replaced).trim_end().chars().take(LONGEST).collect();
     let hint = if written.is_empty() {
         choose("remove it", "请删除它").to_owned()
     } else {

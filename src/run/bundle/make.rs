@@ -188,11 +188,11 @@ impl BundleFile {
             .create(true)
             .truncate(false)
             .open(&part)
-            .map_err(|error| unwritable(path, error))?;
+            .map_err(|error| unwritable(path, &error))?;
 
         // Some network file systems have no locks.
         let is_locked = matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock));
-        let opened = file.metadata().map_err(|error| unwritable(path, error))?;
+        let opened = file.metadata().map_err(|error| unwritable(path, &error))?;
         let is_own_file = fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino());
         if is_locked || !is_own_file {
             let message = tr!(
@@ -207,7 +207,7 @@ impl BundleFile {
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
         }
 
-        file.set_len(0).map_err(|error| unwritable(path, error))?;
+        file.set_len(0).map_err(|error| unwritable(path, &error))?;
         Ok(Self { path: path.to_owned(), part, file, is_complete: false })
     }
 
@@ -245,13 +245,13 @@ impl BundleFile {
     }
 }
 
-fn unwritable(path: &Path, error: io::Error) -> BundleError {
+fn unwritable(path: &Path, error: &io::Error) -> BundleError {
     let hint = choose(
         "give --to the name of a file in a folder that exists and that you may write to",
         "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
     );
     let message = tr!("cannot write {}", "无法写入 {}", path.display());
-    BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
+    BundleError::new(BundleErrorKind::Usage, message, hint).because(error)
 }
 
 impl Drop for BundleFile {

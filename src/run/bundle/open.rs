@@ -29,10 +29,10 @@ pub(crate) fn open(
     progress: ByteProgress<'_>,
 ) -> Result<(), BundleError> {
     // Opening a pipe would wait for a writer.
-    if !path.metadata().map_err(|error| unreadable(path, error))?.is_file() {
-        return Err(unreadable(path, io::Error::other("it is not a regular file")));
+    if !path.metadata().map_err(|error| unreadable(path, &error))?.is_file() {
+        return Err(unreadable(path, &io::Error::other("it is not a regular file")));
     }
-    let mut file = File::open(path).map_err(|error| unreadable(path, error))?;
+    let mut file = File::open(path).map_err(|error| unreadable(path, &error))?;
     let index = BundleIndex::read(&file).map_err(|fault| unusable(path, &fault))?;
 
     if let Some(docker) = index.archives.iter().find(|entry| entry.product == DOCKER) {
@@ -43,7 +43,7 @@ pub(crate) fn open(
         return Err(mismatch(path, differences.into_iter().collect()));
     }
 
-    file.rewind().map_err(|error| unreadable(path, error))?;
+    file.rewind().map_err(|error| unreadable(path, &error))?;
     index.verify(&file, progress).map_err(|fault| unusable(path, &fault))?;
 
     let images = || index.archives.iter().filter(|entry| entry.product == IMAGE);
@@ -65,10 +65,10 @@ pub(crate) fn open(
     Ok(())
 }
 
-fn unreadable(path: &Path, error: io::Error) -> BundleError {
+fn unreadable(path: &Path, error: &io::Error) -> BundleError {
     let message = format!("cannot read the bundle {}", path.display());
     let hint = format!("check the path. To make a bundle on a machine with internet access:\n  {MAKE}");
-    BundleError::new(BundleErrorKind::Usage, message, hint).because(&error)
+    BundleError::new(BundleErrorKind::Usage, message, hint).because(error)
 }
 
 fn unusable(path: &Path, fault: &BundleFault) -> BundleError {

@@ -89,7 +89,7 @@ impl BackupFile {
                 }
                 name @ (INVENTORY | "certificate.pem") => stored.insert(name, text(content)?.into_bytes()),
                 name if let Some(id) = name.strip_prefix("secrets/") => {
-                    stored.insert(id, text(content)?.into_bytes())
+                    stored.insert(id, text(content)?.into_bytes());
                 }
                 _ => {}
             }

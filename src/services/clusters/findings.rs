@@ -351,7 +351,7 @@ mod tests {
     fn client_certificates_are_reported_before_they_expire() {
         let mut inventory = manual();
         let pem = include_str!("../../../tests/certificates/self-signed.pem");
-        let end = crate::facts::chain::chain_expiry(&pem).unwrap();
+        let end = crate::facts::chain::chain_expiry(pem).unwrap();
         let cluster = KubernetesCluster {
             apiservers: vec!["https://10.99.15.11:6443".to_owned()],
             certificate: Some(pem.to_owned()),

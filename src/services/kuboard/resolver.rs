@@ -198,11 +198,11 @@ pub(crate) fn direct_servers(inventory: &Inventory, observed: &HostFacts) -> Vec
     }
     apiservers(inventory)
         .chain(providers(inventory))
-        .filter_map(|server| socket_of(observed, server))
+        .filter_map(|server| socket_of(observed, &server))
         .collect()
 }
 
-fn socket_of(observed: &HostFacts, server: Server) -> Option<SocketAddr> {
+fn socket_of(observed: &HostFacts, server: &Server) -> Option<SocketAddr> {
     let found = observed.capabilities.kuboard.names.get(&server.host);
     let resolved = found
         .and_then(|found| found.in_file.filter(|address| !is_local(*address)).or(*found.in_dns.known()?));
