@@ -8,6 +8,10 @@ on:
 permissions:
   contents: read
 
+# Each new clippy has new warnings, and the lint treats them as errors.
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+
 jobs:
   landing:
     runs-on: ubuntu-24.04
@@ -15,5 +19,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: sudo -E env "PATH=$PATH" make check lint

@@ -8,6 +8,10 @@ on:
 permissions:
   contents: read
 
+# Each new clippy has new warnings, and the lint treats them as errors.
+env:
+  RUSTUP_TOOLCHAIN: 1.95.0
+
 jobs:
   test:
     runs-on: ubuntu-24.04
@@ -19,8 +23,19 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: sudo -E env "PATH=$PATH" make test PART=${{ matrix.part }}
+
+  newest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      RUSTUP_TOOLCHAIN: stable
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - run: rustup update stable
+      - run: cargo test --locked --no-fail-fast
 
   # Checks every default address and digest.
   bundle:
@@ -33,7 +48,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: (cat inventories/three-machines.yaml; echo '${{ matrix.line }}') > "$RUNNER_TEMP/inventory.yaml"
       - run: cargo run --locked -- bundle "$RUNNER_TEMP/inventory.yaml" --arch amd64,arm64 --to "$RUNNER_TEMP/bundle.tar"
 
@@ -43,7 +58,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: make demo OFFICIAL=1
 
   image:
@@ -54,7 +69,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: docker pull "$KUBOARD_IMAGE"
       - run: sudo -E env "PATH=$PATH" make image-test
 
@@ -64,5 +79,5 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
-      - run: rustup update stable
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: make build
