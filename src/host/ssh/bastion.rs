@@ -12,7 +12,6 @@ use super::super::{HostError, HostErrorKind};
 use super::client::SshClient;
 use super::master::{Connection, Login};
 use crate::language::tr;
-use crate::shell::{quote, words};
 
 /// Hosts that connect later share a refusal for this time, because a bastion may count failed logins.
 const REFUSAL_LASTS: Duration = Duration::from_secs(20);
@@ -127,9 +126,8 @@ fn at_bastion(jump: &str, error: &HostError) -> HostError {
 
 /// The proxy command. If the shared connection has ended, ssh opens a new one.
 fn command(socket: &str, arguments: &[OsString]) -> String {
-    let words: Vec<_> =
-        arguments.iter().map(|word| quote(&word.to_string_lossy()).replace('%', "%%")).collect();
-    let socket = quote(socket).replace('%', "%%");
+    let words: Vec<_> = arguments.iter().map(|word| proxy_word(&word.to_string_lossy())).collect();
+    let socket = proxy_word(socket);
     format!("ssh -S {socket} -o ControlMaster=no -o BatchMode=yes -W '[%h]:%p' {}", words.join(" "))
 }
 
@@ -153,7 +151,15 @@ pub(super) fn jump_command(jump: &str, config_file: Option<&Path>) -> String {
     }
     arguments.extend(["--".to_owned(), host.to_owned()]);
 
-    format!("ssh -W '[%h]:%p'{}", words(&arguments).replace('%', "%%"))
+    let words: Vec<_> = arguments.iter().map(|word| proxy_word(word)).collect();
+    format!("ssh -W '[%h]:%p' {}", words.join(" "))
+}
+
+/// Quotes one word of a proxy command. ssh checks the quotes before the shell gets them, and takes a backslash for an escape even
+/// between apostrophes (`argv_split` in its `misc.c`). So no backslash may stand there, also after a second quoting.
+fn proxy_word(text: &str) -> String {
+    let escaped = text.replace('\'', r#"'"'"'"#).replace('\\', r"'\\'").replace('%', "%%");
+    format!("'{escaped}'")
 }
 
 /// The bastions before the last one, and the last one.
@@ -194,6 +200,6 @@ mod tests {
     #[test]
     fn proxy_command_escapes_arguments() {
         let text = command("/tmp/k", &["-i".into(), "/home/a b/%h'key".into()]);
-        assert!(text.ends_with(r"'-i' '/home/a b/%%h'\''key'"), "{text}");
+        assert!(text.ends_with(r#"'-i' '/home/a b/%%h'"'"'key'"#), "{text}");
     }
 }

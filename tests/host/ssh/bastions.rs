@@ -79,11 +79,11 @@ async fn path_of_the_configuration_stays_text_behind_three_bastions() {
     let mut settings = through(&bastion, &inner);
     settings.proxy_jump = settings.proxy_jump.map(|jump| [jump.as_str(); 3].join(","));
 
-    let folder = inner.path("my clusters' 100% $(exit 1)");
+    let folder = inner.path(r#"my clusters' \'100%" $(exit 1)"#);
     std::fs::create_dir(&folder).unwrap();
-    let key = format!("IdentityFile {}\n", inner.path("user").display());
-    std::fs::write(folder.join("config"), std::fs::read_to_string(inner.path("client")).unwrap() + &key)
-        .unwrap();
+    let (known, key) = (inner.path("known_hosts"), inner.path("user"));
+    let config = format!("UserKnownHostsFile {}\nIdentityFile {}\n", known.display(), key.display());
+    std::fs::write(folder.join("config"), config).unwrap();
     settings.config_file = Some(folder.join("config"));
 
     assert_eq!(observe(&behind(&settings, &SshClient::default()), None).await.unwrap(), "root\nitself\n");
