@@ -1,5 +1,7 @@
 //! `completions`: completion of commands and options in a shell.
 
+use std::fmt::Write;
+
 use clap::builder::Resettable;
 use clap::{Arg, Args};
 use clap_complete::Shell;
@@ -28,7 +30,17 @@ pub(super) fn run(args: &CompletionsArgs, console: &Console) -> Result<Exit, Cli
     clap_complete::generate(args.shell, &mut program, "kuboard-ha", &mut script);
 
     // For bash, clap_complete 4.6 replaces the hyphen of the name in two ways, so its labels never match.
-    let script = String::from_utf8_lossy(&script).replace("kuboard__subcmd__ha", "kuboard__ha");
+    let mut script = String::from_utf8_lossy(&script).replace("kuboard__subcmd__ha", "kuboard__ha");
+
+    // For fish, clap_complete offers only the values of options.
+    if args.shell == Shell::Fish {
+        let codes = codes::all().into_keys().collect::<Vec<_>>().join(" ");
+        let _ = writeln!(
+            script,
+            "complete -c kuboard-ha -n '__fish_seen_subcommand_from explain' -f -a '{codes}'"
+        );
+    }
+
     console.text(&script)?;
     Ok(Exit::Ok)
 }
