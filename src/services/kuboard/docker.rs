@@ -215,6 +215,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
     let mut job = builder.installation(DOCKER_JOB, STAGE, host);
     job.after(before);
     keep_forwarding(&mut job);
+
     let uses_archive =
         job.predicted().is_some_and(|predicted| docker_archive::is_used(job.inventory(), predicted));
     if uses_archive {
@@ -222,6 +223,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
     } else if let Some(predicted) = job.predicted().filter(|host| host.docker == Observed::Known(None)) {
         job.packages(packages(predicted), choose("Kuboard runs in a container", "Kuboard 在容器中运行"));
     }
+
     let running = job.predicted().and_then(|host| host.docker.known()?.as_ref()?.version.as_ref()).is_some();
     let unit = job.predicted().and_then(|host| host.units.get(DOCKER_UNIT)).and_then(Option::as_ref);
     let is_active = unit.is_some_and(|unit| unit.active == Active::Active);
@@ -235,6 +237,7 @@ pub fn engine(builder: &mut PlanBuilder<'_>, host: &HostName, before: &[JobId]) 
         let stamp = if uses_archive && !is_active { &docker_archive::STAMP[..] } else { &[] };
         job.unit(DOCKER_UNIT, UnitChange::Start, stamp, reason, Risk::None, limits::START);
     }
+
     // If the replica serves, the rolling update restarts Docker instead.
     if is_down {
         docker_archive::restart(&mut job, Risk::Restart);
