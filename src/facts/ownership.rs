@@ -51,6 +51,19 @@ fn read(output: &str, facts: &mut HostFacts) {
 /// Whether the path is that of a configuration with passwords, a key, a backup, or data of etcd.
 pub(crate) fn may_hold_secrets(path: &str) -> bool {
     names_secret(path)
-        || [".env", ".conf.", "Z-", "/aside-"].iter().any(|part| path.contains(part))
+        || [".env", ".conf.", ".pem", "Z-", "/aside-"].iter().any(|part| path.contains(part))
         || path.ends_with("etcd")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::may_hold_secrets;
+
+    #[test]
+    fn kept_edits_of_keys_and_passwords_may_hold_secrets() {
+        for path in ["/etc/etcd-tls/member.pem.edited", "/etc/etcd.env.edited.bb54f676"] {
+            assert!(may_hold_secrets(path), "{path}");
+        }
+        assert!(!may_hold_secrets("/etc/systemd/system/etcd.service.edited"));
+    }
 }

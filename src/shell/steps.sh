@@ -248,10 +248,10 @@ is_edited() {
 	[ "$edited_sum" != "${edited_record#* }" ]
 }
 
-# keep_edit PATH : copies an edited file to PATH.edited, which `down` lists.
+# keep_edit PATH : copies an edited file to PATH.edited. `down` lists it, and the earlier copies.
 keep_edit() {
 	keep_copy "$1" "$1.edited"
-	note_created left "$1.edited"
+	for kept_edit in "$1".edited*; do note_created left "$kept_edit"; done
 }
 
 make_dir() {

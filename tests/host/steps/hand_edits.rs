@@ -80,6 +80,8 @@ fn edit_is_kept_and_its_file_is_unread_until_the_service_has_it() {
             assert_eq!(content(&copy).unwrap(), edit);
         }
         assert_eq!(content(&scratch.path("haproxy.cfg.edited.r1")).unwrap(), "an edit");
+        let listed_by_down = scratch.run("created left").unwrap();
+        assert!(listed_by_down.contains("haproxy.cfg.edited.r1"), "{listed_by_down}");
         assert_eq!(written_back(scratch, &path), json!([name(&path)]));
 
         let path_setting = scratch.stub("systemctl", "echo invocation");
