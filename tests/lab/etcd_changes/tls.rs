@@ -96,7 +96,7 @@ pub fn frozen_member(lab: &Lab) {
     converged(lab);
 }
 
-/// Replaces the certificate of a host by one of ten years that expires at `end`.
+/// Replaces the certificate of a host by one of ten years that expires at `end`. The manifest gets its digest, because ageing is no hand edit.
 fn age(lab: &Lab, host: &str, end: SystemTime) {
     let authority = lab.exec(host, &format!("cat {SECRETS}/etcd-ca"));
     let (key, trusted) = authority.split_at(authority.find("-----BEGIN CERTIFICATE").unwrap());
@@ -112,7 +112,10 @@ fn age(lab: &Lab, host: &str, end: SystemTime) {
         .unwrap();
     let script = format!(
         "cd {SECRETS}; text=$(head -n 1 etcd-certificate; cat)
-         for file in etcd-certificate /etc/etcd-tls/member.pem /etc/kuboard-etcd-proxy/client.pem; do echo \"$text\" >$file; done"
+         for file in etcd-certificate /etc/etcd-tls/member.pem /etc/kuboard-etcd-proxy/client.pem; do
+             echo \"$text\" >$file
+             sed -i \"s|^\\(file $file [^ ]*\\) .*|\\1 $(sha256sum <$file | cut -c1-64)|\" ../manifest
+         done"
     );
     lab.exec_with_input(host, &script, std::fs::File::open(file).unwrap());
 }
