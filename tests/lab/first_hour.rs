@@ -1,4 +1,4 @@
-//! A new user with three hosts that have no Docker.
+//! A new user with the README's three hosts, which have no Docker.
 
 use std::process::Command;
 
@@ -16,6 +16,7 @@ use crate::turns::use_changed_image;
 #[ignore = "needs root and Docker"]
 fn new_user_gets_a_cluster() {
     let mut lab = Lab::boot("first_hour", "10.99.51", Image::Bare, "three", |text| {
+        let text = text.replace("\netcd:\n", "\netcd:\n  tls: all\n");
         // Only the lab's inventory causes these.
         text + "accept: [etcd.clients, etcd.own-build, etcd.version-advised-against]\n"
     });
