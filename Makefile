@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test test-starved test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test soak test-starved test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -17,7 +17,9 @@ help:
 	@echo 'make demo-down   remove that lab'
 	@echo 'cargo test       the quick tests, which need only Rust and a C compiler'
 	@echo 'make check       also the tests that need root, and one lab'
-	@echo 'make test        all tests. PART=NAME runs a part, and LAB=NAME one lab: see tests/run --list'
+	@echo 'make test        the tests that a release must pass, with a fixed seed; see tests/README.md'
+	@echo 'make soak        all tests, part by part, with a new seed (many hours)'
+	@echo '                 with both, PART=NAME runs a part, and LAB=NAME one lab: see tests/run --list'
 	@echo 'make test-starved  hosts with 2 % and 5 % of a core (up to 3 hours)'
 	@echo 'make lint        format, clippy, licences and sources of the dependencies, scripts, workflows'
 	@echo 'make advisories  known vulnerabilities of the dependencies (downloads the RustSec database)'
@@ -47,6 +49,9 @@ demo-down:
 	@$(lab) down --lab demo --images
 
 test:
+	@names='$(PART)$(LAB)'; if [ -n "$$names" ]; then tests/run $(PART) $(LAB); else tests/run --release; fi
+
+soak:
 	@tests/run $(PART) $(LAB)
 
 # The simulations plan so often that optimising them saves time.

@@ -15,6 +15,15 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0, persist-credentials: false }
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - run: sudo -E env "PATH=$PATH" make test
+
+  soak:
+    runs-on: ubuntu-24.04
     timeout-minutes: 300
     strategy:
       fail-fast: false
@@ -24,7 +33,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - run: sudo -E env "PATH=$PATH" make test PART=${{ matrix.part }}
+      - run: sudo -E env "PATH=$PATH" make soak PART=${{ matrix.part }}
 
   newest-rust:
     runs-on: ubuntu-24.04

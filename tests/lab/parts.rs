@@ -1,4 +1,4 @@
-//! The table in `parts.txt`: in which part of `make test` each lab runs, and what is built for it.
+//! The table in `parts.txt`: in which part of `make soak` each lab runs, and what is built for it.
 
 use std::collections::BTreeSet;
 use std::process::Command;

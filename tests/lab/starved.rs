@@ -1,4 +1,4 @@
-//! The slowest hosts that kuboard-ha supports. They need hours, so `make test-starved` runs them, and `make test` does not.
+//! The slowest hosts that kuboard-ha supports. They need hours, so `make test-starved` runs them, and `make soak` does not.
 
 use crate::lab::{Image, Lab};
 use crate::slow::life;

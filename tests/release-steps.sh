@@ -1,0 +1,67 @@
+# shellcheck shell=bash
+# The steps of `make test`, which tests/run sources. README.md says what each one proves.
+
+release_steps=(build lint quick root walks api clusters upgrades torture)
+
+# The same commit always gets the same cases, whatever the caller has set.
+unset "${!KUBOARD_HA_@}" KEEP_LAB
+export KUBOARD_HA_SEED=1
+
+# lifecycle has two more edits.
+release_edits=(
+    'new hosts replace two members'
+    'five members'
+    'the replicas move to new hosts'
+    'the balancers move to new hosts'
+    'QuestDB moves to a new host'
+    'TLS for all of etcd'
+    'other ports of the replicas'
+    'another image'
+    'HTTPS'
+    'a taken port of the replicas'
+)
+
+release_clusters=(
+    first_hour::
+    lifecycle::
+    separate_hosts::
+    bundle_and_restores::
+    etcd_states::
+    migration::
+    edits::three_hosts
+    random_edits::three_hosts_a
+)
+
+# The oldest version that the lab can run, and the last release.
+release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_7_)
+
+# joined SEPARATOR WORD...
+joined() {
+    local IFS=$1
+    echo "${*:2}"
+}
+
+release_extras() {
+    local test
+    for test in "${release_clusters[@]}" "${release_upgrades[@]}" torture::; do
+        column 3 "${test%%::*}" '\n'
+    done | grep . | sort -u | paste -sd ,
+}
+
+release_step() {
+    case $1 in
+        build) make --no-print-directory small-lab WITH="$(release_extras)" ;;
+        lint) make --no-print-directory lint ;;
+        quick) cargo test --locked --no-fail-fast ;;
+        root) make --no-print-directory test-root ;;
+        walks)
+            KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
+                cargo test --locked --test model any_inventory ;;
+        api) tests/released/api ;;
+        clusters)
+            KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") KUBOARD_HA_LAB_WALKS=0 KUBOARD_HA_LAB_ROUNDS=8 \
+                run_tests release-clusters "$(joined '|' "${release_clusters[@]}")" ;;
+        upgrades) run_tests release-upgrades "$(joined '|' "${release_upgrades[@]}")" ;;
+        torture) run_tests release-torture torture:: ;;
+    esac
+}
