@@ -6,7 +6,7 @@ lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
 tools = target/tools
 with_tools = PATH="$$PWD/$(tools)/bin:$$PATH"
-checked_python = benches/race/cost.py benches/race/loops.py benches/race/readme.py $$(git ls-files 'src/*.py')
+checked_python = benches/race/cost.py benches/race/loops.py benches/race/readme.py benches/race/release.py $$(git ls-files 'src/*.py')
 ignored_tests = $(with_tools) cargo nextest run --locked --run-ignored only
 
 help:

@@ -7,7 +7,7 @@ import sys
 import time
 from pathlib import Path
 
-from . import lab, readme, report, tools
+from . import lab, readme, release, report, tools
 from .benchmark import Benchmark
 
 BENCHES = Path(__file__).resolve().parents[1]
@@ -24,6 +24,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--first-runs", type=int, default=7, help="least number of first runs of kuboard-ha and floor (default 7)")
     parser.add_argument("--readme", type=int, default=3, help="number of runs on the three hosts of the README (default 3)")
     parser.add_argument("--beside", type=Path, help="absolute path of another binary of kuboard-ha, which takes turns on those hosts")
+    parser.add_argument("--pairs", type=int, default=0, help="number of such turns on six hosts; also measures the memory for 50 (default 0)")
     parser.add_argument("--rtt", type=numbers, help="round-trip times in ms (default 0,100)")
     parser.add_argument("--hosts", type=numbers, default=[50], help="additional numbers of hosts (default 50)")
     parser.add_argument("--only", type=lambda text: text.split(","), help=f"only these tools (default {','.join(names)})")
@@ -83,6 +84,8 @@ def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
             benchmark.round(rtt_ms)
     if tools.Ours.name in options.only:
         three_hosts(options, benchmark)
+    if options.pairs:
+        pairs(options, benchmark)
     if not options.no_counts:
         announce("counts")
         benchmark.counted()
@@ -91,15 +94,32 @@ def all_tools(options: argparse.Namespace, benchmark: Benchmark) -> None:
         benchmark.scale(count)
 
 
-def three_hosts(options: argparse.Namespace, benchmark: Benchmark) -> None:
+def versions(options: argparse.Namespace) -> list[tuple[str, Path]]:
     binaries = [(tools.Ours.name, tools.Ours.binary)]
     if options.beside:
         binaries.append((subprocess.check_output([options.beside, "--version"], text=True).strip(), options.beside))
+    return binaries
+
+
+def three_hosts(options: argparse.Namespace, benchmark: Benchmark) -> None:
+    binaries = versions(options)
     for number in range(options.readme):
         announce("the three hosts of the README")
         benchmark.note("readme", 3, 0, report.LEAST, first=readme.least())
         for name, binary in binaries:
             benchmark.note("readme", 3, 0, name, **readme.measure(benchmark.folder / "readme" / name, binary, counts=number == 0))
+        binaries.reverse()
+
+
+def pairs(options: argparse.Namespace, benchmark: Benchmark) -> None:
+    announce(f"memory for {release.MANY_HOSTS} hosts")
+    release.memory(benchmark)
+
+    binaries = versions(options)
+    for _ in range(options.pairs):
+        announce("six hosts, beside another version")
+        for name, binary in binaries:
+            release.six_hosts(benchmark, name, binary)
         binaries.reverse()
 
 

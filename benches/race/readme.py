@@ -1,4 +1,4 @@
-"""The run that a new user gets: three hosts without Docker and Java, a balancer, and the start time of Kuboard's real image."""
+"""The run that a new user gets: three hosts without Docker and Java, a balancer, TLS for etcd, and the start time of Kuboard's real image."""
 
 import os
 import re
@@ -18,7 +18,8 @@ PACKAGES = {"node-1": f"{EVERYWHERE} default-jre-headless", "node-2": EVERYWHERE
 def measure(folder: Path, binary: Path, *, counts: bool) -> dict[str, float]:
     """A first run, one that changes nothing, and the processes of a `status`. The profile of the first run is `trace.json` in `folder`."""
     renew()
-    inventory = site.write(folder / "inventory.yaml", with_default_flavour(lab.call("inventory", "three", "slow-standin")))
+    text = with_default_flavour(lab.call("inventory", "three", "slow-standin"))
+    inventory = site.write(folder / "inventory.yaml", text.replace("\netcd:\n", "\netcd:\n  tls: all\n"))
 
     def run(*arguments: str) -> float:
         return timed([binary, *arguments, inventory], dict(os.environ), folder).seconds

@@ -9,6 +9,7 @@ from datetime import date
 from pathlib import Path
 
 from .measure import middle, spread
+from .release import MANY_HOSTS
 
 OURS, FLOOR, ANSIBLE, PYINFRA = "kuboard-ha", "floor", "ansible", "pyinfra"
 LEAST = "the least"
@@ -69,6 +70,8 @@ def write(lines: list[dict], folder: Path) -> str:
 
     if names := sorted({line["tool"] for line in lines if line["case"] == "readme"}):
         replace("The three hosts of the README", *readme(figures, names))
+    if names := sorted({line["tool"] for line in lines if line["case"] == "pair"}):
+        replace("Beside the last release", *pairs(figures, names))
     if any(line["case"] == "roll" for line in lines):
         replace("Six hosts", rounds(figures), "", "![seconds of each tool](results.svg)", "", *seconds(figures), *ratios(figures), *counts(figures))
         plot(figures, folder / "results.svg")
@@ -86,6 +89,14 @@ def readme(figures: Figures, names: list[str]) -> Iterator[str]:
         first, again, processes = (figures.of(figure, "readme", 3, 0, name) for figure in ("first", "again", "processes"))
         ratio = figures.ratio(("readme", 3, 0, name), ("readme", 3, 0, LEAST), "first")
         yield f"| {name} | {spread(first)} | {ratio:.2f} | {spread(again) if again else ''} | {min(processes, default='')} |"
+    yield ""
+
+
+def pairs(figures: Figures, names: list[str]) -> Iterator[str]:
+    yield from [f"| | nothing changed on 6 hosts, s | peak memory with {MANY_HOSTS} hosts |", "|---|---|---|"]
+    for name in names:
+        peaks = figures.of("peak", "memory", MANY_HOSTS, 0, name)
+        yield f"| {name} | {spread(figures.of('seconds', 'pair', 6, 0, name))} | {size(max(peaks)) if peaks else ''} |"
     yield ""
 
 
@@ -154,14 +165,13 @@ def scale(figures: Figures) -> Iterator[str]:
         if any(cells):
             yield f"| {title} | {' | '.join(spread(cell) if cell else '' for cell in cells)} |"
 
-    yield from ["", "### Ratios and memory by number of hosts", "", *head]
+    yield from ["", "### Ratios by number of hosts", "", *head]
     for above, below in SCALE_RATIOS:
         (case, tool), (other_case, other_tool) = SCALE[above], SCALE[below]
         values = [figures.ratio((case, hosts, 0, tool), (other_case, hosts, 0, other_tool)) for hosts in many]
         if any(values):
             yield f"| {above} / {below} | {' | '.join('' if value is None else f'{value:.2f}' for value in values)} |"
-    peaks = [figures.of("peak", "again", hosts, 0, OURS) + figures.of("peak", "first", hosts, 0, OURS) for hosts in many]
-    yield from [f"| peak memory of kuboard-ha | {' | '.join(f'{max(peak) / 1e6:.0f} MB' if peak else '' for peak in peaks)} |", ""]
+    yield ""
 
 
 def processor(figures: Figures) -> Iterator[str]:
