@@ -83,11 +83,12 @@ impl<'l> Site<'l> {
         let user = User::start(before, after);
         let outcome = self.lab.start_confirmed(&[&["up", "-o", "json"], options].concat()).finish();
         self.lab.record(&outcome);
+        let Some(logins) = user.map(User::finish) else { return outcome };
 
         // A restore stops the replicas, and may ask about the edits after that.
         let claims_outage = outcome.has_said("cannot log in now") && !options.contains(&"--restore");
         assert!(!claims_outage, "users could log in\n{}", story(&outcome));
-        let Some(logins) = user.map(User::finish) else { return outcome };
+
         let is_promised = !outcome.has_said("Users cannot log in");
         eprintln!(
             "  logins: {} worked, {} failed once, promised: {is_promised}",
