@@ -112,6 +112,11 @@ pub async fn converge(
         } else if !all_jobs_ran && rounds_without_changes > 1 {
             return Ok(outcome.ended(RunResult::NotConverged));
         }
+
+        // A first plan for many hosts is large, and the next round can use its memory.
+        if all_jobs_ran {
+            outcome.planning.plan = Plan::default();
+        }
     }
 }
 
