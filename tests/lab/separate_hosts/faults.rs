@@ -43,8 +43,9 @@ pub fn member(lab: &Lab) {
     lab.hosts_do("kill", &["etcd2"]);
     let status = lab.status();
     assert_eq!(status["hosts"]["etcd2"]["reachable"], false, "{}", brief(&status));
-    // If the leader died, the cluster is down until the others have elected a new one.
-    assert!(["degraded", "down"].contains(&status["verdict"].as_str().unwrap()), "{}", brief(&status));
+    // If the leader died, the others refuse requests or answer too late, until they have elected a new one.
+    let verdict = status["verdict"].as_str().unwrap();
+    assert!(["degraded", "down", "unknown"].contains(&verdict), "{}", brief(&status));
     // This `up` tries to connect for some seconds.
     let blocked = lab.start(&["up", "-o", "plain"]);
     // There may be an election first.
