@@ -422,7 +422,6 @@ fn every_combination_has_a_plan_or_a_finding() {
     ];
     let formed = Fixture::formed(3);
     let mut observed = BTreeSet::new();
-    let planned = world::sampling::subset("combinations", 100, 0..9_usize.pow(3));
     for combination in 0..9_usize.pow(3) {
         let digits = [combination % 9, combination / 9 % 9, combination / 81];
         if digits[0] > digits[1] {
@@ -434,9 +433,6 @@ fn every_combination_has_a_plan_or_a_finding() {
         }
         let state = cluster(&fixture);
         observed.insert(state);
-        if !planned.contains(&combination) {
-            continue;
-        }
 
         let (plan, findings) = fixture.plan();
         let blocked = findings.iter().any(|finding| finding.severity <= Severity::Unknown);

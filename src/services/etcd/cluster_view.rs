@@ -277,7 +277,9 @@ impl<'a> ClusterView<'a> {
     /// Whether a host was no longer a member when the cluster stopped.
     fn has_left(&self, view: &MemberView<'_>) -> bool {
         let Some(members) = &self.stopped_with else {
-            let has_lost_role = view.is_ours() && !view.is_configured() && view.entry(UNINSTALLED).is_none();
+            // A member is stopped before it loses the role, so one that runs has only lost its file.
+            let is_installed = view.is_configured() || view.is_started();
+            let has_lost_role = view.is_ours() && !is_installed && view.entry(UNINSTALLED).is_none();
             return has_lost_role
                 && self.listed.is_none()
                 && self.views.iter().any(MemberView::is_configured);
