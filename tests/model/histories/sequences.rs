@@ -349,8 +349,9 @@ fn every_failure_after_the_stop_of_the_old_container_names_the_rollback() {
     let outcome = whole.run(&restore(OLD));
     assert!(!names_rollback(&outcome.planning.findings) && !names_rollback(&whole.status().findings));
 
-    // The last step records that the migration is finished.
-    let steps = sampling::subset("failures of a migration", 8, 1..whole.site.steps_taken);
+    // In the last steps, each member records that the migration is finished. The first record ends the advice.
+    let first_record = whole.site.steps_taken - whole.site.world.inventory.etcd.hosts.len() + 1;
+    let steps = sampling::subset("failures of a migration", 8, 1..first_record);
     let checked = sampling::in_parallel(&steps, |step| {
         let mut history = History::of(Setup::Managed.bare());
         history.site.steps_left = *step;
