@@ -279,7 +279,10 @@ impl<'a> ClusterView<'a> {
         let Some(members) = &self.stopped_with else {
             // A member is stopped before it loses the role, so one that runs has only lost its file.
             let is_installed = view.is_configured() || view.is_started();
-            let has_lost_role = view.is_ours() && !is_installed && view.entry(UNINSTALLED).is_none();
+            // An uninstallation leaves its record on former members too.
+            let is_awaited = view.entry(UNINSTALLED).is_some()
+                && self.views.iter().any(|other| stopped_cluster::names(other, view.host));
+            let has_lost_role = view.is_ours() && !is_installed && !is_awaited;
             return has_lost_role
                 && self.listed.is_none()
                 && self.views.iter().any(MemberView::is_configured);

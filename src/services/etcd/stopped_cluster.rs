@@ -12,6 +12,7 @@ use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
+use crate::resource::HostName;
 use crate::services::common::placement::Placement;
 
 /// Manifest entry: the members at the last stop, in the form of `ETCD_INITIAL_CLUSTER`.
@@ -43,9 +44,16 @@ fn known_to(view: &MemberView<'_>) -> Option<String> {
         return None;
     }
 
-    let observed = view.reached?;
-    let recorded = view.entry(MEMBERS).map(str::to_owned);
-    recorded.or_else(|| config::on_disk(observed)?.remove("ETCD_INITIAL_CLUSTER"))
+    view.entry(MEMBERS).map(str::to_owned).or_else(|| configured_members(view))
+}
+
+fn configured_members(view: &MemberView<'_>) -> Option<String> {
+    config::on_disk(view.reached?)?.remove("ETCD_INITIAL_CLUSTER")
+}
+
+/// Whether the environment file of a member names this host as a member.
+pub(super) fn names(view: &MemberView<'_>, host: &HostName) -> bool {
+    configured_members(view).is_some_and(|members| peers(&members).contains_key(host.as_str()))
 }
 
 /// The members that `down` has recorded on the host with the newest data.

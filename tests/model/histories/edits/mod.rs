@@ -43,11 +43,17 @@ fn former_members_return_to_a_restored_or_stopped_cluster() {
             .play(&mut restored)
     );
 
+    // The former members keep the record of this uninstallation.
+    let mut reinstalled = History::of(shrunk.site.clone());
+    let round = Round::without_accident(one.clone(), one.clone(), Start::Uninstalled, Operation::Up);
+    assert!(round.play(&mut reinstalled));
+
     for (earlier, start) in [
         (&restored, Start::Down),
         (&restored, Start::Running),
         (&shrunk, Start::Uninstalled),
         (&shrunk, Start::Broken(Fault::LostQuorum)),
+        (&reinstalled, Start::Broken(Fault::LostQuorum)),
     ] {
         let round = Round::without_accident(one.clone(), three.clone(), start, Operation::Up);
         assert!(round.play(&mut History::of(earlier.site.clone())), "{round}");
