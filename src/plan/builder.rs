@@ -230,6 +230,10 @@ impl<'a> PlanBuilder<'a> {
         self.jobs.iter().any(|job| !job.steps.is_empty())
     }
 
+    pub(crate) fn has_job(&self, id: &JobId) -> bool {
+        self.jobs.iter().any(|job| job.id == *id)
+    }
+
     /// All jobs so far.
     pub fn job_ids(&self) -> Vec<JobId> {
         self.jobs.iter().map(|job| job.id.clone()).collect()

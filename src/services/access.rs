@@ -7,6 +7,7 @@ pub(crate) mod forward;
 mod list;
 pub(crate) mod networks;
 pub(crate) mod outgoing;
+mod outgoing_rules;
 mod plan;
 
 use std::collections::BTreeSet;

@@ -1,13 +1,14 @@
 //! Rules for the connections that leave a listed host. etcd and QuestDB see only its address, whichever container or user connects.
+//!
+//! A run can end after any step, so the rules change in two parts. First they protect all sockets that the run will open, and keep admitting
+//! the present clients. Only then may a list admit the host, or a member start. They narrow when the replicas have moved or left.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use minijinja::context;
-use minijinja::value::Serde;
-
 use super::filter_unit::FilterUnit;
-use super::{forward, networks};
+use super::networks;
+use super::outgoing_rules::{Rules, services_of, sockets};
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -17,17 +18,17 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
+use crate::plan::goal::Goal;
 use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
-use crate::render::{RenderError, render};
-use crate::resource::{Content, HostName, Network, ResourceId};
+use crate::render::RenderError;
+use crate::resource::{HostName, ResourceId};
 use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
-use crate::services::common::names::{CONTAINER, proxy_network};
-use crate::services::common::placement::Placement;
+use crate::services::common::names::{CONTAINER, ETCD_USER, proxy_network};
+use crate::services::common::placement::{Placement, Presence};
 use crate::services::common::units::{DOCKER, ETCD, OUTGOING};
 use crate::services::recovery;
 use crate::shell::{Procedure, TITLE};
-use crate::template;
 
 /// The code of the findings about containers and users that still reach the services.
 pub(crate) const OPEN: &str = "etcd.open-on-host";
@@ -42,72 +43,18 @@ const UNIT: FilterUnit = FilterUnit {
 };
 const STAGE: &str = "system";
 const LOAD: &str = "access.load-outgoing";
-
-/// Who may connect to one port, besides the host itself.
-struct Rule {
-    service: Service,
-    to: SocketAddr,
-    admitted: BTreeSet<Network>,
-}
-
-/// The rules of a host, whose replica has these networks. Other hosts are admitted in case this one routes for them.
-fn rules(inventory: &Inventory, host: &HostName, replica: &BTreeSet<Network>) -> Vec<Rule> {
-    let forwarded = forward::lists(inventory);
-    let mut rules = Vec::new();
-    for service in
-        Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(host))
-    {
-        let mut admitted = service.named_clients(inventory);
-        if inventory.kuboard.hosts.contains(host) {
-            admitted.extend(replica);
-            // Its own network in any case, because it moves there before these rules change.
-            admitted.insert(proxy_network());
-        }
-
-        let forwarded = forwarded.iter().filter(|list| list.service == Some(service)).map(|list| list.socket);
-        for to in forward::sockets(service, inventory).into_iter().chain(forwarded) {
-            let admitted =
-                admitted.iter().filter(|network| network.base().is_ipv4() == to.is_ipv4()).copied().collect();
-            rules.push(Rule { service, to, admitted });
-        }
-    }
-    rules
-}
-
-/// The port on loopback that only root may use: it has no TLS, so that `etcdctl` needs no certificate.
-fn loopback_port(inventory: &Inventory, host: &HostName) -> Option<u16> {
-    let etcd = &inventory.etcd;
-    let is_admitted = etcd.clients.iter().any(|network| network.base().is_loopback());
-
-    (inventory.uses_etcd_proxy() && etcd.hosts.contains(host) && !is_admitted).then_some(etcd.client_port)
-}
-
-fn script(rules: &[Rule], loopback_port: Option<u16>) -> Result<Content, RenderError> {
-    let family = |rule: &Rule| if rule.to.is_ipv4() { "ip" } else { "ip6" };
-    let programs: BTreeSet<String> =
-        rules.iter().map(family).chain(["ip"]).map(|family| format!("{family}tables")).collect();
-    let rules: Vec<_> = rules
-        .iter()
-        .map(|rule| serde_json::json!({ "family": family(rule), "address": rule.to.ip(), "port": rule.to.port(), "admitted": rule.admitted }))
-        .collect();
-
-    let with_digest = |digest: &str| {
-        let values = context! { digest, rules => Serde(&rules), programs => Serde(&programs), loopback_port => loopback_port.unwrap_or(0) };
-        render(template!("access/outgoing"), &values)
-    };
-    with_digest(with_digest("")?.skeleton().short())
-}
+const CLOSE_JOB: &str = "access.close";
 
 pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     requests.files.extend(FILES.map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.insert(OUTGOING.name.to_owned(), Vec::new());
-    let rules = rules(inventory, host, &BTreeSet::new());
-    if rules.is_empty() {
+    let rules = Rules::wanted(inventory, host, &BTreeSet::new());
+    if rules.admitted.is_empty() {
         return;
     }
 
-    let ports: BTreeSet<String> = rules.iter().map(|rule| format!("dport = :{}", rule.to.port())).collect();
-    let key = script(&rules, loopback_port(inventory, host)).map(|script| script.key(&[].into()).to_string());
+    let ports: BTreeSet<String> = rules.admitted.keys().map(|to| format!("dport = :{}", to.port())).collect();
+    let key = rules.script().map(|script| script.key(&[].into()).to_string());
     let args = [
         ("script", SCRIPT.to_owned()),
         ("key", key.unwrap_or_default()),
@@ -149,25 +96,24 @@ pub(crate) fn foreign_clients<'f>(
         return Vec::new();
     }
 
-    let mut rules = rules(inventory, host, &networks::container_networks(inventory, observed));
-    rules.extend(loopback_port(inventory, host).map(|port| Rule {
-        service: Service::Etcd,
-        to: (Ipv4Addr::LOCALHOST, port).into(),
-        admitted: [].into(),
-    }));
+    let rules = Rules::wanted(inventory, host, &networks::container_networks(inventory, observed));
+    let loopback = rules.loopback_port.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
 
-    let refusing = |client: &LocalClient| {
-        rules.iter().find(|rule| {
-            rule.to == client.to && !rule.admitted.iter().any(|network| network.contains(&client.from.into()))
-        })
-    };
-    observed
-        .capabilities
-        .network
-        .local_clients
-        .iter()
-        .filter_map(|client| Some((refusing(client)?.service, client)))
-        .collect()
+    let mut foreign = Vec::new();
+    for client in &observed.capabilities.network.local_clients {
+        let admitted = rules.admitted.get(&client.to);
+        let is_refused =
+            admitted.is_some_and(|all| !all.iter().any(|network| network.contains(&client.from.into())));
+
+        if Some(client.to) == loopback {
+            foreign.push((Service::Etcd, client));
+        } else if is_refused {
+            let mut services = Service::RESTRICTED.into_iter();
+            let service = services.find(|service| sockets(inventory, *service).contains(&client.to));
+            foreign.extend(service.map(|service| (service, client)));
+        }
+    }
+    foreign
 }
 
 /// Whether the rules on a host drop the packets of the replica that it will get, because they were written for a host without one.
@@ -192,19 +138,108 @@ pub(crate) fn stops_replica(inventory: &Inventory, facts: &Facts, host: &HostNam
 
 /// The job that a new replica on `host` must wait for, if the rules there would stop it.
 pub(crate) fn before_replica(builder: &PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
-    stops_replica(builder.inventory, builder.observed, host).then(|| JobId::new(OUTGOING_JOB, host))
+    stops_replica(builder.inventory, &builder.facts, host).then(|| JobId::new(OUTGOING_JOB, host))
 }
 
-/// Adds a job for each host. Call it after the replicas are planned.
+/// Adds the first part for all hosts that the list of a service admits. Returns the jobs that must end before that list changes.
+pub(super) fn close_clients(builder: &mut PlanBuilder<'_>, service: Service) -> Vec<JobId> {
+    // An urgent repair must not depend on other hosts.
+    if builder.only_repairs {
+        return Vec::new();
+    }
+
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let clients = inventory.hosts.keys().filter(|host| admitting(inventory, facts, host).contains(&service));
+    clients.filter_map(|host| close(builder, host)).collect()
+}
+
+/// The services whose lists admit a host during this run. A leaving client only counts for new servers, because it has rules for the others.
+fn admitting(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Service> {
+    let placement = Placement::of(inventory, facts);
+    let mut services = services_of(inventory, host);
+    for service in Service::RESTRICTED {
+        let is_leaving = [Service::Kuboard, service]
+            .iter()
+            .any(|role| placement.presence(*role, host) == Presence::Leaving);
+        let mut servers = service.hosts(inventory).iter();
+        if is_leaving && servers.any(|server| placement.presence(service, server) == Presence::Joining) {
+            services.push(service);
+        }
+    }
+    services
+}
+
+/// Adds the first part for one host, if its rules lack a socket, would stop its new replica, or are not loaded. All later jobs on the host wait for it.
+pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
+    let (inventory, facts) = (builder.inventory, builder.observed);
+    let id = JobId::new(CLOSE_JOB, host);
+    if builder.has_job(&id) {
+        return Some(id);
+    }
+    let observed = facts.host(host)?;
+
+    let has_replica = inventory.kuboard.hosts.contains(host) || Service::Kuboard.is_installed(observed);
+    let replica = has_replica.then(|| networks::admitted(inventory, observed));
+    let needed = Rules::for_services(inventory, host, &admitting(inventory, facts, host), replica.as_ref());
+    let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
+    let is_ready =
+        is_loaded(observed) && present.protect_all_of(&needed) && !stops_replica(inventory, facts, host);
+    if is_ready || !can_close(builder, host, observed, &needed) {
+        return None;
+    }
+
+    builder.stage(STAGE, choose("Operating system", "操作系统"));
+    let mut job = builder.job(CLOSE_JOB, STAGE, host);
+    if needed.loopback_port.is_some() {
+        // The rule has the number of this user.
+        job.user(ETCD_USER, &inventory.etcd.data_dir);
+    }
+    if let Err(error) = load(&mut job, observed, &needed.and(present)) {
+        job.defect("access.template", &error);
+    }
+    job.done();
+    builder.require(host, id.clone());
+    Some(id)
+}
+
+/// Whether the rules can be loaded before anything else is installed on a host.
+fn can_close(builder: &PlanBuilder<'_>, host: &HostName, observed: &HostFacts, rules: &Rules) -> bool {
+    let inventory = builder.inventory;
+    let starts_nothing = matches!(builder.goal, Goal::Prepare { .. });
+    let is_postponed = starts_nothing || earlier_plans::is_before_1_5(observed);
+
+    // A host without a packet filter has no NAT, so only its users must be kept out.
+    let has_docker = observed.docker.known().is_some_and(Option::is_some);
+    let has_filter = has_docker || ["iptables", "nftables"].iter().any(|name| observed.has_package(name));
+    let is_needed = has_filter || observed.has_written(SCRIPT) || rules.loopback_port.is_some();
+
+    let knows_replica = !inventory.kuboard.hosts.contains(host) || networks::has_bridge(inventory, observed);
+    !is_postponed && is_needed && knows_replica && !belongs_to_other_cluster(inventory, observed)
+}
+
+fn is_loaded(observed: &HostFacts) -> bool {
+    observed.capabilities.network.filters_outgoing && observed.runs(OUTGOING.name)
+}
+
+/// Adds the second part, which gives each host the rules of the inventory. Call it after the replicas are planned.
 pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     let leaving = Placement::of(inventory, facts).leaving(Service::Kuboard);
-    for host in inventory.hosts.keys() {
+    let after_run = Placement::of(inventory, &builder.facts);
+    let cannot_leave = [Service::Etcd, Service::Kuboard].map(|service| after_run.leaving(service)).concat();
+
+    for host in inventory.hosts.keys().filter(|host| !cannot_leave.contains(host)) {
         let Some(observed) =
             facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
         else {
             continue;
         };
+        let rules = Rules::wanted(
+            inventory,
+            host,
+            &networks::admitted(inventory, builder.predicted(host).unwrap_or(observed)),
+        );
+
         let is_awaited = before_replica(builder, host).is_some();
         let mut job = builder.job(OUTGOING_JOB, STAGE, host);
         // The hosts of a new cluster are idle during its first election.
@@ -213,68 +248,51 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
             // The rules may need iptables, which is installed with Docker.
             job.after([&JobId::new(DOCKER_JOB, host)]);
         }
-        if loopback_port(inventory, host).is_some() {
-            // The rule needs etcd's user. A change of TLS makes etcd ready only after the replicas.
-            if is_awaited {
-                job.after([&JobId::new(ETCD_INSTALL_JOB, host)]);
-            } else {
-                job.after_milestone(Milestone::StoreReady);
-            }
+        if rules.loopback_port.is_some() {
+            job.after([&JobId::new(ETCD_INSTALL_JOB, host)]);
         }
         let cuts_off_replica = networks::is_on_default_bridge(observed) || leaving.contains(&host);
         if !is_awaited && (cuts_off_replica || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
         }
 
-        let risk =
-            if foreign_clients(inventory, facts, host).is_empty() { Risk::None } else { Risk::Replace };
-        if let Err(error) = configure(&mut job, observed, risk) {
+        if rules.admitted.is_empty() {
+            remove(&mut job);
+        } else if belongs_to_other_cluster(inventory, observed) {
+            report_other_cluster(&mut job);
+        } else if let Err(error) = load(&mut job, observed, &rules) {
             job.defect("access.template", &error);
         }
         job.done();
     }
 }
 
-fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> Result<(), RenderError> {
-    let inventory = job.inventory();
-    let rules = rules(
-        inventory,
-        job.host_name(),
-        &networks::admitted(inventory, job.predicted().unwrap_or(observed)),
+fn report_other_cluster(job: &mut JobBuilder<'_, '_>) {
+    let message = choose(
+        "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.",
+        "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
     );
-    let loopback_port = loopback_port(inventory, job.host_name());
-    if rules.is_empty() {
-        remove(job);
-        return Ok(());
-    }
-    if belongs_to_other_cluster(inventory, observed) {
-        let message = choose(
-            "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.",
-            "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
-        );
-        job.find(
-            Severity::Warning,
-            OPEN,
-            message.to_owned(),
-            tr!(
-                "give each cluster its own hosts, or set etcd.tls: all",
-                "让每个集群使用各自的主机，或者设置 etcd.tls: all"
-            ),
-        );
-        return Ok(());
-    }
+    let hint = tr!(
+        "give each cluster its own hosts, or set etcd.tls: all",
+        "让每个集群使用各自的主机，或者设置 etcd.tls: all"
+    );
+    job.find(Severity::Warning, OPEN, message.to_owned(), hint);
+}
 
-    let script = script(&rules, loopback_port)?;
-    provide_filter(job, observed, observed.own_text(SCRIPT) != Some(&script.masked()));
+/// Adds the steps after which the kernel has these rules, also after a boot.
+fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Result<(), RenderError> {
+    let cuts_off_client = !foreign_clients(job.inventory(), job.observed(), job.host_name()).is_empty();
+    let risk = if cuts_off_client { Risk::Replace } else { Risk::None };
+
+    let script = rules.script()?;
+    provide_filter(job, rules, observed.own_text(SCRIPT) != Some(&script.masked()));
     recovery::write(job, SCRIPT, script);
     let is_rewritten = recovery::write(job, OUTGOING.file, UNIT.content(observed)?);
     job.enabled(OUTGOING.name);
     job.reloaded_units(OUTGOING.name);
     UNIT.restart_if_outdated(job, is_rewritten);
 
-    if !job.predicted().is_some_and(|predicted| {
-        predicted.capabilities.network.filters_outgoing && predicted.runs(OUTGOING.name)
-    }) {
+    if !job.predicted().is_some_and(is_loaded) {
         let args = [
             ("unit", OUTGOING.name.to_owned()),
             (TITLE, tr!("keep other containers from etcd and QuestDB", "阻止其他容器访问 etcd 和 QuestDB")),
@@ -295,20 +313,25 @@ fn configure(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, risk: Risk) -> 
 
 /// Every host with NAT has iptables or nftables, but firewalld deletes the rules of iptables at each reload. Only a run that changes the
 /// rules asks for the package, because that takes seconds.
-fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_change: bool) {
-    let (inventory, host) = (job.inventory(), job.host_name());
-    let has_iptables = observed.has_package("iptables") || inventory.kuboard.hosts.contains(host);
-    let is_open = loopback_port(inventory, host).is_some() && !has_iptables;
-    let has_firewalld = observed.system.firewall.as_deref() == Some("firewalld");
-    if observed.has_package("nftables") || !(is_open || has_firewalld) {
+fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: bool) {
+    let Some(predicted) = job.predicted() else { return };
+    let has_replica = job.inventory().kuboard.hosts.contains(job.host_name());
+    let lacks_docker = predicted.docker.known() == Some(&None);
+    let has_iptables = predicted.has_package("iptables") || has_replica && !lacks_docker;
+    let is_open = rules.loopback_port.is_some() && !has_iptables;
+    let has_firewalld = predicted.system.firewall.as_deref() == Some("firewalld");
+    if predicted.has_package("nftables") || !(is_open || has_firewalld) {
         return;
     }
 
-    if rules_change
-        && matches!(observed.offer("nftables"), Offer::Version(_) | Offer::Unknown | Offer::Unanswered)
-    {
+    // Docker needs iptables anyway.
+    let package = if has_replica && !has_firewalld { "iptables" } else { "nftables" };
+    let is_offered =
+        matches!(predicted.offer(package), Offer::Version(_) | Offer::Unknown | Offer::Unanswered);
+    let install = predicted.system.install_command(package);
+    if rules_change && is_offered {
         job.packages(
-            &["nftables"],
+            &[package],
             choose(
                 "for the rules that keep others from etcd and QuestDB",
                 "用于阻止他人访问 etcd 和 QuestDB 的规则",
@@ -319,11 +342,7 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules_chan
             "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.",
             "这台主机既没有 nftables 也没有 iptables，所以它的每个用户都能不用证书访问 etcd。",
         );
-        let hint = tr!(
-            "install one of them:\n  {}",
-            "请安装其中之一：\n  {}",
-            observed.system.install_command("nftables")
-        );
+        let hint = tr!("install one of them:\n  {install}", "请安装其中之一：\n  {install}");
         job.find(Severity::Warning, OPEN, message.to_owned(), hint);
     }
 }

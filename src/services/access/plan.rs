@@ -26,8 +26,10 @@ pub fn admit(builder: &mut PlanBuilder<'_>, service: Service, host: &HostName) -
     let runs = observed.is_some_and(|observed| service.is_running(observed));
     let list = observed.and_then(|observed| widened(builder, service, host, observed));
     let is_unread = observed.is_some_and(|observed| must_load(service, observed));
+    let closed = outgoing::close_clients(builder, service);
 
     let mut job = builder.job(&admit_job(service), service.section(), host);
+    job.after(&closed);
     if let Some(list) = &list {
         write(&mut job, service, list);
     }

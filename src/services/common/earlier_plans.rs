@@ -17,9 +17,11 @@ const JUDGE: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 /// They stand for the changes that no single file shows.
 const RELEASE_1_2: &str = "1.2";
 const RELEASE_1_3: &str = "1.3";
+const RELEASE_1_5: &str = "1.5";
+const OUTGOING_SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
 
 /// For each release, the files that it has changed. The cluster must also work with the earlier ones.
-const REVISIONS: [&[&str]; 5] = [
+const REVISIONS: [&[&str]; 6] = [
     // 1.0
     &[
         "/etc/keepalived/keepalived.conf",
@@ -69,12 +71,14 @@ const REVISIONS: [&[&str]; 5] = [
     &[
         hand_edits::RELOADS,
         SECOND_CHECK,
-        "/etc/kuboard-ha-outgoing.sh",
+        OUTGOING_SCRIPT,
         "/opt/kuboard-ha/etcd/backup",
         HAPROXY,
         units::OUTGOING.file,
         units::PORTS.file,
     ],
+    // 1.5
+    &[RELEASE_1_5, OUTGOING_SCRIPT],
 ];
 
 /// The revision of the plans that this version saves.
@@ -109,6 +113,11 @@ pub(crate) fn is_before_1_2(observed: &HostFacts) -> bool {
 /// Before 1.3, a service started with its final access list, and a host that lost a role kept some of its files.
 pub(crate) fn is_before_1_3(observed: &HostFacts) -> bool {
     observed.keeps(RELEASE_1_3)
+}
+
+/// Before 1.5, the rules for local connections were loaded after the services had started.
+pub(crate) fn is_before_1_5(observed: &HostFacts) -> bool {
+    observed.keeps(RELEASE_1_5)
 }
 
 /// Before 1.1, a replica got no names from `/etc/hosts`.

@@ -12,6 +12,8 @@ use crate::services::common::units;
 
 /// The directory with a balancer's verdict about itself. Older SELinux policies let Keepalived watch such a name, but not `/run`.
 pub(crate) const VERDICT_DIRECTORY: &str = "/run/keepalived.kuboard-ha";
+/// The system user of etcd.
+pub(crate) const ETCD_USER: &str = "etcd";
 /// The name of a replica's container.
 pub const CONTAINER: &str = "kuboard";
 /// The environment of a replica.

@@ -134,6 +134,8 @@ impl EtcdPlanner<'_, '_> {
         let has_authority = certificates::distribute_authority(self.builder, &self.hosts, &[]);
         let mut all_admitted = Vec::new();
         for host in &self.hosts {
+            // The member's port on loopback needs no certificate.
+            access::outgoing::close(self.builder, host);
             let admitted =
                 (!self.keeps_access_list(host)).then(|| access::admit(self.builder, Service::Etcd, host));
             if let Some(admitted) = &admitted {

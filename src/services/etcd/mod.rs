@@ -64,7 +64,7 @@ use crate::facts::model::HostFacts;
 use crate::inventory::{Inventory, Service};
 use crate::plan::builder::{PlanBuilder, Rest};
 use crate::resource::HostName;
-use crate::services::common::{owners, units};
+use crate::services::common::{names, owners, units};
 
 use member_view::MemberView;
 
@@ -106,7 +106,7 @@ pub const HOME: &str = "/opt/kuboard-ha/etcd";
 /// The link to the version in use.
 pub const CURRENT: &str = "/opt/kuboard-ha/etcd/current";
 /// The system user.
-pub const USER: &str = "etcd";
+pub const USER: &str = names::ETCD_USER;
 /// The programs that are installed, each with a link in `/usr/local/bin`.
 pub const PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 

@@ -183,7 +183,7 @@ fn store(job: &mut JobBuilder<'_, '_>, id: SecretId, change: SecretChange, reaso
 /// Adds the job that gives a host a valid certificate, and lets its steps use it. `None` if there is no CA.
 pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<JobId> {
     let id = JobId::new(CERTIFICATE_JOB, host);
-    if builder.job_ids().contains(&id) {
+    if builder.has_job(&id) {
         return Some(id);
     }
     let inventory = builder.inventory;
