@@ -19,6 +19,16 @@ pub(crate) struct Etcd {
     /// The answers of a member that the inventory does not have, or has with another client port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_member: Option<Box<EtcdFacts>>,
+    /// The failure of a TLS connection from this host to its own member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd_handshake: Option<FailedHandshake>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FailedHandshake {
+    pub url: String,
+    /// From etcd's log, or else from curl.
+    pub error: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,6 +14,9 @@ use crate::plan::effects::sysctl_content;
 use crate::plan::model::{Action, Check, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, Content, ResourceId, Sha256Digest};
 
+/// Stands for the steps of [`JobBuilder::existing_directory`], which the saved plan of an earlier version lacks.
+pub(crate) const EXISTING_DIRECTORIES: &str = "modes of directories";
+
 /// A file as it should be.
 #[derive(Clone, Debug)]
 pub struct FileWanted {
@@ -63,10 +66,22 @@ impl JobBuilder<'_, '_> {
             self.find(Severity::Blocked, FILE_FOREIGN, message, hint);
             return false;
         }
+        let is_shared = self.predicted().is_some_and(|host| host.foreign_in(path).is_some());
+        !is_shared && self.exact_directory(path, mode, owner)
+    }
+
+    /// The mode of a directory of root that only kuboard-ha uses, whatever others have put into it. Its first file creates it.
+    pub(crate) fn existing_directory(&mut self, path: &str, mode: u32) -> bool {
+        let is_due = self.predicted().is_some_and(|host| {
+            !host.keeps(EXISTING_DIRECTORIES) && matches!(host.directories.get(path), Some(Some(_)))
+        });
+        is_due && self.exact_directory(path, mode, "root:root")
+    }
+
+    fn exact_directory(&mut self, path: &str, mode: u32, owner: &str) -> bool {
         let predicted = self.predicted().and_then(|host| host.directories.get(path)).cloned().flatten();
         let reason = match predicted {
             None => Reason::Missing,
-            Some(_) if self.predicted().is_some_and(|host| host.foreign_in(path).is_some()) => return false,
             Some(predicted) if predicted.mode != mode => {
                 Reason::Differs(tr!("mode {:04o} -> {mode:04o}", "权限 {:04o} -> {mode:04o}", predicted.mode))
             }

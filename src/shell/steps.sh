@@ -908,16 +908,17 @@ tcp_soon() {
 # Bash text: `ask HOST PORT PATH [BODY]` puts the raw HTTP/1.0 answer into $answer. With a BODY it posts JSON.
 # It returns 7 if nothing accepts connections. It reads only as much as Content-Length says, because etcd's
 # peer port often keeps the connection open for 5 s more. If this host has a certificate for etcd, curl asks
-# etcd's ports with TLS first. Its exit code 35 means that this member does not use TLS.
+# etcd's ports with TLS first. A member without TLS also fails that handshake, so a plain request follows.
+# If nothing answers that either, it returns 35, like curl.
 # shellcheck disable=SC2016
 http_ask='ask() {
 	answer=
-	local host=$1 line length= body= state='"'${STATE:-}'"'
+	local host=$1 line length= body= is_retry= state='"'${STATE:-}'"'
 	case $host in *:*) host="[$host]" ;; esac
 	if [[ $1 != 127.0.0.1 && -f $state/etcd-tls-ports ]] && read -r line <"$state/etcd-tls-ports" && [[ " $line " == *" $2 "* ]]; then
 		line=$state/secrets/etcd-certificate
 		answer=$(curl -q -g -s -i --http1.1 --noproxy "*" --cacert "$line" --cert "$line" -H Expect: ${4:+--data-raw "$4"} "https://$host:$2$3") && return
-		case $? in 7) return 7 ;; 35 | 127) ;; *) return 1 ;; esac
+		case $? in 7) return 7 ;; 35 | 127) is_retry=yes ;; 51 | 55 | 56 | 60) return 35 ;; *) return 1 ;; esac
 	fi
 	exec 3<>"/dev/tcp/$1/$2" || return 7
 	printf -v line "%s HTTP/1.0\r\nHost: %s:%s\r\nConnection: close\r\n" "$3" "$host" "$2"
@@ -944,6 +945,7 @@ http_ask='ask() {
 	fi
 	answer+=$body
 	exec 3>&-
+	case $is_retry:$answer in yes: | yes:*"an HTTPS server"*) return 35 ;; esac
 } 2>/dev/null
 '
 

@@ -12,6 +12,7 @@ use crate::language::{choose, tr};
 use crate::resource::HostName;
 pub use crate::services::etcd::ClusterState;
 use crate::services::etcd::{Assessment, MemberState, assess, member_health, tls};
+use crate::services::health::handshakes;
 
 /// The etcd cluster.
 #[derive(Clone, Debug, Serialize)]
@@ -168,6 +169,9 @@ fn member(inventory: &Inventory, facts: &Facts, host: &HostName, assessment: &As
     // A running member without its data fails at its next restart, so it does not count as healthy.
     let is_wiped = assessment.members.get(host) == Some(&MemberState::Wiped);
     row.healthy = if is_wiped { Some(false) } else { member_health(observed) };
+    if let Some(error) = handshakes::refusal(inventory, facts, host) {
+        (row.healthy, row.why) = (Some(false), Some(handshakes::reason(&error)));
+    }
     row
 }
 

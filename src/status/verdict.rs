@@ -51,14 +51,17 @@ pub(super) fn assess(
             }
         }
         for fault in health::faults(inventory, facts) {
-            reasons.add(Evidence::Defect, fault.summary());
+            // A member has its own reason.
+            if !matches!(fault.breaks, Some((Service::Etcd, _))) {
+                reasons.add(Evidence::Defect, fault.summary());
+            }
         }
         if network::locks_users_out(inventory, facts, &network::harmful_problems(inventory, facts)) {
             reasons
                 .add(Evidence::FailedRequest, choose("users cannot reach Kuboard", "用户无法访问 Kuboard"));
         }
         disks(status, inventory, &mut reasons);
-        etcd(status, facts, accepts_logins, &mut reasons);
+        etcd(status, inventory, facts, accepts_logins, &mut reasons);
         external_etcd(status, availability, &mut reasons);
         questdb(availability, &mut reasons);
         replicas(status, inventory, facts, availability, &mut reasons);

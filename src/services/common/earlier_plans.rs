@@ -9,6 +9,7 @@ use crate::facts::model::HostFacts;
 use crate::facts::signs::SECOND_CHECK;
 use crate::inventory::Inventory;
 use crate::language::{Text, choose};
+use crate::plan::diff::EXISTING_DIRECTORIES;
 use crate::plan::hand_edits;
 use crate::plan::model::{Finding, Severity};
 
@@ -78,7 +79,7 @@ const REVISIONS: [&[&str]; 6] = [
         units::PORTS.file,
     ],
     // 1.5
-    &[RELEASE_1_5, OUTGOING_SCRIPT],
+    &[RELEASE_1_5, EXISTING_DIRECTORIES, OUTGOING_SCRIPT],
 ];
 
 /// The revision of the plans that this version saves.

@@ -21,6 +21,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .or_else(|| settings(evidence))
         .or_else(|| stalled_learner(inventory, evidence))
         .or_else(|| peers(inventory, evidence))
+        .or_else(|| super::tls::handshake::cause(evidence))
 }
 
 fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {

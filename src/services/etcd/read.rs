@@ -191,14 +191,18 @@ pub(super) fn health(answer: &HttpAnswer<'_>) -> Observed<Result<(), String>> {
     })
 }
 
-/// Reads lines of `answers URL` and `silent URL`.
+/// Reads lines of `answers URL`, `silent URL` and `refuses URL`. A member that refuses the handshake is left out: it has not answered,
+/// but the network is not at fault.
 pub(super) fn answering(output: &str) -> BTreeMap<String, bool> {
-    output.lines().filter_map(parse_answer).collect()
-}
-
-fn parse_answer(line: &str) -> Option<(String, bool)> {
-    let (what, url) = line.split_once(' ')?;
-    (matches!(what, "answers" | "silent") && is_url(url)).then(|| (url.to_owned(), what == "answers"))
+    let mut answers = BTreeMap::new();
+    for (what, url) in output.lines().filter_map(|line| line.split_once(' ')).filter(|(_, url)| is_url(url)) {
+        match what {
+            "answers" | "silent" => drop(answers.insert(url.to_owned(), what == "answers")),
+            "refuses" => drop(answers.remove(url)),
+            _ => {}
+        }
+    }
+    answers
 }
 
 /// The kinds of alarm in a status: `memberID:123 alarm:NOSPACE`.

@@ -86,6 +86,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
             parse: |output, facts| etcd_facts(facts).kubernetes = read::has_keys(&answer(output)),
         },
     ]);
+    requests.probes.extend(super::tls::handshake::probe(inventory, host));
     let ask = |name, host: &str, port, path, body, parse| HttpRequest {
         name,
         host: host.to_owned(),

@@ -1,5 +1,7 @@
 //! Why the proxy does not reach etcd.
 
+use super::tls_error;
+use crate::codes::ETCD_PROXY_CUT_OFF;
 use crate::diagnosis::{Evidence, plain};
 use crate::event::Cause;
 use crate::language::{choose, tr};
@@ -12,7 +14,7 @@ pub fn cause(evidence: &Evidence) -> Option<Cause> {
         "这台主机上的代理无法使用 etcd：{}。",
         plain(line)
     );
-    if line.contains("TLS fails") {
+    if tls_error(line).is_some() {
         let hint = choose(
             "check that `ca` has signed the certificate of etcd, and that etcd accepts `certificate`. On this machine:\n  \
                     curl --cacert CA --cert CERTIFICATE --key KEY https://ADDRESS:2379/health",
@@ -29,11 +31,19 @@ pub fn cause(evidence: &Evidence) -> Option<Cause> {
 
 /// The same for a managed etcd.
 pub(crate) fn managed_cause(evidence: &Evidence) -> Option<Cause> {
-    let hint = choose(
-        "`kuboard-ha status` shows the members and their certificates. Check the firewalls between them and this host",
-        "`kuboard-ha status` 会显示成员及其证书。请检查它们与这台主机之间的防火墙",
-    );
-    Some(Cause::new("etcd.proxy-cut-off", cause(evidence)?.message, hint).temporary())
+    let message = cause(evidence)?.message;
+    let hint = if tls_error(&message).is_some() {
+        choose(
+            "the connections work, but the TLS handshakes fail. This shows the error that each member logs:\n  kuboard-ha status",
+            "连接是通的，但 TLS 握手失败。下面的命令会显示各成员记录的错误：\n  kuboard-ha status",
+        )
+    } else {
+        choose(
+            "`kuboard-ha status` shows whether the members are healthy. If they are, check the firewalls between them and this host",
+            "`kuboard-ha status` 会显示成员是否健康。如果健康，请检查它们与这台主机之间的防火墙",
+        )
+    };
+    Some(Cause::new(ETCD_PROXY_CUT_OFF, message, hint).temporary())
 }
 
 #[cfg(test)]

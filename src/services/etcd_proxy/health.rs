@@ -8,6 +8,14 @@ use crate::facts::service::EtcdProxyFacts;
 use crate::language::tr;
 use crate::shell::{Condition, Procedure};
 
+/// The start of the reason for a failed handshake, in both languages.
+const TLS_FAILS: &str = "TLS fails: ";
+
+/// HAProxy's error, if a text has the reason for a failed handshake.
+pub(crate) fn tls_error(text: &str) -> Option<&str> {
+    Some(text.split_once(TLS_FAILS)?.1)
+}
+
 /// The members by name, each with the reason why it is not healthy. One that is listed with both schemes needs only one.
 fn members(answer: &str) -> BTreeMap<String, Option<String>> {
     let mut members = BTreeMap::new();
@@ -62,7 +70,7 @@ fn reason(check: &str, status: &str, text: &str) -> String {
         }
         "L7TOUT" => tr!("it does not answer requests", "不响应请求"),
         // `SOCKERR` with `SSL fatal error` means that etcd rejects the client's certificate.
-        _ if text.contains("SSL") => format!("TLS fails: {text}"),
+        _ if text.contains("SSL") => format!("{TLS_FAILS}{text}"),
         _ => tr!("its answer is invalid ({check})", "响应无效（{check}）"),
     }
 }

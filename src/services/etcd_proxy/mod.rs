@@ -22,9 +22,10 @@ pub(crate) use causes::managed_cause;
 pub use effects::effects;
 pub(crate) use files::{FOLDER, UNIT, USER};
 pub use files::{curl_options, member_name};
+pub(crate) use health::tls_error;
 pub use plan::{create_network, retire, start};
-pub(crate) use requests::ready;
 pub use requests::requests;
+pub(crate) use requests::{ready, uses};
 pub(crate) use schemes::{await_member, configured_members, is_for_managed_etcd, reconfigure};
 
 pub use crate::services::common::names::{NETWORK, PROXY_BRIDGE as BRIDGE, proxy_network as network};

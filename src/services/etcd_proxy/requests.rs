@@ -45,7 +45,7 @@ pub fn ready() -> Procedure {
 }
 
 /// The wait until the proxy uses the member on a host, with or without TLS.
-pub(super) fn uses(inventory: &Inventory, member: &HostName, has_tls: bool) -> Procedure {
+pub(crate) fn uses(inventory: &Inventory, member: &HostName, has_tls: bool) -> Procedure {
     let name = member_name(&(inventory.address(member), inventory.etcd.client_port).into());
     let mut wait = procedure("etcd-proxy.uses").read_by(Reader { read: health::is_used, change: None });
     wait.args.insert("server", if has_tls { name } else { name + PLAIN });

@@ -5,6 +5,7 @@ mod audit_table;
 mod availability;
 mod drains;
 mod failover_checks;
+pub(crate) mod handshakes;
 mod links;
 mod logins;
 mod probe;
@@ -129,6 +130,7 @@ fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     faults.extend(links::foreign_holder(inventory, facts));
     faults.extend(links::cut_off_members(inventory, facts));
     faults.extend(links::peers(inventory, facts));
+    faults.extend(handshakes::faults(inventory, facts));
     faults.extend(audit_table::fault(inventory, facts));
     faults.extend(failover_checks::faults(inventory, facts));
     faults.extend(authentication(inventory, facts));
@@ -198,6 +200,9 @@ fn blocks_run(builder: &PlanBuilder<'_>, harm: Harm, is_idle: bool) -> bool {
 pub(crate) fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     let is_remedy = matches!(&step.action, Action::Call(call) | Action::Await(call) if call.name == STEP);
     let starts_etcd = matches!(&step.action, Action::Unit { unit, .. } if unit == etcd::UNIT);
+    if is_remedy || starts_etcd || etcd::tls::certificates::is_repair(step) {
+        handshakes::forget_failures(host, inventory, facts);
+    }
     if !is_remedy && !starts_etcd {
         return;
     }

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use super::{EMPTIED, Evidence, Reasons, is_reachable, not_healthy};
 use crate::facts::Facts;
-use crate::inventory::Service;
+use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::availability::{Availability, State};
+use crate::services::etcd::tls::certificates;
+use crate::services::health::handshakes;
 use crate::status::{ClusterState, EtcdStatus, MemberStatus, Status};
 
 /// Whether our members form several clusters with quorum, so that replicas mix their data. They avoid a cluster without quorum.
@@ -115,8 +117,35 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
     })
 }
 
-pub(super) fn etcd(status: &Status, facts: &Facts, accepts_logins: bool, reasons: &mut Reasons) {
+/// The reason about certificates that others refuse because of their dates.
+fn invalid_certificates(inventory: &Inventory, facts: &Facts) -> Option<String> {
+    let mut hosts = Vec::new();
+    for host in inventory.hosts.keys() {
+        if certificates::of_host(facts, host).is_some_and(|certificate| !certificate.is_valid()) {
+            hosts.push(host.as_str());
+        }
+    }
+
+    let names = hosts.join(choose(", ", "、"));
+    (!hosts.is_empty()).then(|| {
+        tr!(
+            "the certificate for etcd has expired or is not valid yet on {names}",
+            "{names} 上用于 etcd 的证书已过期，或者尚未生效"
+        )
+    })
+}
+
+pub(super) fn etcd(
+    status: &Status,
+    inventory: &Inventory,
+    facts: &Facts,
+    accepts_logins: bool,
+    reasons: &mut Reasons,
+) {
     let Some(etcd) = &status.etcd else { return };
+    if let Some(reason) = invalid_certificates(inventory, facts) {
+        reasons.add(Evidence::Cause, reason);
+    }
     if let Some((evidence, reason)) = cluster(status, facts, accepts_logins) {
         reasons.add(evidence, reason);
     }
@@ -132,7 +161,10 @@ pub(super) fn etcd(status: &Status, facts: &Facts, accepts_logins: bool, reasons
         let unreachable = member.host.as_ref().is_some_and(|host| !is_reachable(status, host));
         if etcd.verdict != ClusterState::Fresh && member.healthy != Some(true) && !unreachable {
             let what = tr!("etcd member {name}", "etcd 成员 {name} ");
-            reasons.add(Evidence::Defect, not_healthy(&what, member.healthy.is_some(), member.why.clone()));
+            let fails_tls =
+                member.host.as_ref().and_then(|host| handshakes::refusal(inventory, facts, host)).is_some();
+            let evidence = if fails_tls { Evidence::Cause } else { Evidence::Defect };
+            reasons.add(evidence, not_healthy(&what, member.healthy.is_some(), member.why.clone()));
         } else if member.learner == Some(true) {
             reasons.add(
                 Evidence::Defect,

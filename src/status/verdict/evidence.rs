@@ -10,6 +10,8 @@ use crate::status::Verdict;
 pub(super) enum Evidence {
     /// The cluster has less redundancy, or has drift.
     Defect,
+    /// A defect that may cause all the other reasons, so it is listed first.
+    Cause,
     /// A fact is unknown that would show whether users are served.
     Missing,
     /// Users may be kept out, but no request has shown it.
@@ -41,7 +43,7 @@ impl Reasons {
         self.0.push((evidence, reason.into()));
     }
 
-    /// The verdict, and the reasons with the most serious first. `accepts_logins` is what the best replica shows on its own host.
+    /// The verdict, and the reasons: first their cause, then the most serious. `accepts_logins` is what the best replica shows on its own host.
     pub fn conclude(mut self, accepts_logins: bool, contact: Contact) -> (Verdict, Vec<String>) {
         self.0.dedup();
         self.0.sort_by_key(|(evidence, _)| Reverse(verdict_of(accepts_logins, contact, *evidence)));
@@ -50,6 +52,7 @@ impl Reasons {
             .0
             .first()
             .map_or(Verdict::Healthy, |(evidence, _)| verdict_of(accepts_logins, contact, *evidence));
+        self.0.sort_by_key(|(evidence, _)| *evidence != Evidence::Cause);
         if contact == Contact::Login && worst == Verdict::Degraded {
             let overruled = choose(
                 "Kuboard starts a login for this machine, although checks on the hosts fail",
@@ -63,7 +66,7 @@ impl Reasons {
 
 fn verdict_of(accepts_logins: bool, contact: Contact, evidence: Evidence) -> Verdict {
     match evidence {
-        Evidence::Defect => Verdict::Degraded,
+        Evidence::Defect | Evidence::Cause => Verdict::Degraded,
         Evidence::Suspicion | Evidence::FailedRequest if contact == Contact::Login => Verdict::Degraded,
         Evidence::Suspicion if accepts_logins => Verdict::Degraded,
         Evidence::Suspicion | Evidence::Missing => Verdict::Unknown,

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016  # bash expands its own variables
 health='healthy() {
 	echo "$3 does not answer /health"
-	ask "$1" "$2" "/health?exclude=NOSPACE" || return 1
+	ask "$1" "$2" "/health?exclude=NOSPACE" || { [ $? != 35 ] || echo "$3 fails the TLS handshake"; return 1; }
 	case $answer in "HTTP/1."?" 200 "*) echo "$3 is healthy" && return ;; esac
 	answer=${answer%[[:cntrl:]]}
 	echo "$3 is not healthy: ${answer##*[[:cntrl:]]}"

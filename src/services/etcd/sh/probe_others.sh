@@ -8,5 +8,8 @@ while [[ $rest == *"\"peerURLs\":[\""* ]]; do
 	[[ ${url#*//} != "${own#*//}" && $url =~ ^https?://\[?([0-9A-Za-z.:-]+)\]?:([0-9]+)$ ]] || continue
 	# The last line for a URL counts.
 	echo "silent $url"
-	(if ask "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}" /members; then echo "answers $url"; fi) &
+	(
+		ask "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}" /members
+		case $?:$answer in 35:* | 0:) echo "refuses $url" ;; 0:*) echo "answers $url" ;; esac
+	) &
 done

@@ -25,6 +25,8 @@ use crate::secret::SecretId;
 use crate::services::common::jobs::{AUTHORITY_JOB, FILES_JOB};
 use crate::shell::Procedure;
 
+/// The directory of the next two files.
+pub(crate) const DIRECTORY: &str = "/etc/etcd-tls";
 /// The key and the certificate of a member.
 pub(super) const MEMBER: &str = "/etc/etcd-tls/member.pem";
 /// The certificate of the CA.
@@ -64,6 +66,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     let is_member = inventory.etcd.hosts.contains(host);
     if is_member {
         requests.files.extend([MEMBER, TRUSTED].map(|path| (path.to_owned(), FileRequest::Hidden)));
+        requests.directories.insert(DIRECTORY.to_owned());
     }
     if is_member || is_client(inventory, host) {
         requests.files.insert(ports_file(inventory), FileRequest::Hidden);
@@ -230,10 +233,16 @@ pub(crate) fn install(builder: &mut PlanBuilder<'_>, host: &HostName, installed:
     let provided = provide(builder, host)?;
     let mut job = builder.job(FILES_JOB, "etcd", host);
     job.after([&provided, installed]);
+    job.existing_directory(DIRECTORY, 0o755);
     let [own, trusted] = contents();
     job.file(FileWanted::new(TRUSTED, 0o644, trusted));
     job.file(FileWanted { owner: format!("root:{USER}"), ..FileWanted::new(MEMBER, 0o640, own) });
     Some(job.done())
+}
+
+/// Whether a step gives a member a file that it needs for its handshakes.
+pub(crate) fn is_repair(step: &Step) -> bool {
+    matches!(&step.action, Action::WriteFile { path, .. } | Action::MakeDir { path, .. } if path.starts_with(DIRECTORY))
 }
 
 /// The job of [`install`] on a host, if the plan has one.
