@@ -81,3 +81,14 @@ pub fn overlap(one: IpAddr, other: IpAddr) -> bool {
     let covers = |wide: IpAddr, narrow: IpAddr| wide.is_unspecified() && (wide.is_ipv6() || narrow.is_ipv4());
     one == other || covers(one, other) || covers(other, one)
 }
+
+/// The name under which HAProxy runs as the proxy to etcd. The kernel keeps 15 characters.
+pub(crate) const ETCD_PROXY_PROCESS: &str = "kuboard-proxy";
+/// The same for the metrics proxy.
+pub(crate) const METRICS_PROCESS: &str = "kuboard-metrics";
+
+/// Whether a process, written as `nginx (812)`, is the one with this name. Proxies that release 1.4 has started are still named `haproxy`.
+pub(crate) fn is_process(process: &str, name: &str) -> bool {
+    let found = process.split(' ').next().unwrap_or_default();
+    found == name || found == "haproxy" && [ETCD_PROXY_PROCESS, METRICS_PROCESS].contains(&name)
+}

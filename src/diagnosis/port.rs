@@ -8,7 +8,7 @@ use crate::event::Cause;
 use crate::facts::model::Listener;
 use crate::inventory::ports::Port;
 use crate::language::{choose, tr};
-use crate::profile::Profile;
+use crate::profile::{Profile, is_process};
 
 /// The cause for a port that `title` needs and another process uses.
 pub fn taken(port: u16, at: &str, by: &str, title: &str) -> Cause {
@@ -157,8 +157,7 @@ fn allocated(port: u16, at: &str) -> Cause {
 
 /// Whether a process, written as `nginx (812)`, has this name. With `userland-proxy: false`, Docker's daemon holds the ports itself.
 pub(super) fn is_ours(process: &str, name: &str) -> bool {
-    let found = process.split(' ').next();
-    found == Some(name) || (found, name) == (Some("dockerd"), "docker-proxy")
+    is_process(process, name) || name == "docker-proxy" && is_process(process, "dockerd")
 }
 
 /// Every `ADDRESS:PORT` in a line.

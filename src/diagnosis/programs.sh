@@ -2,6 +2,8 @@
 for unit in $units; do
 	program=$(systemctl show -p ExecStart --value "$unit" 2>/dev/null | sed -n 's/^{ path=\([^ ;]*\) .*/\1/p' | head -n 1)
 	[ -n "$program" ] || continue
+	# The link of a proxy exists only while it runs.
+	case $program in /run/kuboard-*) program=/usr/sbin/haproxy ;; esac
 	if [ ! -e "$program" ]; then
 		printf 'missing - - %s\n' "$program"
 		continue

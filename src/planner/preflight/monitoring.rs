@@ -6,7 +6,7 @@ use crate::inventory::model::Firewall;
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
-use crate::profile::overlap;
+use crate::profile::{METRICS_PROCESS, is_process, overlap};
 use crate::resource::HostName;
 use crate::services::monitoring::{CONFIGURATION, PROXY};
 use crate::services::network::allow_port;
@@ -37,8 +37,8 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
 }
 
 fn is_own_proxy(observed: &HostFacts, address: std::net::IpAddr, listener: &Listener) -> bool {
-    let is_haproxy = listener.process.as_ref().is_none_or(|process| process.starts_with("haproxy "));
-    is_haproxy && listener.ip == address && observed.has_written(CONFIGURATION)
+    let is_proxy = listener.process.as_ref().is_none_or(|process| is_process(process, METRICS_PROCESS));
+    is_proxy && listener.ip == address && observed.has_written(CONFIGURATION)
 }
 
 /// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.

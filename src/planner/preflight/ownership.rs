@@ -2,7 +2,7 @@
 
 use crate::facts::model::{HostFacts, Observed};
 use crate::inventory::Service;
-use crate::profile::Profile;
+use crate::profile::{Profile, is_process};
 
 /// A service on a host.
 pub(super) struct Placed {
@@ -39,10 +39,10 @@ impl Placed {
     /// Whether a listening process, written as `nginx (812)`, belongs to the service. A process without a
     /// known name does if the service is installed.
     pub fn owns(&self, observed: &HostFacts, process: Option<&str>) -> bool {
-        let name = process.and_then(|process| process.split(' ').next());
         // etcd has its own findings about a foreign process in its unit.
         let unit = self.service == Service::Etcd
             && observed.etcd.as_ref().is_some_and(|etcd| matches!(etcd.running, Observed::Known(Some(_))));
-        (unit || self.is_installed(observed)) && name.is_none_or(|name| name == self.profile.process)
+        (unit || self.is_installed(observed))
+            && process.is_none_or(|process| is_process(process, self.profile.process))
     }
 }

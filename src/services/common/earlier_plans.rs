@@ -79,7 +79,7 @@ const REVISIONS: [&[&str]; 6] = [
         units::PORTS.file,
     ],
     // 1.5
-    &[RELEASE_1_5, EXISTING_DIRECTORIES, OUTGOING_SCRIPT],
+    &[RELEASE_1_5, EXISTING_DIRECTORIES, OUTGOING_SCRIPT, units::ETCD_PROXY.file, units::METRICS.file],
 ];
 
 /// The revision of the plans that this version saves.

@@ -12,6 +12,7 @@ use crate::inventory::model::{ClientTls, ExternalEtcd};
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_HEALTH_PORT, ETCD_PROXY_PORT};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
+use crate::profile::ETCD_PROXY_PROCESS;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, Part, SecretForm};
 use crate::secret::SecretId;
@@ -71,7 +72,7 @@ pub fn files(
     has_selinux: bool,
 ) -> Result<Vec<FileWanted>, RenderError> {
     let is_managed = inventory.external_etcd.is_none();
-    let unit = context! { user => USER, configuration => CONFIGURATION, has_selinux, is_managed };
+    let unit = context! { user => USER, process => ETCD_PROXY_PROCESS, configuration => CONFIGURATION, has_selinux, is_managed };
     let unit = render(units::ETCD_PROXY.template, &unit)?;
     let contents = match &inventory.external_etcd {
         Some(etcd) => etcd.tls.as_ref().map(supplied_certificates),

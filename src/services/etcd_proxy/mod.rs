@@ -13,7 +13,7 @@ mod schemes;
 
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, ports_of};
 use crate::inventory::{Inventory, Service};
-use crate::profile::Profile;
+use crate::profile::{ETCD_PROXY_PROCESS, Profile};
 use crate::resource::HostName;
 use crate::services::common::{MIB, state_folder};
 
@@ -23,6 +23,7 @@ pub use effects::effects;
 pub(crate) use files::{FOLDER, UNIT, USER};
 pub use files::{curl_options, member_name};
 pub(crate) use health::tls_error;
+pub(crate) use plan::{Postponed, apply, start_unless_in_use};
 pub use plan::{create_network, retire, start};
 pub use requests::requests;
 pub(crate) use requests::{ready, uses};
@@ -39,7 +40,7 @@ pub fn endpoint() -> String {
 pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {
     Profile {
         title: Service::EtcdProxy.title(),
-        process: "haproxy",
+        process: ETCD_PROXY_PROCESS,
         user: files::USER,
         units: vec![files::UNIT.to_owned()],
         container: None,

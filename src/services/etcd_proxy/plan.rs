@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::files::{self, FOLDER, STAMP, UNIT, USER, files};
+use super::files::{self, CONFIGURATION, FOLDER, STAMP, UNIT, USER, files};
 use super::requests::ready;
 use super::{BRIDGE, NETWORK, is_for_managed_etcd, network};
 use crate::facts::model::{Active, HostFacts, Observed};
@@ -19,6 +19,7 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
+use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB};
 use crate::services::common::owners::Belongings;
 use crate::services::etcd::tls;
@@ -64,9 +65,22 @@ fn has_network(observed: &HostFacts) -> bool {
 
 /// Adds the jobs that start the proxies on these hosts, or restart one after another with new settings. Replicas wait for them.
 pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
+    start_unless_in_use(builder, hosts, &[]);
+}
+
+/// The files of the proxies that restart later, in the turns of their replicas.
+pub(crate) type Postponed = BTreeMap<HostName, Vec<FileWanted>>;
+
+/// Like [`start`]. A restart closes the connections of a replica, so a proxy on one of the `serving` hosts keeps running if it can.
+pub(crate) fn start_unless_in_use(
+    builder: &mut PlanBuilder<'_>,
+    hosts: &[HostName],
+    serving: &[&HostName],
+) -> Postponed {
     let inventory = builder.inventory;
+    let mut postponed = Postponed::new();
     if !inventory.uses_etcd_proxy() {
-        return;
+        return postponed;
     }
 
     let keys = match &inventory.external_etcd {
@@ -79,7 +93,7 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             .map(|host| Some((host.clone(), tls::certificates::provide(builder, host)?)))
             .collect(),
     };
-    let Some(keys) = keys else { return };
+    let Some(keys) = keys else { return postponed };
 
     let members_ready = builder.milestone(Milestone::StoreReady);
     let tries_plain = tls::has_member_with_client_tls(inventory, &builder.facts, false);
@@ -88,7 +102,10 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let has_selinux = builder.observed.host(host).is_some_and(|observed| observed.system.has_selinux());
         let files = match files(inventory, tries_plain, has_selinux) {
             Ok(files) => files,
-            Err(error) => return builder.find(Finding::defect(None, "etcd.template", &error)),
+            Err(error) => {
+                builder.find(Finding::defect(None, "etcd.template", &error));
+                break;
+            }
         };
 
         let mut job = builder.job(PROXY_INSTALL_JOB, STAGE, host);
@@ -107,15 +124,48 @@ pub fn start(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let mut job = builder.job("etcd-proxy.start", STAGE, host);
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
         job.after(&members_ready);
-        configure(&mut job, &files);
-        if run(&mut job, is_new) || !job.predicted().is_some_and(reaches_etcd) {
-            let reason = Reason::Needed(tr!("Kuboard stores its data there", "Kuboard 把数据存在那里"));
-            job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
+        let can_wait = job.predicted().is_some_and(|predicted| can_restart_later(predicted, &files));
+        if can_wait && !is_new && serving.contains(&host) {
+            postponed.insert(host.clone(), files);
+        } else {
+            apply(&mut job, &files, is_new);
         }
 
         let started = job.done();
         builder.provide(Milestone::StoreReady, started.clone());
         previous = Some(started);
+    }
+    postponed
+}
+
+/// Whether a proxy needs a restart for these files, and works with its present ones until then.
+fn can_restart_later(observed: &HostFacts, files: &[FileWanted]) -> bool {
+    let is_outdated = |file: &&FileWanted| {
+        let key = file.content.key(&observed.secrets);
+        !observed.keeps(&file.path) && recorded_key(&file.path, observed) != Some(key.as_str())
+    };
+    let outdated: Vec<&FileWanted> = files.iter().filter(is_outdated).collect();
+    let has_changes = !outdated.is_empty() || !observed.runs_with(UNIT, &STAMP);
+    let gets_unit = outdated.iter().any(|file| file.path == files::UNIT_FILE);
+    let reloads = !gets_unit && observed.unit(UNIT).is_some_and(|state| can_reload(observed, &state.running));
+
+    let wanted = files.iter().find(|file| file.path == CONFIGURATION).map(|file| file.content.masked());
+    let keeps_members = observed.own_text(CONFIGURATION).map(servers) == wanted.as_deref().map(servers);
+    let works = observed.runs(UNIT) && reaches_etcd(observed) && keeps_members;
+    has_changes && !reloads && works && !earlier_plans::is_before_1_5(observed)
+}
+
+/// The names of the servers in a configuration.
+fn servers(configuration: &str) -> Vec<&str> {
+    configuration.lines().filter_map(|line| line.trim().strip_prefix("server ")?.split(' ').next()).collect()
+}
+
+/// Adds the steps after which the proxy runs with these files, and reaches etcd.
+pub(crate) fn apply(job: &mut JobBuilder<'_, '_>, files: &[FileWanted], network_is_new: bool) {
+    configure(job, files);
+    if run(job, network_is_new) || !job.predicted().is_some_and(reaches_etcd) {
+        let reason = Reason::Needed(tr!("Kuboard stores its data there", "Kuboard 把数据存在那里"));
+        job.wait(ResourceId::new("etcd", "health"), ready(), reason, limits::QUICK);
     }
 }
 

@@ -9,7 +9,9 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
-use crate::services::kuboard::replica::{Duties, SharedSettings, deploy, needs_new_container, replace};
+use crate::services::kuboard::replica::{
+    Duties, SharedSettings, deploy, needs_new_container, replace, restart_proxy,
+};
 use crate::services::kuboard::requests::env_secrets;
 use crate::services::kuboard::state::serves_on_other_ports;
 use crate::services::kuboard::turn::{self, Turn};
@@ -71,8 +73,12 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         prepared.insert(host.clone(), prepare_host(builder, host, &secrets, place == 0));
     }
 
-    etcd_proxy::start(builder, &deployable);
-    roll(builder, &deployable, &shared, &prepared);
+    let serving: Vec<&HostName> = deployable
+        .iter()
+        .filter(|host| builder.availability.serves(Service::Kuboard, host).takes_users())
+        .collect();
+    let proxies = etcd_proxy::start_unless_in_use(builder, &deployable, &serving);
+    roll(builder, &deployable, &shared, &prepared, &proxies);
 }
 
 /// Adds the findings about one host of a replica.
@@ -143,6 +149,7 @@ fn roll(
     hosts: &[HostName],
     shared: &SharedSettings,
     prepared: &BTreeMap<HostName, JobId>,
+    proxies: &etcd_proxy::Postponed,
 ) {
     let mut all_prepared: Vec<JobId> = prepared.values().cloned().collect();
     let (mut serving, down): (Vec<_>, Vec<_>) =
@@ -183,6 +190,13 @@ fn roll(
         all_prepared = builder.before_risky_change(&all_prepared);
     }
     for host in serving {
+        if let Some(files) = proxies.get(host) {
+            let before = [&all_prepared[..], &done].concat();
+            done.extend(turn::take(builder, host, "-proxy", &before, |builder, turn| {
+                restart_proxy(builder, host, shared, turn, files)
+            }));
+        }
+
         let restarts_docker = builder
             .predicted(host)
             .is_some_and(|predicted| docker_archive::is_outdated(builder.inventory, predicted));

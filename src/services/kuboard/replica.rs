@@ -28,7 +28,7 @@ use crate::services::kuboard::turn::Turn;
 use crate::services::kuboard::{
     audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver, signs,
 };
-use crate::services::recovery;
+use crate::services::{etcd_proxy, recovery};
 use crate::shell::{Procedure, TITLE};
 
 /// The procedure that stops the replica.
@@ -178,6 +178,25 @@ pub fn replace(
     }
     let working = !replaced && job.predicted().is_some_and(|predicted| is_ready(job.inventory(), predicted));
     await_ready(&mut job, shared, Readiness { works: working, was_serving: true });
+    job.done()
+}
+
+/// Adds the job that restarts the proxy of a serving replica with these files, and waits until the replica has connected again.
+pub(super) fn restart_proxy(
+    builder: &mut PlanBuilder<'_>,
+    host: &HostName,
+    shared: &SharedSettings,
+    turn: &Turn,
+    files: &[FileWanted],
+) -> JobId {
+    let mut job = builder.job("etcd-proxy.restart", Service::EtcdProxy.stage(), host);
+    job.after(&turn.after);
+    etcd_proxy::apply(&mut job, files, false);
+    let restarted = job.done();
+
+    let mut job = builder.job("kuboard.reconnects", STAGE, host);
+    job.after([&restarted]);
+    await_ready(&mut job, shared, Readiness { works: false, was_serving: true });
     job.done()
 }
 

@@ -11,6 +11,7 @@ use crate::inventory::Inventory;
 use crate::inventory::ports::metrics_source;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
+use crate::profile::METRICS_PROCESS;
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
 use crate::services::common::units;
@@ -56,7 +57,8 @@ pub(super) fn files(
         sources => Serde(sources.collect::<Vec<_>>()),
     };
     let configuration = render(template!("monitoring/haproxy.cfg"), &values)?;
-    let values = context! { user => USER, configuration => CONFIGURATION, has_selinux };
+    let values =
+        context! { user => USER, process => METRICS_PROCESS, configuration => CONFIGURATION, has_selinux };
     let unit = render(units::METRICS.template, &values)?;
     Ok([
         FileWanted { check: Some(CHECK), ..FileWanted::new(CONFIGURATION, 0o644, configuration) },

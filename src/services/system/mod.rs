@@ -13,7 +13,8 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::Goal;
-use crate::plan::model::{Action, Reason, Risk, Step};
+use crate::plan::model::{Action, Reason, Risk, Severity, Step};
+use crate::profile::{ETCD_PROXY_PROCESS, METRICS_PROCESS};
 use crate::resource::{HostName, ResourceId};
 use crate::services::access;
 use crate::services::common::units;
@@ -33,6 +34,12 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     if runs_haproxy(inventory, host) || Service::LoadBalancer.hosts(inventory).contains(host) {
         let args = [("boolean", HAPROXY_BOOLEAN.to_owned())];
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);
+        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
+    }
+    if runs_haproxy(inventory, host) && !Service::LoadBalancer.hosts(inventory).contains(host) {
+        let args = [("proxies", format!("{ETCD_PROXY_PROCESS} {METRICS_PROCESS}"))];
+        let procedure = Procedure::new("system.pidof", include_str!("pidof.sh"), args)
+            .only_if(&format!("is_active {}", units::KEEPALIVED.name));
         requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
     if inventory.monitored_services(host).contains(&Service::LoadBalancer) {
@@ -64,6 +71,8 @@ fn read(output: &str, facts: &mut HostFacts) {
             capabilities.selinux_booleans.insert(name.to_owned(), state == "on");
         } else if name == "exporter" {
             capabilities.balancer.haproxy_exporter = text.parse().ok();
+        } else if name == "pidof" {
+            capabilities.balancer.pidof_finds_proxy = true;
         } else if name == "docker-from" {
             let mut words = text.split_whitespace().map(str::to_owned);
             capabilities.kuboard.unpackaged_docker = words.next().map(|path| match path.as_str() {
@@ -98,6 +107,7 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             continue;
         }
         let mut job = builder.installation("system.prepare", STAGE, host);
+        report_pidof(&mut job);
         if job.predicted().is_some_and(|predicted| predicted.system.package_manager.is_some()) {
             job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));
         }
@@ -110,6 +120,26 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             builder.require(host, prepared);
         }
     }
+}
+
+/// Warns if the user's Keepalived may take one of our proxies for its HAProxy, and so keep its address after that has stopped.
+fn report_pidof(job: &mut JobBuilder<'_, '_>) {
+    let is_at_risk = job.predicted().is_some_and(|predicted| {
+        predicted.capabilities.balancer.pidof_finds_proxy && !Service::LoadBalancer.is_installed(predicted)
+    });
+    if !is_at_risk {
+        return;
+    }
+
+    let message = tr!(
+        "Your own Keepalived runs here, and `pidof haproxy` also finds a proxy of kuboard-ha. If Keepalived checks your HAProxy in this way, it never notices that HAProxy has stopped.",
+        "这里运行着你自己的 Keepalived，而 `pidof haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这种方式检查你的 HAProxy，就发现不了 HAProxy 已停止。"
+    );
+    let hint = tr!(
+        "in its `vrrp_script`, use `systemctl is-active --quiet haproxy` instead",
+        "请在它的 `vrrp_script` 中改用 `systemctl is-active --quiet haproxy`"
+    );
+    job.find(Severity::Warning, "balancer.foreign-check", message, hint);
 }
 
 /// A boolean that a user has set may not survive a boot, so the first run sets it in any case.
