@@ -2,7 +2,7 @@
 //!
 //! Nobody has reviewed the files that changed since. So they stay as they are, and the next `up` without a saved plan writes them.
 
-use super::owners::CONTAINER_HOSTS;
+use super::owners::{CONTAINER_HOSTS, PROXY_CFG};
 use super::units;
 use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
@@ -26,7 +26,7 @@ const REVISIONS: [&[&str]; 6] = [
     // 1.0
     &[
         "/etc/keepalived/keepalived.conf",
-        "/etc/kuboard-etcd-proxy/haproxy.cfg",
+        PROXY_CFG,
         "/opt/kuboard-ha/docker/containerd.toml",
         "/opt/kuboard-ha/etcd/backup",
         "/opt/kuboard-ha/etcd/copy-backup",
@@ -79,7 +79,14 @@ const REVISIONS: [&[&str]; 6] = [
         units::PORTS.file,
     ],
     // 1.5
-    &[RELEASE_1_5, EXISTING_DIRECTORIES, OUTGOING_SCRIPT, units::ETCD_PROXY.file, units::METRICS.file],
+    &[
+        RELEASE_1_5,
+        EXISTING_DIRECTORIES,
+        OUTGOING_SCRIPT,
+        PROXY_CFG,
+        units::ETCD_PROXY.file,
+        units::METRICS.file,
+    ],
 ];
 
 /// The revision of the plans that this version saves.

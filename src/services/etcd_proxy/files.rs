@@ -103,7 +103,7 @@ pub(super) fn configuration(inventory: &Inventory, tries_plain: bool) -> Result<
         tries_plain,
         plain => PLAIN,
         ca => CA,
-        certificate => CLIENT,
+        crt => if uses_tls(inventory) { format!(" crt {CLIENT}") } else { String::new() },
         members => Serde(members),
         health_port => ETCD_PROXY_HEALTH_PORT,
     };
