@@ -59,8 +59,8 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         None => Some((
             "etcd.tls: all",
             choose(
-                "write `tls: peers` instead, which leaves etcd open to the users of the hosts",
-                "改写为 `tls: peers`（主机上的用户将能访问 etcd）",
+                "write `tls: peers` and `accept: [etcd.no-tls]` instead, which leaves etcd open to the users of the hosts",
+                "改写为 `tls: peers` 并加上 `accept: [etcd.no-tls]`（主机上的用户将能访问 etcd）",
             ),
         )),
     };
