@@ -255,7 +255,7 @@ keep_edit() {
 }
 
 make_dir() {
-	[ ! -d "$1" ] || note_created taken "$1 $(stat -c '%u:%g %a' "$1")"
+	[ ! -d "$1" ] || [ "$1" = "$STATE" ] || note_created taken "$1 $(stat -c '%u:%g %a' "$1")"
 	with_parents "$1"
 	chown "$3" "$1"
 	chmod "$2" "$1"

@@ -6,6 +6,7 @@ use crate::facts::requests::FactRequests;
 use crate::inventory::{Inventory, Service};
 use crate::language::tr;
 use crate::plan::builder::PlanBuilder;
+use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
@@ -27,6 +28,8 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     let probe = ownership::probe(directories.map(|path| (kind(inventory, host, path), path)));
 
     requests.probes.push(probe);
+    // After the probe, because this directory is ours whatever it contains.
+    requests.directories.insert(manual::state(inventory));
 }
 
 fn kind(inventory: &Inventory, host: &HostName, path: &String) -> &'static str {

@@ -13,6 +13,7 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::Goal;
+use crate::plan::manual;
 use crate::plan::model::{Action, Reason, Risk, Severity, Step};
 use crate::profile::{ETCD_PROXY_PROCESS, METRICS_PROCESS};
 use crate::resource::{HostName, ResourceId};
@@ -102,6 +103,9 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let is_source = *builder.goal == Goal::MoveOut;
     builder.stage(STAGE, choose("Operating system", "操作系统"));
+    if !is_source {
+        close_state_directories(builder);
+    }
     for host in inventory.hosts.keys().filter(|host| is_source || !Service::on(inventory, host).is_empty()) {
         if builder.only_repairs && !inventory.etcd.hosts.contains(host) {
             continue;
@@ -119,6 +123,20 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             let prepared = job.done();
             builder.require(host, prepared);
         }
+    }
+}
+
+/// The mode of this directory protects the secrets and the backups below it. A host without a role may still have them.
+fn close_state_directories(builder: &mut PlanBuilder<'_>) {
+    let inventory = builder.inventory;
+    if builder.only_repairs {
+        return;
+    }
+
+    for host in inventory.hosts.keys() {
+        let mut job = builder.job("system.state", STAGE, host);
+        job.existing_directory(&manual::state(inventory), 0o700);
+        job.done();
     }
 }
 
