@@ -161,6 +161,7 @@ pub fn explain(service: Option<Service>, inventory: &Inventory, evidence: &Evide
     // It also explains a replica that crashes, and a failed backup.
     etcd::authentication::cause(evidence)
         .or_else(|| backup::cause(evidence))
+        .or_else(|| etcd_proxy::missing_bridge(evidence))
         .or(permanent)
         .or_else(|| diagnosis::general(evidence))
         .or(temporary)

@@ -10,7 +10,7 @@ use super::forward;
 use crate::inventory::{Inventory, Service};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
-use crate::services::common::names::proxy_network;
+use crate::services::common::names::{PROXY_BRIDGE, proxy_network};
 use crate::template;
 
 /// The rules of one host.
@@ -20,6 +20,8 @@ pub(super) struct Rules {
     pub admitted: BTreeMap<SocketAddr, BTreeSet<Network>>,
     /// The port on loopback that only root may use: it has no TLS, so that `etcdctl` needs no certificate.
     pub loopback_port: Option<u16>,
+    /// Whether packets for the network of a replica may leave only through its bridge.
+    has_replica: bool,
 }
 
 /// The services whose lists admit a host.
@@ -49,7 +51,11 @@ impl Rules {
         services: &[Service],
         replica: Option<&BTreeSet<Network>>,
     ) -> Self {
-        let mut rules = Self { admitted: BTreeMap::new(), loopback_port: loopback_port(inventory, host) };
+        let mut rules = Self {
+            admitted: BTreeMap::new(),
+            loopback_port: loopback_port(inventory, host),
+            has_replica: replica.is_some(),
+        };
         for service in services {
             let mut clients = service.named_clients(inventory);
             if let Some(networks) = replica {
@@ -119,6 +125,8 @@ impl Rules {
             rules => Serde(&rules),
             programs => Serde(&programs),
             loopback_port => self.loopback_port.unwrap_or(0),
+            replica_network => if self.has_replica { proxy_network().to_string() } else { String::new() },
+            bridge => PROXY_BRIDGE,
         };
         let with_digest =
             |digest: &str| render(template!("access/outgoing"), &context! { digest, ..values.clone() });

@@ -1,9 +1,10 @@
 //! Why the proxy does not reach etcd.
 
-use super::tls_error;
+use super::{BRIDGE, tls_error};
 use crate::codes::ETCD_PROXY_CUT_OFF;
 use crate::diagnosis::{Evidence, plain};
 use crate::event::Cause;
+use crate::inventory::ports::ETCD_PROXY_ADDRESS;
 use crate::language::{choose, tr};
 
 /// The cause, from the reasons that the proxy gives for each member.
@@ -29,7 +30,28 @@ pub fn cause(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new("etcd.external-unhealthy", message, hint).temporary())
 }
 
-/// The same for a managed etcd.
+/// The cause if the bridge of the replica is gone, or has lost its address.
+pub(crate) fn lost_bridge() -> Cause {
+    Cause::new(
+        "docker.bridge",
+        tr!(
+            "This host has lost the address {ETCD_PROXY_ADDRESS} on {BRIDGE}, so the replica is cut off.",
+            "这台主机的 {BRIDGE} 上没有了地址 {ETCD_PROXY_ADDRESS}，所以副本无法通信。"
+        ),
+        choose(
+            "`kuboard-ha up` adds the address again. If the bridge itself is missing, restart Docker on the host first:\n  \
+             # this interrupts all containers of the host\n  systemctl restart docker",
+            "`kuboard-ha up` 会重新添加该地址。如果网桥本身已不存在，请先在主机上重启 Docker：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
+        ),
+    )
+}
+
+/// That cause, if the step for the network has found no bridge.
+pub(crate) fn missing_bridge(evidence: &Evidence) -> Option<Cause> {
+    evidence.printed(&[&format!("its bridge {BRIDGE} is missing")]).map(|_| lost_bridge())
+}
+
+/// Like [`cause`], for a managed etcd.
 pub(crate) fn managed_cause(evidence: &Evidence) -> Option<Cause> {
     let message = cause(evidence)?.message;
     let hint = if tls_error(&message).is_some() {

@@ -18,12 +18,12 @@ use crate::resource::HostName;
 use crate::services::common::{MIB, state_folder};
 
 pub use causes::cause;
-pub(crate) use causes::managed_cause;
+pub(crate) use causes::{lost_bridge, managed_cause, missing_bridge};
 pub use effects::effects;
 pub(crate) use files::{FOLDER, UNIT, USER};
 pub use files::{curl_options, member_name};
 pub(crate) use health::tls_error;
-pub(crate) use plan::{Postponed, apply, start_unless_in_use};
+pub(crate) use plan::{Postponed, apply, has_lost_address, start_unless_in_use};
 pub use plan::{create_network, retire, start};
 pub use requests::requests;
 pub(crate) use requests::{ready, uses};

@@ -1,4 +1,4 @@
-# Creates the Docker network of the replica. Arguments: network, bridge, subnet, gateway.
+# Creates the Docker network of the replica, or gives its bridge its address back. Arguments: network, bridge, subnet, gateway.
 gateways='' mtu='' exists=false
 # Docker prints the networks that exist, also if it fails. The daemon's MTU applies only to its default bridge.
 format='{{.Name}}={{range .IPAM.Config}}{{.Gateway}}{{end}}={{index .Options "com.docker.network.driver.mtu"}}'
@@ -16,3 +16,8 @@ else
 	docker network create --subnet "$subnet" --gateway "$gateway" --opt "com.docker.network.bridge.name=$bridge" \
 		${mtu:+--opt "com.docker.network.driver.mtu=$mtu"} "$network" >/dev/null
 fi
+
+# Docker sets up the bridges of its networks only when it starts. A network manager may have flushed this one since.
+[ -e "/sys/class/net/$bridge" ] || fail "Docker has the network $network, but its bridge $bridge is missing"
+ip address replace "$gateway/${subnet#*/}" broadcast + dev "$bridge"
+ip link set "$bridge" up

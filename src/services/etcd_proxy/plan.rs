@@ -21,6 +21,7 @@ use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB};
+use crate::services::common::names::CONTAINER;
 use crate::services::common::owners::Belongings;
 use crate::services::etcd::tls;
 use crate::shell::{Procedure, TITLE};
@@ -32,6 +33,11 @@ pub(super) const STAGE: &str = "etcd-proxy";
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
     let exists = builder.observed.host(host).is_some_and(has_network);
+    let title = if builder.observed.host(host).is_some_and(has_lost_address) {
+        tr!("give the bridge of the replica its address again", "恢复副本网桥的地址")
+    } else {
+        tr!("create the Docker network of the replica", "创建副本的 Docker 网络")
+    };
     let mut job = if builder.inventory.uses_etcd_proxy() {
         builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
         builder.job(CREATE, STAGE, host)
@@ -47,7 +53,7 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
             ("bridge", BRIDGE.to_owned()),
             ("subnet", network().to_string()),
             ("gateway", ETCD_PROXY_ADDRESS.to_string()),
-            (TITLE, tr!("create the Docker network of the replica", "创建副本的 Docker 网络")),
+            (TITLE, title),
         ];
         let procedure = Procedure::new(CREATE, include_str!("network.sh"), args);
         let resource = ResourceId::new("network", NETWORK);
@@ -60,7 +66,18 @@ pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &J
 fn has_network(observed: &HostFacts) -> bool {
     let docker = observed.docker.known().and_then(Option::as_ref).filter(|docker| docker.version.is_some());
     let is_empty = docker.is_some_and(|docker| docker.images.is_empty() && docker.containers.is_empty());
-    !is_empty && observed.addresses.iter().any(|own| own.interface == BRIDGE && own.ip == ETCD_PROXY_ADDRESS)
+    !is_empty && has_address(observed)
+}
+
+fn has_address(observed: &HostFacts) -> bool {
+    observed.addresses.iter().any(|own| own.interface == BRIDGE && own.ip == ETCD_PROXY_ADDRESS)
+}
+
+/// Whether the replica runs on its own network, although the host has no address there.
+pub(crate) fn has_lost_address(observed: &HostFacts) -> bool {
+    let runs = observed.container(CONTAINER).is_some_and(|container| container.running);
+    let replica = observed.capabilities.kuboard.replica.as_ref();
+    runs && replica.is_some_and(|replica| replica.network == NETWORK) && !has_address(observed)
 }
 
 /// Adds the jobs that start the proxies on these hosts, or restart one after another with new settings. Replicas wait for them.

@@ -99,6 +99,10 @@ fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &H
     if !kuboard::runs(observed) {
         return Vec::new();
     }
+    if etcd_proxy::has_lost_address(observed) {
+        let reason = tr!("its bridge has lost its address", "它的网桥没有了地址");
+        return vec![broken(host, reason, etcd_proxy::lost_bridge(), Remedy::Warn)];
+    }
     if health.lacks_forwarding && inventory.address(host).is_ipv4() {
         return vec![no_forwarding(host)];
     }

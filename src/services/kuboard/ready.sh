@@ -15,6 +15,7 @@ output=$(timeout 8 bash -c "$http_ask$opens$soon$reached"'
 		[[ $answer == [1-4]?? ]] || not_yet "http://$address:$http_port answers ${answer:-nothing}" || return
 		opens "$address" "$agent_port" || not_yet "the agent port $address:$agent_port accepts no connection" || return
 	}
+	echo "http://$address:$http_port does not answer"
 	soon answers
 	code=$?
 	etcd_reached "$@" || exit
