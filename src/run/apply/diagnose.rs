@@ -90,7 +90,7 @@ pub(super) fn explain(
         Some(Action::Await(wait)) => cause.or_else(|| Cause::of_wait(wait)),
         _ => cause,
     };
-    let cause = cause.map(|cause| services::kuboard::suspect_hardening(inventory, cause));
+    let cause = cause.map(|cause| services::kuboard::suspect_hardening(inventory, evidence, cause));
     let evidence = match action {
         Some(Action::Unit { .. } | Action::Await(_) | Action::Container { .. }) => {
             evidence.map(diagnosis::summarize).unwrap_or_default()

@@ -202,7 +202,8 @@ fn configure(job: &mut JobBuilder<'_, '_>, files: &[FileWanted]) {
     job.reloaded_units(UNIT);
 }
 
-fn reaches_etcd(observed: &HostFacts) -> bool {
+/// Whether the proxy on a host can use any member.
+pub(crate) fn reaches_etcd(observed: &HostFacts) -> bool {
     let members = observed.etcd_proxy.as_ref().and_then(|proxy| proxy.members.known());
     members.is_some_and(|members| members.values().any(Option::is_none))
 }

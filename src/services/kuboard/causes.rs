@@ -2,6 +2,7 @@
 
 use super::causes_pull::pull_cause;
 use super::names::{CONTAINER, socket};
+use super::state::has_passed_check;
 use super::{audit_log, docker, signs};
 use crate::catalog::local_image;
 use crate::codes::{
@@ -37,11 +38,16 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         .or_else(|| signs::cause(evidence))
 }
 
-/// Names `kuboard.hardening` if a cause only says that the replica does not start.
-pub(crate) fn suspect_hardening(inventory: &Inventory, mut cause: Cause) -> Cause {
+/// Names `kuboard.hardening` if a cause only says that the replica does not start, and its container has never worked.
+pub(crate) fn suspect_hardening(
+    inventory: &Inventory,
+    evidence: Option<&Evidence>,
+    mut cause: Cause,
+) -> Cause {
+    let has_worked = evidence.is_some_and(|evidence| has_passed_check(&evidence.observed));
     let is_uncertain =
         [NOT_SERVING, CRASH_LOOP, CONTAINER_EXITED, CONTAINER_CRASH_LOOP].contains(&cause.code.as_str());
-    if is_uncertain && inventory.hardens_replicas() {
+    if is_uncertain && !has_worked && inventory.hardens_replicas() {
         cause.hint += choose(
             "\nthe image may need more rights than it gets. To give it those of Kuboard's manual, set `kuboard.hardening: off`",
             "\n镜像可能需要更多权限。要按 Kuboard 手册的权限运行，请设置 `kuboard.hardening: off`",

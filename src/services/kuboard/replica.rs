@@ -34,9 +34,11 @@ use crate::shell::{Procedure, TITLE};
 /// The procedure that stops the replica.
 pub const STOP: &str = "kuboard.stop";
 
-/// Whether its host can connect to every etcd member.
+/// Whether every connection on its way to etcd works: from the container, from its host, and from its proxy.
 fn reaches_etcd(observed: &HostFacts) -> bool {
-    observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.etcd.values().all(|open| *open))
+    let from_host = observed.kuboard.as_ref().is_some_and(|kuboard| kuboard.etcd.values().all(|open| *open));
+    let from_proxy = !Service::EtcdProxy.is_installed(observed) || etcd_proxy::reaches_etcd(observed);
+    observed.health.unreachable.is_empty() && from_host && from_proxy
 }
 
 /// Whether its container is young, and serves no pages yet.
@@ -231,9 +233,11 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness:
         }
         let reason = Reason::Needed(tr!("it must answer and accept logins", "它必须有响应并接受登录"));
         // After an outage of etcd, gRPC waits for up to 2 min before it connects again.
-        let recovers = job.predicted().is_some_and(|predicted| {
-            has_passed_check(predicted) && reaches_etcd(predicted) && !may_be_starting(predicted)
-        });
+        let had_outage = !job.observed().host(job.host_name()).is_some_and(reaches_etcd);
+        let recovers = !had_outage
+            && job
+                .predicted()
+                .is_some_and(|predicted| has_passed_check(predicted) && !may_be_starting(predicted));
         let limit = if recovers { limits::RECOVERY } else { limits::READY };
         job.wait(ResourceId::new("kuboard", "replica"), probe, reason, limit);
     }
