@@ -16,6 +16,7 @@ use crate::language::{choose, tr};
 use crate::services::common::names::is_importing;
 use crate::services::common::names::{NETWORK, PROXY_BRIDGE};
 use crate::services::common::units;
+use crate::services::etcd_proxy;
 
 /// The code for a server that waits for etcd at its start.
 pub(crate) const NO_ETCD: &str = "kuboard.no-etcd";
@@ -174,20 +175,23 @@ fn container(evidence: &Evidence) -> Option<Cause> {
     ))
 }
 
-/// The cause if the replica sends requests for etcd or QuestDB to a proxy.
+/// The cause if the replica sends requests for etcd or QuestDB to a proxy. Go's HTTP client names the address, and gRPC may not.
 fn proxy(evidence: &Evidence) -> Option<Cause> {
     let needs = &evidence.profile.needs;
-    let is_for_neighbour =
-        |line: &str| needs.iter().any(|need| line.contains(&socket(need.address, need.port)));
-    let line =
-        log(evidence).iter().rev().find(|line| line.contains("proxyconnect") && is_for_neighbour(line))?;
+    let mut sockets: Vec<String> = needs.iter().map(|need| socket(need.address, need.port)).collect();
+    sockets.push(etcd_proxy::endpoint());
+
+    let is_about_proxy = |line: &&String| {
+        let is_for_neighbour = sockets.iter().any(|socket| line.contains(socket));
+        line.contains("proxyconnect") && is_for_neighbour || line.contains("failed to do connect handshake")
+    };
+    let line = log(evidence).iter().rev().find(is_about_proxy)?;
     Some(Cause::new(
         "kuboard.proxy",
         tr!("The replica asks a proxy for etcd: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
         tr!(
-            "if kuboard.env has a proxy, add the addresses of etcd to NO_PROXY there. Otherwise remove the container on the host, \
-             then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
-            "如果 kuboard.env 中有代理，把 etcd 的地址加入其中的 NO_PROXY。否则在主机上删除容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
+            "`kuboard-ha up` gives a new container the addresses of etcd in NO_PROXY. Remove this one on the host, then run it:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
+            "`kuboard-ha up` 会在新容器的 NO_PROXY 中加入 etcd 的地址。请先在主机上删除这个容器，再执行它：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),
     ))
 }

@@ -16,35 +16,57 @@ use crate::services::common::units;
 use crate::services::common::usage::login_type;
 use crate::services::etcd_proxy;
 use crate::services::kuboard::names::{CONTAINER, socket};
+use crate::services::kuboard::no_proxy;
 use crate::template;
 
 const ENV: Template = template!("kuboard/kuboard.env");
 const BOOT: Template = units::BOOT.template;
 
 /// An entry of `kuboard.env`: either a value or the name of a secret, the other is empty.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct EnvEntry<'a> {
     name: &'a str,
     value: &'a str,
     secret: String,
+    /// Follows the value or the secret.
+    addition: String,
+}
+
+impl<'a> EnvEntry<'a> {
+    fn new(name: &'a str, value: &'a EnvValue) -> Self {
+        match value {
+            EnvValue::Text(value) => Self { name, value, ..Self::default() },
+            EnvValue::Secret(_) => {
+                Self { name, secret: SecretId::env(name).as_str().to_owned(), ..Self::default() }
+            }
+        }
+    }
 }
 
 /// The environment, the same for every replica.
 pub fn env(inventory: &Inventory) -> Result<Content, RenderError> {
+    env_with(inventory, no_proxy::missing(inventory))
+}
+
+/// The same, where `exceptions` is a variable and the addresses to append to it.
+pub(super) fn env_with(
+    inventory: &Inventory,
+    exceptions: Option<(&str, String)>,
+) -> Result<Content, RenderError> {
     let kuboard = &inventory.kuboard;
     let members = etcd_endpoints(inventory);
     let questdb = inventory.audit_log();
     let questdb = questdb.map(|questdb| socket(inventory.address(&questdb.host), QUESTDB_PORT));
-    let env: Vec<EnvEntry<'_>> = kuboard
-        .env
-        .iter()
-        .map(|(name, value)| match value {
-            EnvValue::Text(value) => EnvEntry { name, value, secret: String::new() },
-            EnvValue::Secret(_) => {
-                EnvEntry { name, value: "", secret: SecretId::env(name).as_str().to_owned() }
-            }
-        })
-        .collect();
+    let mut env: Vec<EnvEntry<'_>> =
+        kuboard.env.iter().map(|(name, value)| EnvEntry::new(name, value)).collect();
+    if let Some((name, addresses)) = exceptions {
+        let separator = if no_proxy::is_set(&kuboard.env, name) { "," } else { "" };
+        let addition = format!("{separator}{addresses}");
+        match env.iter_mut().find(|entry| entry.name == name) {
+            Some(entry) => entry.addition = addition,
+            None => env.push(EnvEntry { name, addition, ..EnvEntry::default() }),
+        }
+    }
     let callback = callback_variable(login_type(inventory)).filter(|name| !kuboard.env.contains_key(*name));
 
     let values = context! {
@@ -97,6 +119,7 @@ fn endpoint(address: &str, port: u16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::inventory::EtcdTls;
 
     fn callbacks(variables: &[(&str, &str)]) -> Vec<String> {
         let mut inventory = crate::inventory::sample::manual();
@@ -119,6 +142,37 @@ mod tests {
             assert_eq!(callbacks(&[login, (name, "given")]), [format!("{name}=given")]);
         }
         assert!(callbacks(&[("KUBOARD_LOGIN_TYPE", "ldap")]).is_empty());
+    }
+
+    #[test]
+    fn replica_with_a_proxy_reaches_etcd_directly() {
+        let proxy = ("HTTPS_PROXY", "http://proxy:3128");
+        let cases: [(EtcdTls, &[(&str, &str)], &[&str]); 7] = [
+            (EtcdTls::All, &[("NO_PROXY", "localhost")], &["NO_PROXY=localhost"]),
+            (EtcdTls::All, &[proxy], &["NO_PROXY=169.254.79.1"]),
+            (EtcdTls::All, &[proxy, ("NO_PROXY", "10.0.0.0/8")], &["NO_PROXY=10.0.0.0/8,169.254.79.1"]),
+            (EtcdTls::All, &[proxy, ("no_proxy", "localhost")], &["no_proxy=localhost,169.254.79.1"]),
+            (EtcdTls::All, &[proxy, ("NO_PROXY", "*")], &["NO_PROXY=*"]),
+            (EtcdTls::None, &[proxy, ("NO_PROXY", "a, 10.0.0.0/8")], &["NO_PROXY=a, 10.0.0.0/8"]),
+            (
+                EtcdTls::None,
+                &[proxy, ("NO_PROXY", "10.99.16.11")],
+                &["NO_PROXY=10.99.16.11,10.99.16.12,10.99.16.13"],
+            ),
+        ];
+
+        for (tls, variables, expected) in cases {
+            let mut inventory = crate::inventory::sample::manual();
+            inventory.etcd.tls = tls;
+            for &(name, value) in variables {
+                inventory.kuboard.env.insert(name.to_owned(), EnvValue::Text(value.to_owned()));
+            }
+
+            let text = env(&inventory).unwrap().masked();
+            let lines: Vec<&str> =
+                text.lines().filter(|line| line.to_uppercase().starts_with("NO_PROXY")).collect();
+            assert_eq!(lines, expected, "{variables:?}");
+        }
     }
 
     #[test]

@@ -104,8 +104,8 @@ fn ignored(
             "副本直接连接 etcd，所以它的新容器不会使用 {file} 中的代理。"
         );
         let hint = choose(
-            "if Kuboard needs a proxy, set HTTPS_PROXY in kuboard.env, and NO_PROXY with the addresses of etcd",
-            "如果 Kuboard 需要代理，请在 kuboard.env 中设置 HTTPS_PROXY，并把 etcd 的地址写入 NO_PROXY",
+            "if Kuboard needs a proxy, set HTTPS_PROXY in kuboard.env",
+            "如果 Kuboard 需要代理，请在 kuboard.env 中设置 HTTPS_PROXY",
         );
         notes.push(Finding::on(host, Severity::Note, IGNORED, message).hint(hint));
     }

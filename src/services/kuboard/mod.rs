@@ -25,6 +25,7 @@ mod first_start;
 mod missing_agents;
 mod names;
 mod network;
+mod no_proxy;
 mod overlap;
 pub(crate) mod pause;
 mod plan;

@@ -8,6 +8,7 @@ use crate::plan::model::{Finding, JobId};
 use crate::plan::secrets::SecretWanted;
 use crate::resource::HostName;
 use crate::secret::SecretId;
+use crate::services::common::earlier_plans;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
 use crate::services::kuboard::replica::{
     Duties, SharedSettings, deploy, needs_new_container, replace, restart_proxy,
@@ -17,7 +18,7 @@ use crate::services::kuboard::state::serves_on_other_ports;
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
-    first_start, missing_agents, network, overlap, resolver, signs,
+    first_start, missing_agents, network, no_proxy, overlap, resolver, signs,
 };
 use crate::services::{Service, etcd, etcd_proxy, load_balancer};
 
@@ -55,7 +56,9 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     check::images(builder, &hosts);
     check::unpinned(builder, &hosts);
 
-    let (env, boot) = match (content::env(inventory), content::boot()) {
+    let is_earlier_plan = builder.observed.reached().any(earlier_plans::is_before_1_5);
+    let exceptions = if is_earlier_plan { None } else { no_proxy::missing(inventory) };
+    let (env, boot) = match (content::env_with(inventory, exceptions), content::boot()) {
         (Ok(env), Ok(boot)) => (env, boot),
         (Err(error), _) | (_, Err(error)) => {
             builder.find(Finding::defect(None, "kuboard.template", &error));
