@@ -1,5 +1,4 @@
-//! Settings with which a member starts and reports health, but makes logins fail, at once or on all members at the same later time. A
-//! rolling update would not stop at them.
+//! Settings that pass the health check but break logins, at once or later. A rolling update would not stop at them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,6 +6,7 @@ use std::time::Duration;
 use super::ENV_FILE;
 use super::config::quoted;
 use super::member_view::MemberView;
+use super::tls::{Listeners, ciphers};
 use crate::inventory::scalar::go_duration;
 use crate::language::{Text, tr};
 use crate::plan::builder::PlanBuilder;
@@ -57,14 +57,39 @@ pub(super) fn findings(builder: &PlanBuilder<'_>) -> Vec<Finding> {
         let may_be_meant =
             amount(value) == Some(0) && ["RETENTION", "SNAPSHOTS"].iter().any(|end| name.ends_with(end));
         let severity = if may_be_meant { Severity::Warning } else { severity(builder, name, value) };
-        let message = tr!("With {name}: {value}, {harm}.", "设置 {name}: {value} 后，{harm}。");
-        let hint = tr!(
-            "remove it from etcd.settings, or write {limit}",
-            "把它从 etcd.settings 中删除，或者改为 {limit}"
-        );
-        findings.push(Finding::cluster(severity, HARMFUL, message).hint(hint));
+        findings.push(harmful(severity, name, value, &limit, harm));
     }
+    findings.extend(against_tls(builder));
     findings
+}
+
+/// Such a value does no harm while the members have no certificates, so it blocks the run that would give them some.
+fn against_tls(builder: &PlanBuilder<'_>) -> Option<Finding> {
+    let etcd = &builder.inventory.etcd;
+    if etcd.tls.is_none() {
+        return None;
+    }
+    let (name, working, harm) = ciphers::conflict(etcd)?;
+    let value = etcd.settings.get(name)?;
+
+    let views = MemberView::all(builder.inventory, builder.observed);
+    let mut processes = views.iter().filter_map(MemberView::process);
+    let runs_with_it = processes.any(|process| {
+        let has_settings =
+            etcd.settings.iter().all(|(name, value)| process.environment.get(name) == Some(value));
+        has_settings && Listeners::of_environment(&process.environment).mode() == etcd.tls
+    });
+    let severity = if runs_with_it { Severity::Warning } else { Severity::Blocked };
+    Some(harmful(severity, name, value, working, harm))
+}
+
+fn harmful(severity: Severity, name: &str, value: &str, better: &str, harm: Text) -> Finding {
+    let message = tr!("With {name}: {value}, {harm}.", "设置 {name}: {value} 后，{harm}。");
+    let hint = tr!(
+        "remove it from etcd.settings, or write {better}",
+        "把它从 etcd.settings 中删除，或者改为 {better}"
+    );
+    Finding::cluster(severity, HARMFUL, message).hint(hint)
 }
 
 /// A cluster that already has the value must still be repairable, also if it is stopped.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use minijinja::{Value, context};
 
-use super::tls::Listeners;
+use super::tls::{Listeners, ciphers};
 use super::{ENV_FILE, url};
 use crate::catalog::Minor;
 use crate::facts::model::HostFacts;
@@ -64,8 +64,11 @@ pub(super) fn env_with(
     listeners: Listeners,
 ) -> Result<Content, RenderError> {
     let etcd = &inventory.etcd;
-    let tls_settings: Vec<String> =
+    let mut tls_settings: Vec<String> =
         listeners.settings().iter().map(|(name, value)| format!("{name}={value}")).collect();
+    if listeners.peer_certificates && ciphers::has_default(etcd) {
+        tls_settings.push(format!("{}={}", ciphers::SUITES, ciphers::DEFAULT));
+    }
     let settings: Vec<String> =
         tunable(inventory).iter().map(|(name, value)| format!("{name}={}", quoted(value))).collect();
 
@@ -105,7 +108,8 @@ fn unit_with(inventory: &Inventory, assertion: Value) -> Result<Content, RenderE
     render(units::ETCD.template, &context! { cluster => &inventory.cluster, data_dir, ..assertion })
 }
 
-/// The expected environment of the running process, without the variables that only a first start reads.
+/// The expected environment of the running process, without the variables that only a first start reads, and without the default cipher
+/// suites. A member gets those with its next restart, and they cause none.
 pub(super) fn environment(
     inventory: &Inventory,
     host: &HostName,
@@ -142,8 +146,11 @@ pub(super) fn without_identity(mut environment: BTreeMap<String, String>) -> BTr
     ];
     let tls = Listeners { peer_certificates: true, peer_tls: true, client_tls: true }.settings();
 
-    environment.retain(|name, _| {
-        !is_initial(name) && !own.contains(&name.as_str()) && tls.iter().all(|(setting, _)| setting != name)
+    environment.retain(|name, value| {
+        !is_initial(name)
+            && !ciphers::is_default(name, value)
+            && !own.contains(&name.as_str())
+            && tls.iter().all(|(setting, _)| setting != name)
     });
     environment
 }
@@ -264,6 +271,7 @@ mod tests {
         let mut on_disk = parsed(&text);
         assert_eq!(on_disk["ETCD_INITIAL_CLUSTER_STATE"], "new");
         assert_eq!(on_disk["ETCD_INITIAL_CLUSTER_TOKEN"], "***");
+        assert_eq!(on_disk.remove(ciphers::SUITES).unwrap(), ciphers::DEFAULT);
         on_disk.retain(|name, _| !is_initial(name));
         assert_eq!(on_disk, environment(&inventory, &host, Listeners::wanted(&inventory)));
         assert_eq!(on_disk["ETCD_SNAPSHOT_COUNT"], "50000");

@@ -11,6 +11,7 @@ use super::jobs::{EtcdPlanner, STAMP, addresses, formed_probe};
 use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::quota;
+use super::tls::ciphers;
 use super::upgrade::linked_directory;
 use super::{CLUSTER_ID, DISK, UNIT, USER};
 use crate::codes::ETCD_NO_MARGIN;
@@ -340,6 +341,7 @@ fn changes(observed: &RunningEtcd, executable: &str, wanted: &BTreeMap<String, S
     for name in names.into_iter().filter(|name| !config::is_initial(name)) {
         match (observed.environment.get(name), wanted.get(name)) {
             (old, new) if old == new => {}
+            (Some(old), None) if ciphers::is_default(name, old) => {}
             (Some(old), Some(new)) => changes.push(format!("{name} {old} -> {new}")),
             (None, Some(new)) => changes.push(tr!("{name} unset -> {new}", "{name} 未设置 -> {new}")),
             (_, None) => changes.push(tr!("{name} removed", "删除 {name}")),

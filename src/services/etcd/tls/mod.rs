@@ -4,6 +4,7 @@
 //! [`switch`] changes them, in a healthy cluster. Before that, the ordinary rolling update has given every member its certificates.
 
 pub(crate) mod certificates;
+pub(super) mod ciphers;
 pub(crate) mod handshake;
 mod listeners;
 pub(crate) mod switch;
