@@ -22,6 +22,9 @@ pub(crate) struct Etcd {
     /// The failure of a TLS connection from this host to its own member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd_handshake: Option<FailedHandshake>,
+    /// The backups on this host that contain the CA of its member, oldest first. Observed only if the host has lost that CA.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub etcd_ca_backups: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Describes what a plan is for.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::service::{AuditLogBackup, Backup};
@@ -26,7 +27,7 @@ pub enum Goal {
     },
     /// The Kuboard that kuboard-ha did not install is stopped, and its data is a backup on its host.
     MoveOut,
-    /// etcd has the data of a backup, and the hosts match the inventory.
+    /// An earlier form of [`Goal::ReplaceData`], which the program uses instead. The planner converts it.
     Restore {
         /// Tells this restore from earlier ones: a random word without spaces.
         id: String,
@@ -37,7 +38,7 @@ pub enum Goal {
         /// The backup itself, if it comes from a file of the user.
         archive: Option<Box<BackupArchive>>,
     },
-    /// Like [`Goal::Restore`], for every kind of source.
+    /// etcd or the audit log has the data of a backup, and the hosts match the inventory.
     ReplaceData(Box<RestoreRequest>),
     /// No restore is unfinished, etcd keeps its present data, and the hosts match the inventory.
     AbandonRestore,
@@ -171,6 +172,14 @@ impl Goal {
             ),
             Self::Exec(request) => Some(request.recorded()),
             Self::BackUp | Self::Prepare { .. } | Self::MoveOut => None,
+        }
+    }
+
+    /// The same goal as the program builds it: [`Goal::Restore`] becomes [`Goal::ReplaceData`].
+    pub(crate) fn current(&self) -> Cow<'_, Self> {
+        match (self, self.request()) {
+            (Self::Restore { .. }, Some(request)) => Cow::Owned(Self::ReplaceData(Box::new(request))),
+            _ => Cow::Borrowed(self),
         }
     }
 

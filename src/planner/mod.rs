@@ -33,6 +33,7 @@ pub(crate) use prepare::is_conflict;
 
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
+    let goal = &goal.current();
     urgent::decide(plan_whole(inventory, facts, goal), inventory, facts, goal).into_next()
 }
 
@@ -61,8 +62,7 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         }
     }
     match goal {
-        Goal::BackUp | Goal::Down(_) | Goal::Restore { .. } | Goal::ReplaceData(_)
-            if report_other_cluster(&mut builder) => {}
+        Goal::BackUp | Goal::Down(_) | Goal::ReplaceData(_) if report_other_cluster(&mut builder) => {}
         Goal::BackUp | Goal::Down(_) if misses_data(&mut builder) => {}
         Goal::BackUp if down::refuse_backup(&mut builder) => {}
         Goal::BackUp => backup::take(&mut builder),

@@ -7,7 +7,7 @@ use super::membership::{ADDED, HEALTHY, PROMOTED, REMOVE};
 use super::quota::MAKE_ROOM;
 use super::restore::PLACE;
 use super::rolling_update::RECORD_CLUSTER;
-use super::tls::{Listeners, certificates, switch};
+use super::tls::{Listeners, authority, certificates, switch};
 use super::{CLUSTER_ID, CURRENT, UNIT, config, peer_url};
 use crate::facts::model::{Facts, HostFacts, HostState, Observed};
 use crate::facts::service::{EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
@@ -23,6 +23,7 @@ const PREDICTED: &str = "formed";
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     super::leadership::effects(step, inventory, facts);
     super::upgrade::effects(step, inventory, facts);
+    authority::effects(step, host, facts);
     certificates::effects(step, facts);
     if !inventory.etcd.hosts.contains(host) {
         return;

@@ -13,7 +13,7 @@ use super::member_files::{files, links};
 use super::member_view::MemberView;
 use super::preconditions;
 use super::repair::needs_replacement;
-use super::tls::{certificates, switch};
+use super::tls::{authority, certificates, switch};
 use super::{BOOTSTRAP, ENV_FILE, UNIT, UNIT_FILE, peer_url};
 use crate::language::{choose, tr};
 use crate::limits;
@@ -131,7 +131,7 @@ impl EtcdPlanner<'_, '_> {
             generated_before: consumed,
         };
         let tokens = self.builder.secret(&wanted);
-        let has_authority = certificates::distribute_authority(self.builder, &self.hosts, &[]);
+        let has_authority = authority::distribute(self.builder, &self.hosts, &[]);
         let mut all_admitted = Vec::new();
         for host in &self.hosts {
             // The member's port on loopback needs no certificate.

@@ -7,7 +7,7 @@ use super::jobs::STAMP;
 use super::member_files::{files_with, links};
 use super::membership::HEALTHY;
 use super::rolling_update::record_cluster;
-use super::tls::{Listeners, certificates};
+use super::tls::{Listeners, authority};
 use super::{BOOTSTRAP, CLUSTER_ID, CURRENT, DISK, UNIT};
 use crate::inventory::Service;
 use crate::language::tr;
@@ -33,11 +33,7 @@ pub fn unpack(
     let data_dir = &inventory.etcd.data_dir;
     builder.stage("etcd", "etcd");
     // The backup may bring the CA.
-    certificates::distribute_authority(
-        builder,
-        std::slice::from_ref(source),
-        after.map_or(&[], std::slice::from_ref),
-    );
+    authority::distribute(builder, std::slice::from_ref(source), after.map_or(&[], std::slice::from_ref));
     let (artifact, installed) = install(builder, source)?;
     let programs = artifact.as_ref().map_or_else(|| CURRENT.to_owned(), directory);
 

@@ -1,11 +1,11 @@
-//! The CA on the etcd hosts, and one certificate for each host that needs it. Both are secrets, so the planner knows only their
-//! fingerprints and dates.
+//! One certificate for each host that needs it. It is a secret, so the planner knows only its fingerprint and its dates.
 
 use std::net::IpAddr;
 
 use super::super::USER;
 use super::super::member_view::MemberView;
 use super::Listeners;
+use super::authority::holder;
 use crate::codes::ETCD_CERTIFICATE_EXPIRES;
 use crate::diagnosis::clock;
 use crate::facts::Facts;
@@ -16,7 +16,6 @@ use crate::language::{Text, choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Severity, Step};
 use crate::plan::retire::removal;
@@ -35,7 +34,7 @@ const WARNING_DAYS: u64 = 90;
 const LAST_THIRD: Text = Text("it is in the last third of its validity", "它已进入有效期的最后三分之一");
 const CERTIFICATE_JOB: &str = "etcd.certificate";
 
-fn authority() -> SecretId {
+pub(super) fn authority() -> SecretId {
     SecretId::new(SecretId::ETCD_CA)
 }
 
@@ -67,6 +66,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     if is_member {
         requests.files.extend([MEMBER, TRUSTED].map(|path| (path.to_owned(), FileRequest::Hidden)));
         requests.directories.insert(DIRECTORY.to_owned());
+        requests.probes.push(super::authority::probe());
     }
     if is_member || is_client(inventory, host) {
         requests.files.insert(ports_file(inventory), FileRequest::Hidden);
@@ -89,91 +89,11 @@ pub(super) fn are_in_use(inventory: &Inventory, facts: &Facts) -> bool {
     members.filter_map(Listeners::present).any(Listeners::uses_certificates)
 }
 
-fn are_needed(inventory: &Inventory, facts: &Facts) -> bool {
+pub(super) fn are_needed(inventory: &Inventory, facts: &Facts) -> bool {
     !inventory.etcd.tls.is_none() || are_in_use(inventory, facts)
 }
 
-/// The host with the CA that the members trust. They read it only at their start.
-fn holder(builder: &PlanBuilder<'_>) -> Option<HostName> {
-    let views = MemberView::all(builder.inventory, &builder.facts);
-    let holders = views
-        .iter()
-        .rev()
-        .filter(|view| view.reached.is_some_and(|host| host.secrets.contains_key(&authority())));
-    let trust = |view: &&MemberView<'_>| {
-        (Listeners::present(view).is_some_and(Listeners::uses_certificates), view.is_healthy())
-    };
-    holders.max_by_key(trust).map(|view| view.host.clone())
-}
-
-/// Adds the jobs that bring the CA to these etcd hosts, after the jobs in `after`. Returns whether there is a CA.
-pub(crate) fn distribute_authority(
-    builder: &mut PlanBuilder<'_>,
-    hosts: &[HostName],
-    after: &[JobId],
-) -> bool {
-    if !are_needed(builder.inventory, &builder.facts) {
-        return false;
-    }
-    let Some(source) = holder(builder).or_else(|| first_holder(builder, hosts, after)) else { return false };
-    let print = |builder: &PlanBuilder<'_>, host| builder.predicted(host)?.secrets.get(&authority()).cloned();
-    for host in hosts.iter().filter(|host| **host != source) {
-        let reason = match print(builder, host) {
-            None => Reason::Missing,
-            present if present == print(builder, &source) => continue,
-            Some(_) => Reason::Differs(tr!("the members use another one", "成员使用的是另一个")),
-        };
-        let mut job = builder.job(AUTHORITY_JOB, "etcd", host);
-        job.after([&JobId::new(AUTHORITY_JOB, &source)]);
-        store(&mut job, authority(), SecretChange::Copy { from: source.clone() }, reason);
-        job.done();
-    }
-    true
-}
-
-/// Adds the job that takes the CA from an imported backup, or creates one.
-fn first_holder(builder: &mut PlanBuilder<'_>, hosts: &[HostName], after: &[JobId]) -> Option<HostName> {
-    let inventory = builder.inventory;
-    let has_copy = |host: &&HostName| {
-        builder.predicted(host).is_some_and(|predicted| predicted.secrets.contains_key(&authority().copy()))
-    };
-    let imported = hosts.iter().find(has_copy);
-    // A restore starts all members again.
-    let is_trusted = are_in_use(inventory, &builder.facts)
-        && !matches!(builder.goal, Goal::Restore { .. } | Goal::Prepare { .. });
-    if inventory.etcd.tls.is_none() {
-        return None;
-    }
-    if is_trusted && imported.is_none() {
-        builder.find(missing_authority(inventory));
-        return None;
-    }
-    let host = imported.or(hosts.first())?;
-    let change =
-        imported.map_or(SecretChange::Authority, |from| SecretChange::Restore { from: from.clone() });
-    let mut job = builder.job(AUTHORITY_JOB, "etcd", host);
-    job.after(after);
-    store(&mut job, authority(), change, Reason::Missing);
-    job.done();
-    Some(host.clone())
-}
-
-fn missing_authority(inventory: &Inventory) -> Finding {
-    let state = manual::state(inventory);
-    let message = choose(
-        "The members use TLS, but no reachable etcd host has the key of their CA. They would refuse the \
-                   certificates of a new one.",
-        "成员使用 TLS，但能连接的 etcd 主机上都没有 CA 的私钥。它们会拒绝新 CA 签发的证书。",
-    );
-    let hint = tr!(
-        "copy it from a backup, on one etcd host:\n  cp -p {state}/backups/NAME/secrets/etcd-ca {state}/secrets/\nWithout a \
-         backup, run up with `etcd.tls: none`, then turn TLS on again",
-        "在一台 etcd 主机上从备份中复制它：\n  cp -p {state}/backups/NAME/secrets/etcd-ca {state}/secrets/\n如果没有备份，先以 `etcd.tls: none` 执行 `up`，再重新开启 TLS"
-    );
-    Finding::cluster(Severity::Blocked, "etcd.ca-missing", message).hint(hint)
-}
-
-fn store(job: &mut JobBuilder<'_, '_>, id: SecretId, change: SecretChange, reason: Reason) {
+pub(super) fn store(job: &mut JobBuilder<'_, '_>, id: SecretId, change: SecretChange, reason: Reason) {
     job.step(
         ResourceId::new("secret", &id),
         Action::Secret { id, change },

@@ -3,6 +3,7 @@
 //! A member keeps the schemes that it has through starts, repairs and rolling updates, and a new one gets those of the others. Only
 //! [`switch`] changes them, in a healthy cluster. Before that, the ordinary rolling update has given every member its certificates.
 
+pub(super) mod authority;
 pub(crate) mod certificates;
 pub(super) mod ciphers;
 pub(crate) mod handshake;
