@@ -20,6 +20,7 @@ pub(crate) const DOWN_DELETES_DATA: &str = "down.deletes-data";
 pub(crate) const DOWN_FORWARDED_PORTS: &str = "down.forwarded-ports";
 pub(crate) const DOWN_NO_BACKUP: &str = "down.no-backup";
 pub(crate) const ETCD_ADOPTION: &str = "etcd.adoption";
+pub(crate) const ETCD_AMNESIAC: &str = "etcd.amnesiac";
 pub(crate) const ETCD_CERTIFICATE_EXPIRES: &str = "etcd.certificate-expires";
 pub(crate) const ETCD_DATA_LOST: &str = "etcd.data-lost";
 pub(crate) const ETCD_DATA_MISSING: &str = "etcd.data-missing";

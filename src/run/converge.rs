@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::apply::ApplyOutcome;
+use super::apply::{ApplyOutcome, FailedStep};
 use super::outcome::{Outcome, RunError, RunResult, losses};
+use crate::codes::ETCD_AMNESIAC;
 use crate::facts::Facts;
 use crate::host::cancel::Cancel;
 use crate::plan::model::{Plan, Planning, Risk};
@@ -58,6 +59,7 @@ pub async fn converge(
     let mut expects_empty_plan = false;
     let mut rounds_without_changes = 0;
     let mut urgent_jobs = Vec::new();
+    let mut has_found_lost_log = false;
 
     loop {
         outcome.rounds += 1;
@@ -105,6 +107,10 @@ pub async fn converge(
 
         // A lost connection or another run can cause one round without changes. Two mean that there is no progress.
         rounds_without_changes = if applied.changed == 0 { rounds_without_changes + 1 } else { 0 };
+        if !has_found_lost_log && outcome.failed.iter().all(shows_lost_log) {
+            has_found_lost_log = !outcome.failed.is_empty();
+            outcome.failed.clear();
+        }
         if !outcome.failed.is_empty() {
             return Ok(outcome.ended(RunResult::Failed));
         } else if applied.interrupted {
@@ -118,6 +124,11 @@ pub async fn converge(
             outcome.planning.plan = Plan::default();
         }
     }
+}
+
+/// Only its start shows that a member has returned with older data, as from a snapshot of its host. The next plan replaces it.
+fn shows_lost_log(failed: &FailedStep) -> bool {
+    failed.cause.as_ref().is_some_and(|cause| cause.code == ETCD_AMNESIAC)
 }
 
 impl Outcome {

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use super::client_url;
 use super::preconditions::STALLED;
 use super::recovery_commands;
-use crate::codes::{ETCD_DATA_MISSING, ETCD_FOREIGN_DATA, ETCD_PEERS_UNREACHABLE};
+use crate::codes::{ETCD_AMNESIAC, ETCD_DATA_MISSING, ETCD_FOREIGN_DATA, ETCD_PEERS_UNREACHABLE};
 use crate::diagnosis::{Evidence, Reach, plain};
 use crate::event::Cause;
 use crate::inventory::Inventory;
@@ -45,12 +45,15 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
 
     if evidence.says(&["tocommit("]) {
         return Some(Cause::new(
-            "etcd.amnesiac",
+            ETCD_AMNESIAC,
             tr!(
                 "The member restarted with an empty or older {dir} and lost its Raft log.",
                 "成员在 {dir} 为空或较旧的情况下重启，丢失了 Raft 日志。"
             ),
-            mount,
+            choose(
+                "`kuboard-ha up` replaces the member if the others have quorum",
+                "如果其他成员有 quorum，`kuboard-ha up` 会替换这个成员",
+            ),
         ));
     }
 
