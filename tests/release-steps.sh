@@ -14,7 +14,7 @@ release_edits=(
     'the replicas move to new hosts'
     'the balancers move to new hosts'
     'QuestDB moves to a new host'
-    'TLS for all of etcd'
+    'TLS off or on'
     'other ports of the replicas'
     'another image'
     'HTTPS'
@@ -33,7 +33,7 @@ release_clusters=(
 )
 
 # The oldest version that the lab can run, and the last release.
-release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_7_)
+release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_8_)
 
 # joined SEPARATOR WORD...
 joined() {

@@ -19,7 +19,7 @@ def measure(folder: Path, binary: Path, *, counts: bool) -> dict[str, float]:
     """A first run, one that changes nothing, and the processes of a `status`. The profile of the first run is `trace.json` in `folder`."""
     renew()
     text = with_default_flavour(lab.call("inventory", "three", "slow-standin"))
-    inventory = site.write(folder / "inventory.yaml", text.replace("\netcd:\n", "\netcd:\n  tls: all\n"))
+    inventory = site.write(folder / "inventory.yaml", text)
 
     def run(*arguments: str) -> float:
         return timed([binary, *arguments, inventory], dict(os.environ), folder).seconds

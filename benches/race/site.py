@@ -47,6 +47,8 @@ class Site:
         # Each host downloads its files itself, as with the other tools.
         tree["transfer"] = "pull"
         tree["etcd"]["hosts"] = self.groups["etcd"]
+        # The other tools build the cluster of Kuboard's manual, which has no TLS.
+        del tree["etcd"]["tls"]
         tree["etcd"].setdefault("settings", {})["ETCD_SNAPSHOT_COUNT"] = str(self.snapshot_count)
         tree["questdb"]["host"] = self.groups["questdb"][0]
         # The benchmark connects to etcd and QuestDB from this machine.

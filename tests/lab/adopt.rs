@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::checks::{converged, is_healthy, login_works};
 use crate::course::Course;
 use crate::etcd::Etcd;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
 use crate::sequences::MANAGED;
@@ -45,8 +46,9 @@ fn cluster_from_the_manual_is_adopted() {
     course.end();
 }
 
-/// etcd on all hosts, replicas on two, QuestDB on the third, and the user's own balancer.
+/// etcd on all hosts, replicas on two, QuestDB on the third, and the user's own balancer. The manual's cluster has no TLS.
 fn inventory(text: &str) -> String {
+    let text = without_tls(text);
     let (text, _) = text.split_once("load_balancer:\n").unwrap();
     let (others, kuboard) = text.split_once("\nkuboard:\n").unwrap();
     let kuboard = kuboard.replace("[node-1, node-2, node-3]", "[node-1, node-2]");

@@ -6,20 +6,24 @@ use regex::Regex;
 
 use crate::checks::{healthy, is_healthy};
 use crate::course::Course;
-use crate::hardened;
 use crate::lab::{Image, Lab};
+use crate::load::NODES;
 use crate::sequences::{MANAGED, replica_start};
 use crate::tool::Running;
 use crate::turns::use_changed_image;
+use crate::{hardened, with_tls};
+
+const SPARE: &str = "\nhosts:\n  node-4: 10.99.51.14\n";
 
 #[test]
 #[ignore = "needs root and Docker"]
 fn new_user_gets_a_cluster() {
     let mut lab = Lab::boot("first_hour", "10.99.51", Image::Bare, "three", |text| {
-        let text = text.replace("\netcd:\n", "\netcd:\n  tls: all\n");
         // Only the lab's inventory causes these.
-        text + "accept: [etcd.clients, etcd.own-build, etcd.version-advised-against]\n"
+        text.replace("\nhosts:\n", SPARE)
+            + "accept: [etcd.clients, etcd.own-build, etcd.version-advised-against]\n"
     });
+    lab.inventory.edit(SPARE, "\nhosts:\n");
     for (name, value) in
         [("SSH_PASSWORD", "lab-ssh-pass"), ("SUDO_PASSWORD", "lab-sudo-pass"), ("COLUMNS", "80")]
     {
@@ -27,11 +31,14 @@ fn new_user_gets_a_cluster() {
     }
     let mut course = Course::new(&lab);
     course.early("init prints a starter with the addresses", starter);
+    course.must("a user without privileges starts to poll etcd on each host", with_tls::start_polling);
     course.must("the first check and up are Chinese", in_chinese);
     course.step("the tip for a restart works", restart);
     course.step("an upgrade of Kuboard is undone", undo_upgrade);
     course.step("HTTPS with a name is turned on", https);
     course.step("each hint cures its refused login", hardened::hints_cure);
+    course.must("a bare host replaces another, although the run is killed", with_tls::replace_host);
+    course.step("the polling user has never got an answer", with_tls::nobody_got_an_answer);
     course.end();
 }
 
@@ -39,7 +46,7 @@ fn starter(lab: &Lab) {
     let inventory = crate::predicted::inventory(lab);
     let config = inventory.hosts.values().next().unwrap().ssh.config_file.as_ref().unwrap();
     let mut arguments = vec!["init", "--ssh-config", config.to_str().unwrap()];
-    arguments.extend(lab.hosts.values().map(String::as_str));
+    arguments.extend(NODES.map(|host| lab.address(host)));
     Running::start(&arguments, &[].into())
         .finish()
         .exits(0)
@@ -58,7 +65,7 @@ fn in_chinese(lab: &Lab) {
 }
 
 fn restart(lab: &Lab) {
-    let starts = || lab.hosts.keys().map(|host| replica_start(lab, host)).collect::<Vec<_>>();
+    let starts = || NODES.map(|host| replica_start(lab, host));
     let before = starts();
     lab.run(&["exec", "--yes", "--rolling", "--on", "kuboard", "--", "docker", "restart", "kuboard"])
         .exits(0);

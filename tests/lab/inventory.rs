@@ -2,6 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+/// The line with which the lab's inventories turn on TLS for etcd.
+const TLS: &str = "\n  tls: all\n";
+
+/// For a test whose subject is a cluster without TLS.
+pub fn without_tls(inventory: &str) -> String {
+    assert!(inventory.contains(TLS), "{inventory}");
+    inventory.replace(TLS, "\n")
+}
+
 /// An inventory on disk.
 pub struct InventoryFile {
     path: PathBuf,
@@ -35,6 +44,18 @@ impl InventoryFile {
         let text = self.text();
         assert_eq!(text.matches(from).count(), 1, "`{from}` must occur once in the inventory:\n{text}");
         self.write(&text.replace(from, to));
+    }
+
+    pub fn has_tls(&self) -> bool {
+        self.text().contains(TLS)
+    }
+
+    pub fn turn_tls_on(&self) {
+        self.edit("\netcd:\n", &format!("\netcd:{TLS}"));
+    }
+
+    pub fn turn_tls_off(&self) {
+        self.edit(TLS, "\n");
     }
 
     /// The newest release of etcd 3.5 that the lab has, and its digest.

@@ -12,9 +12,9 @@ use serde_json::Value;
 
 use crate::etcd::Etcd;
 use crate::inventory::InventoryFile;
-use crate::parts;
 use crate::poll::{until, until_slowly};
 use crate::tool::{Outcome, Running};
+use crate::{client_certificate, parts};
 
 /// The packages on the hosts before the first run.
 #[derive(Clone, Copy)]
@@ -171,6 +171,9 @@ impl Lab {
         arguments.extend(self.disk.iter().flat_map(|size| ["--disk", size]));
         arguments.extend(hosts.iter().map(String::as_str));
         self.lab(&arguments).unwrap_or_else(|why| unusable(&why));
+        for (host, address) in &self.hosts {
+            client_certificate::add_host(address, self.container(host));
+        }
         if image == "bare" {
             self.exec_all(self.hosts.keys(), include_str!("short_lists.sh"));
         }
@@ -325,13 +328,13 @@ impl Lab {
 
     /// Like [`Lab::exec`], but returns the error.
     pub fn try_exec(&self, host: &str, script: &str) -> Result<String, String> {
-        output(self.shell(host, script).stdin(Stdio::null()))
+        exec_in(&self.container(host), script)
     }
 
     /// Like [`Lab::exec`], with a file as the input of the script.
     #[track_caller]
     pub fn exec_with_input(&self, host: &str, script: &str, input: std::fs::File) -> String {
-        output(self.shell(host, script).stdin(input))
+        output(shell(&self.container(host), script).stdin(input))
             .unwrap_or_else(|why| panic!("on {host}: {script}: {why}"))
     }
 
@@ -340,14 +343,6 @@ impl Lab {
         let container = self.container(host);
         let process = output(docker().args(["inspect", "-f", "{{.State.Pid}}", &container])).unwrap();
         PathBuf::from(format!("/proc/{}/net/{name}", process.trim()))
-    }
-
-    fn shell(&self, host: &str, script: &str) -> Command {
-        let container = self.container(host);
-        // Calls Docker directly: `lab exec` takes twice as long, and the tests call this thousands of times.
-        let mut command = docker();
-        command.args(["exec", "-i", &container, "sh", "-c", script]);
-        command
     }
 
     /// Runs a script on several hosts in parallel.
@@ -479,6 +474,18 @@ impl Lab {
                 .env("KUBOARD_HA_LAB_DIR", &self.folder),
         )
     }
+}
+
+/// Runs a script as root in the container of a host.
+pub fn exec_in(container: &str, script: &str) -> Result<String, String> {
+    output(shell(container, script).stdin(Stdio::null()))
+}
+
+fn shell(container: &str, script: &str) -> Command {
+    // Calls Docker directly: `lab exec` takes twice as long, and the tests call this thousands of times.
+    let mut command = docker();
+    command.args(["exec", "-i", container, "sh", "-c", script]);
+    command
 }
 
 /// The output of a command, or its error.

@@ -9,7 +9,7 @@ use crate::edits::site::Site;
 use crate::lab::{Image, Lab};
 use crate::load::{self, NODES};
 use crate::sequences::{self, MANAGED, replica_start};
-use crate::{down, edits, exec, failover, members, separate_hosts, turns};
+use crate::{down, edits, exec, failover, members, separate_hosts, turns, with_tls};
 
 #[test]
 #[ignore = "needs root and Docker"]
@@ -22,6 +22,7 @@ fn cluster_is_built_changed_repaired_and_removed() {
     let mut course = Course::new(&lab);
     course.must("up builds the cluster", built);
     course.step("a second up changes nothing", separate_hosts::again::up);
+    course.step("only the balancer is named haproxy", with_tls::only_the_balancer_is_named_haproxy);
     course.step("up replaces the replicas while users log in", load::roll_replicas);
     course.step("up replaces the only working replica last", turns::only_one_works);
     course.step("up finishes a rolling update of etcd that was killed", killed_run);

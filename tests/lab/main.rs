@@ -88,4 +88,5 @@ mod two_runs;
 mod upgrade;
 mod used_hosts;
 mod ways_out;
+mod with_tls;
 mod writer;

@@ -108,10 +108,7 @@ fn exchange(
         body.len()
     );
     let mut answer = Vec::new();
-    let encrypted = match client_certificate::for_port(address, port) {
-        Some(certificate) => certificate.exchange(open()?, &request).map_err(failed)?,
-        None => None,
-    };
+    let encrypted = if port == 2379 { client_certificate::exchange(address, open, &request)? } else { None };
     if let Some(encrypted) = encrypted {
         answer = encrypted;
     } else {

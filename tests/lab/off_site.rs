@@ -27,9 +27,7 @@ const AUTHORITY: &str = "cat /etc/etcd-tls/ca.crt";
 fn all_machines_are_lost() {
     let mut lab = Lab::boot("off_site", NETWORK, Image::Full, "one", |text| {
         let text = text.replace("  node-1: 10.99.42.11\n", "  store: 10.99.42.11\n  front: 10.99.42.21\n");
-        text.replacen("node-1", "store", 2)
-            .replace("node-1", "front")
-            .replace("\netcd:\n", "\netcd:\n  tls: all\n")
+        text.replacen("node-1", "store", 2).replace("node-1", "front")
     });
     let s3 = S3::start(&lab, NETWORK);
     let mut course = Course::new(&lab);

@@ -42,7 +42,12 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
         Ok(list) => list.split(',').map(|number| number.parse().unwrap()).collect(),
         Err(_) => numbers.collect(),
     };
-    let (lab, values) = hosts::boot(name, network, layout);
+    let (lab, mut values) = hosts::boot(name, network, layout);
+    // Many clusters run without TLS, because that is the default of the inventory.
+    if name.ends_with("/a") {
+        lab.inventory.turn_tls_off();
+        values.other_tls = "all";
+    }
     let site = Site::of(&lab);
     // A walk draws again if edits conflict, so it would never apply one that is invalid by itself.
     for edit in catalogue::everyday(layout, &values) {

@@ -12,7 +12,7 @@ use crate::sequences::replica_start;
 /// Only the first replica reaches etcd. New containers end that fault.
 pub fn only_one_works(lab: &Lab) {
     for host in &NODES[1..] {
-        lab.exec(host, "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) iptables -I OUTPUT -p tcp --dport 2379 -j DROP");
+        lab.exec(host, "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) iptables -I OUTPUT -p tcp --dport 2479 -j DROP");
     }
     let used = "curl -s 'http://127.0.0.1:304/stats;csv' | grep '^logins,node.*,UP' | cut -d , -f 2 | xargs | grep -x node-1";
     for host in NODES {

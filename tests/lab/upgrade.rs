@@ -1,4 +1,5 @@
 //! A released version builds a cluster, and today's version continues with it. `make upgrade-test` runs this.
+//! Before 1.4, the README did not recommend TLS for etcd. So those clusters start without it, unless a test turns it on.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
@@ -8,18 +9,20 @@ use crate::checks::converged;
 use crate::course::Course;
 use crate::docker_archive::ARCH;
 use crate::failover::holder::closed_public_port;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::load::{kill_up, up_while_users_log_in};
 use crate::neighbours::acceptance::imitate_cgroup_v1;
 use crate::neighbours::{files, follow_hints, reach};
 use crate::poll::{LIMIT, until};
 use crate::writer::{Watch, Writer};
-use crate::{client_certificate, cold, failover};
+use crate::{cold, failover, with_tls};
 
 pub const RELEASE_1_0: &str = "e818a058";
 const RELEASE_1_1: &str = "cafae383";
 const RELEASE_1_2: &str = "03641444";
 const RELEASE_1_3: &str = "1c1e60fa";
+const RELEASE_1_4: &str = "c6e467cb";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -62,6 +65,35 @@ fn cluster_of_format_6_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_2);
 }
 
+/// Format 8 adds kept hand edits, and backups that name the next change.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_8_keeps_working() {
+    continue_with_tls_and_a_bundle(RELEASE_1_4);
+}
+
+/// In version 1.4, the proxies are named `haproxy`, and etcd accepts old ciphers.
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_8_loses_no_login_and_restarts_no_member() {
+    let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
+        text + "monitoring: { from: [10.99.62.1] }\n"
+    });
+    imitate_cgroup_v1(&lab, "node-1");
+    lab.run_binary(&build_released(RELEASE_1_4), &["up"]).exits(0);
+    let members = || lab.exec_all(lab.hosts.keys(), "systemctl show -p InvocationID etcd");
+    let before = members();
+    assert_eq!(with_tls::units_named_haproxy(&lab, "node-1").len(), 3);
+
+    let writer = Writer::start(&lab.etcd(&NODES), "client");
+    up_while_users_log_in(&lab).exits(0);
+    writer.finish();
+
+    assert_eq!(members(), before);
+    with_tls::only_the_balancer_is_named_haproxy(&lab);
+    converged(&lab);
+}
+
 /// Version 1.3 has a filter for the ports that loads its rules only once.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
@@ -81,7 +113,7 @@ fn cluster_of_format_7_loses_no_login_and_no_client() {
     );
     until("the rules return", || lab.try_exec("node-1", "nft list table inet kuboard_ha"));
 
-    lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
+    lab.inventory.turn_tls_on();
     up_while_users_log_in(&lab).exits(0);
     converged(&lab);
 }
@@ -91,7 +123,9 @@ fn cluster_of_format_7_loses_no_login_and_no_client() {
 #[ignore = "needs root, Docker and the git history"]
 fn upgraded_cluster_fails_over_on_debian_13() {
     let image = Image::Releases(&[("node-1", "trixie"), ("node-2", "trixie"), ("node-3", "trixie")]);
-    let lab = Lab::boot("upgrade", "10.99.62", image, "three", |text| failover::without_audit_log(&text));
+    let lab = Lab::boot("upgrade", "10.99.62", image, "three", |text| {
+        failover::without_audit_log(&without_tls(&text))
+    });
 
     let mut course = Course::new(&lab);
     for releases in [&[RELEASE_1_0][..], &[RELEASE_1_1], &[RELEASE_1_0, RELEASE_1_1]] {
@@ -194,11 +228,10 @@ fn continue_plan_and_stopped_cluster(commit: &str) {
 fn continue_with_tls_and_a_bundle(commit: &str) {
     let released = build_released(commit);
     let lab = boot();
-    lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
+    lab.inventory.turn_tls_on();
     lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  docker: present\n");
     lab.run_binary(&released, &["up"]).exits(0);
     lab.run_binary(&released, &["up", "--rotate-secrets"]).exits(0);
-    client_certificate::issue(&lab, &NODES);
 
     let file = lab.file("bundle.tar");
     let bundle = file.to_str().unwrap();
@@ -210,8 +243,9 @@ fn continue_with_tls_and_a_bundle(commit: &str) {
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_3_closes_its_ports_and_harms_no_neighbour() {
     let released = build_released("f350ef61");
-    let lab =
-        Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| text + "backup: { audit_log: true }\n");
+    let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
+        without_tls(&text) + "backup: { audit_log: true }\n"
+    });
     lab.exec_all(lab.hosts.keys(), "mkdir -p /mnt/store /var/lib/kuboard-ha/kuboard && ln -s /mnt/store /var/lib/kuboard-ha/kuboard/backups");
     lab.run_binary(&released, &["up"]).exits(0);
     lab.run_binary(&released, &["backup"]).exits(0);
@@ -262,7 +296,7 @@ fn close_ports(lab: &Lab) {
 
 fn boot() -> Lab {
     let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
-        text + &backups::encryption() + COPY_TO
+        without_tls(&text) + &backups::encryption() + COPY_TO
     });
     std::fs::write(lab.file("rclone.conf"), "[disk]\ntype = local\n").unwrap();
     lab

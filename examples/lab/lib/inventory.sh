@@ -124,6 +124,7 @@ hosts:
 $(topology_hosts "$topology" "$subnet_" | sed 's/^/  /; s/=/: /')
 etcd:
   hosts: [$etcd]
+  tls: all
 $etcd_lines
 questdb:
   host: $questdb

@@ -38,11 +38,11 @@ fn addresses(values: &Values) -> Vec<Edit> {
 
 /// Edits whose order within one run decides whether users can log in.
 fn pairs() -> Vec<Edit> {
-    let tls = json!({ "etcd": { "tls": "all" }, "kuboard": { "hosts": ["node-4", "node-5"] } });
+    let tls = json!({ "etcd": { "tls": "none" }, "kuboard": { "hosts": ["node-4", "node-5"] } });
     let port = json!({ "etcd": { "hosts": ["node-2"] }, "kuboard": { "http_port": 8080 } });
     edits(
         Expected::Applied,
-        vec![("TLS while all replicas move", tls), ("another port while members change", port)],
+        vec![("no TLS while all replicas move", tls), ("another port while members change", port)],
     )
 }
 

@@ -42,6 +42,7 @@ fn values(lab: &Lab, network: &str) -> Values {
     Values {
         arch: ARCH,
         other_address: 30,
+        other_tls: "none",
         certificate: "site.pem",
         network: network.to_owned(),
         etcd_3_5_6_digest: digest_of(&format!("etcd-v3.5.6-linux-{ARCH}")),

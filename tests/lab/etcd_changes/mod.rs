@@ -5,6 +5,7 @@ mod versions;
 
 use crate::checks::built;
 use crate::course::Course;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
 use crate::members;
@@ -12,7 +13,8 @@ use crate::members;
 #[test]
 #[ignore = "needs root and Docker"]
 fn etcd_changes_over_the_years() {
-    let lab = Lab::boot("etcd_changes", "10.99.47", Image::Full, "three", |text| text);
+    // The cluster starts without TLS, because turning it on is one of the changes.
+    let lab = Lab::boot("etcd_changes", "10.99.47", Image::Full, "three", |text| without_tls(&text));
     let mut course = Course::new(&lab);
     course.must("up builds the cluster with etcd 3.5.6", built);
     course.must("a member of 3.5.6 is replaced", |lab| members::replace(lab, NODES[1]));

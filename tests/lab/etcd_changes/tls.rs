@@ -11,10 +11,9 @@ use crate::load::{change, finish_up, kill_up, under_load, up_without_a_host};
 use crate::poison::{Poison, Watch};
 use crate::poll::{LIMIT, until};
 use crate::sequences::back_up;
-use crate::{argv, client_certificate, net};
+use crate::{argv, net};
 
 const SECRETS: &str = "/var/lib/kuboard-ha/kuboard/secrets";
-const ALL: &str = "\netcd:\n  tls: all\n";
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Writes a value to the leader, and lets a replica write one, while each host captures its traffic. Returns what the captures contain.
@@ -46,11 +45,10 @@ pub fn turn_on(lab: &Lab) {
         ["2379 /sso/authrequest/", "2380 /sso/authrequest/", "2380 written-by-a-member"]
     );
     let cluster = lab.etcd(&NODES).cluster_id();
-    lab.inventory.edit("\netcd:\n", ALL);
+    lab.inventory.turn_tls_on();
     lab.inventory.write(&(lab.inventory.text() + "monitoring: { from: [10.99.47.1] }\n"));
     under_load(lab, "tls-on", || {
         kill_up(lab, "etcd.roll@", 2);
-        client_certificate::issue(lab, &NODES);
         kill_up(lab, "etcd.tls@", 2);
         finish_up(lab);
     });
@@ -75,8 +73,8 @@ pub fn is_closed(lab: &Lab) {
 
 pub fn frozen_member(lab: &Lab) {
     let (leader, _) = leader_and_follower(lab, &NODES);
-    let connections =
-        lab.exec_all(&NODES.map(str::to_owned), "ss -Htnp state established dport = :2379 | grep haproxy");
+    let connections = lab
+        .exec_all(&NODES.map(str::to_owned), "ss -Htnp state established dport = :2379 | grep kuboard-proxy");
     let users = |host: &&str| {
         connections.values().filter(|list| list.contains(&format!("{}:2379", lab.address(host)))).count()
     };
@@ -169,9 +167,9 @@ pub fn uninstalled(lab: &Lab) {
 }
 
 pub fn off_with_a_host_down(lab: &Lab) {
-    lab.inventory.edit(ALL, "\netcd:\n");
+    lab.inventory.turn_tls_off();
     let refused = up_without_a_host(lab);
-    lab.inventory.edit("\netcd:\n", ALL);
+    lab.inventory.turn_tls_on();
     refused.exits(5).says("etcd.tls-waits");
     assert_eq!(mode(lab), "all");
     // The refused run has already added Docker's default network to the access lists.
@@ -180,7 +178,7 @@ pub fn off_with_a_host_down(lab: &Lab) {
 }
 
 pub fn turn_off(lab: &Lab) {
-    lab.inventory.edit(ALL, "\netcd:\n");
+    lab.inventory.turn_tls_off();
     change(lab, "tls-off", "etcd.tls@", 2);
     assert_eq!(mode(lab), "none");
     let left = format!(

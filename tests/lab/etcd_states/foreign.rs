@@ -68,7 +68,7 @@ pub fn second_cluster(lab: &Lab) {
     let writer = start_writer(&lab.etcd(&["node-1", "node-2"]), "second");
     let wrong = format!(
         "systemctl stop etcd && rm -r {DATA}/member
-         sed -i 's,^ETCD_INITIAL_CLUSTER=.*,ETCD_INITIAL_CLUSTER=node-3=http://10.99.31.13:2380,; s,existing,new,' /etc/etcd.env
+         sed -i 's,^ETCD_INITIAL_CLUSTER=.*,ETCD_INITIAL_CLUSTER=node-3=https://10.99.31.13:2380,; s,existing,new,' /etc/etcd.env
          sed -i '/^Assert/d' /etc/systemd/system/etcd.service && systemctl daemon-reload && systemctl start etcd"
     );
     lab.exec("node-3", &wrong);

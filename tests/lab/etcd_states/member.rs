@@ -198,14 +198,14 @@ fn add_by_hand(lab: &Lab, flags: &str) {
     let old = id(lab, "node-3");
     until("the member is removed", || lab.try_exec("node-1", &format!("etcdctl member remove {old} 2>&1")));
     let add =
-        format!("etcdctl member add node-3{flags} --peer-urls=http://{}:2380 2>&1", lab.address("node-3"));
+        format!("etcdctl member add node-3{flags} --peer-urls=https://{}:2380 2>&1", lab.address("node-3"));
     until("the member is added", || lab.try_exec("node-1", &add));
 }
 
 /// The member id of a host.
 #[track_caller]
 fn id(lab: &Lab, host: &str) -> String {
-    let url = format!("http://{}:2380", lab.address(host));
+    let url = format!("https://{}:2380", lab.address(host));
     // This needs a quorum, and there may be an election first.
     let list = until("the members are listed", || lab.try_exec("node-1", "etcdctl member list"));
     let line = list.lines().find(|line| line.contains(&url)).unwrap_or_else(|| panic!("no {host} in {list}"));

@@ -157,15 +157,14 @@ fn same_data(lab: &Lab) {
     let text = lab.inventory.text();
     let members: Vec<&str> =
         lab.hosts.keys().map(String::as_str).filter(|host| text.contains(*host)).collect();
-    let ends: Vec<String> = members.iter().map(|host| format!("{}:2379", lab.address(host))).collect();
-    let script = format!("etcdctl --endpoints={} endpoint hashkv -w json", ends.join(","));
     until("every member holds the same data", || {
-        let text = lab.try_exec("node-1", &script)?;
-        let answers: Value = serde_json::from_str(&text).map_err(|error| format!("{error}: {text}"))?;
-        let hashes: Vec<&Value> =
-            answers.as_array().unwrap().iter().map(|end| &end["HashKV"]["hash"]).collect();
-        let same = hashes.len() == members.len() && hashes.iter().all(|hash| *hash == hashes[0]);
-        if same { Ok(()) } else { Err(text) }
+        let mut hashes = Vec::new();
+        for member in &members {
+            let text = lab.try_exec(member, "etcdctl endpoint hashkv -w json")?;
+            let answer: Value = serde_json::from_str(&text).map_err(|error| format!("{error}: {text}"))?;
+            hashes.push(answer[0]["HashKV"]["hash"].as_u64().ok_or(text)?);
+        }
+        if hashes.iter().all(|hash| *hash == hashes[0]) { Ok(()) } else { Err(format!("{hashes:?}")) }
     });
 }
 

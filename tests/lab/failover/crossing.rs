@@ -160,7 +160,9 @@ fn cluster(layout: Layout, name: &'static str, network: &'static str) -> Lab {
 fn measure(lab: &Lab, cell: Cell) -> Outcome {
     let (holder, host) = cell.hosts();
     if cell.layout == Layout::Shared {
-        until("all members work", || lab.try_exec(holder, "etcdctl endpoint health --cluster"));
+        for member in NODES {
+            until("the member works", || lab.try_exec(member, "etcdctl endpoint health"));
+        }
         lead_on(lab, &NODES, if cell.hits_leader() { host } else { NODES[0] });
         lab.exec_all(lab.hosts.keys(), "systemctl restart kuboard-etcd-watch; docker restart -t 0 kuboard");
     }

@@ -48,7 +48,7 @@ pub fn run() {
 
     let labs = CLUSTERS.map(|(name, network, tls, has_failover)| {
         let lab = Lab::boot(name, network, Image::Full, "three", |text| {
-            super::without_audit_log(&text).replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"))
+            super::without_audit_log(&text).replace("tls: all", &format!("tls: {tls}"))
         });
         lab.exec_all(lab.hosts.keys(), super::WITHOUT_KILL);
         lab.up();

@@ -94,7 +94,7 @@ pub fn start_balancers(lab: &Lab, balancers: &[&str], holder: &str) {
 
 /// Three hosts that run everything, each with its own disk.
 fn cluster(name: &'static str, network: &'static str, tls: &str) -> Lab {
-    let with_tls = |text: String| text.replace("\netcd:\n", &format!("\netcd:\n  tls: {tls}\n"));
+    let with_tls = |text: String| text.replace("tls: all", &format!("tls: {tls}"));
     let lab = Lab::boot_on(name, network, Image::Full, Some("2G"), "three", with_tls);
     lab.exec_all(lab.hosts.keys(), WITHOUT_KILL);
 
@@ -107,23 +107,27 @@ fn await_redundancy(lab: &Lab) {
     let used = "curl -s 'http://127.0.0.1:304/stats;csv' | grep -c '^logins,node.*,UP,' | grep -x 3";
     for node in NODES {
         until("HAProxy uses all replicas", || lab.try_exec(node, used));
-        if !lab.inventory.text().contains("tls: all") {
-            await_connections(lab, &NODES, node);
-        }
+        await_connections(lab, &NODES, node);
     }
     lab.until_status("healthy", is_healthy);
 }
 
-/// Whether the container of a replica has a connection to the etcd member.
+/// Whether a replica has a connection to the etcd member. With TLS, its proxy has it.
 pub fn is_connected(lab: &Lab, replica: &str, member: &str) -> bool {
-    let list = format!(
-        "nsenter -n -t $(docker inspect -f '{{{{.State.Pid}}}}' kuboard) ss -Htn state established dst {}:2379",
-        lab.address(member)
-    );
+    let list = format!("ss -Htnp state established dst {}:2379", lab.address(member));
+    let list = if lab.inventory.has_tls() {
+        format!("{list} | grep kuboard-proxy; true")
+    } else {
+        format!("nsenter -n -t $(docker inspect -f '{{{{.State.Pid}}}}' kuboard) {list}")
+    };
     !lab.exec(replica, &list).trim().is_empty()
 }
 
+/// Without TLS, each replica is connected to each member. A proxy uses only some of them.
 fn await_connections(lab: &Lab, replicas: &[&str], member: &str) {
+    if lab.inventory.has_tls() {
+        return;
+    }
     until(&format!("connections to {member}"), || {
         let other = replicas.iter().find(|replica| !is_connected(lab, replica, member));
         other.map_or(Ok(()), |replica| Err(format!("not on {replica}")))
@@ -144,9 +148,14 @@ pub fn silent_member(lab: &Lab, host: &str, replicas: &[&str]) {
     lab.until_status("healthy", is_healthy);
 }
 
-/// Cuts a follower off from its peers. It still accepts connections, so only the rule of the watch keeps the replicas from it.
+/// Cuts a follower off from its peers. It still accepts connections, so the proxies must keep the replicas from it.
 pub fn member_without_peers(lab: &Lab) {
-    let member = faults::Role::Follower.host(lab);
+    while_a_member_has_no_peers(lab, || {});
+    lab.until_status("healthy", is_healthy);
+}
+
+/// The same without TLS, where only the rule of the watch keeps the replicas from the member.
+pub fn watch_avoids_member_without_peers(lab: &Lab) {
     let rules =
         "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) iptables -S | grep -c REJECT; true";
     let await_rules = |count: &str| {
@@ -156,6 +165,20 @@ pub fn member_without_peers(lab: &Lab) {
         });
     };
     lab.exec_all(&NODES.map(str::to_owned), WITHOUT_KILL);
+
+    while_a_member_has_no_peers(lab, || {
+        lab.exec(NODES[0], "systemctl kill -s KILL --kill-who=main kuboard-etcd-watch");
+        await_rules("0");
+        await_rules("1");
+    });
+
+    lab.exec_all(&NODES.map(str::to_owned), "rm /usr/local/sbin/ss; systemctl restart kuboard-etcd-watch");
+    await_rules("0");
+    lab.until_status("healthy", is_healthy);
+}
+
+fn while_a_member_has_no_peers(lab: &Lab, check: impl FnOnce()) {
+    let member = faults::Role::Follower.host(lab);
     faults::WITHOUT_PEERS.begin(lab, member);
 
     for node in NODES {
@@ -165,15 +188,9 @@ pub fn member_without_peers(lab: &Lab) {
         let reasons = status["reasons"].to_string();
         reasons.contains(&format!("etcd member {member} is cut off")) && !reasons.contains("Kuboard")
     });
-
-    lab.exec(NODES[0], "systemctl kill -s KILL --kill-who=main kuboard-etcd-watch");
-    await_rules("0");
-    await_rules("1");
+    check();
 
     faults::WITHOUT_PEERS.end(lab, member);
-    lab.exec_all(&NODES.map(str::to_owned), "rm /usr/local/sbin/ss; systemctl restart kuboard-etcd-watch");
-    await_rules("0");
-    lab.until_status("healthy", is_healthy);
 }
 
 /// A column of `etcdctl endpoint status`. It asks on the host, where no certificate is needed.

@@ -37,7 +37,7 @@ pub enum Repair {
     Undo,
 }
 
-pub const FAULTS: [Fault; 30] = [
+pub const FAULTS: [Fault; 32] = [
     // Network
     Fault {
         name: "the kernel forwards no packets",
@@ -65,15 +65,6 @@ pub const FAULTS: [Fault; 30] = [
         harm: Harm::Users,
         words: &["Kuboard", "QuestDB on node-1"],
         repair: Repair::Names("firewall.ports"),
-    },
-    Fault {
-        name: "a container cannot reach one member",
-        host: "node-2",
-        apply: "iptables -I DOCKER-USER -d 10.99.44.13 -p tcp --dport 2379 -j REJECT --reject-with tcp-reset",
-        undo: "iptables -D DOCKER-USER 1",
-        harm: Harm::Redundancy,
-        words: &["Kuboard", "etcd on node-3"],
-        repair: Repair::Undo,
     },
     Fault {
         name: "a firewall hides a member from new clients",
@@ -111,26 +102,53 @@ pub const FAULTS: [Fault; 30] = [
         words: &["the balancer on", "loses packets"],
         repair: Repair::Undo,
     },
-    // Guards
+    // TLS
     Fault {
-        name: "the watch cannot insert its rule in a new container",
-        host: "node-2",
-        apply: "printf '%s\\n' '#!/bin/sh' 'case \"$*\" in *tcp-reset*) echo no such target >&2; exit 1 ;; esac' 'exec /usr/sbin/iptables \"$@\"' >/usr/local/sbin/iptables
-            chmod +x /usr/local/sbin/iptables; systemctl restart kuboard-etcd-watch; docker restart kuboard",
-        undo: "sed -i /tcp-reset/d /usr/local/sbin/iptables",
+        name: "a member cannot read its certificate",
+        host: "follower",
+        apply: "chmod 700 /etc/etcd-tls",
+        undo: "chmod 755 /etc/etcd-tls",
         harm: Harm::Redundancy,
-        words: &["the watch on"],
-        repair: Repair::Undo,
-    },
-    Fault {
-        name: "the watch is stopped",
-        host: "node-2",
-        apply: "systemctl stop kuboard-etcd-watch",
-        undo: "systemctl start kuboard-etcd-watch",
-        harm: Harm::Redundancy,
-        words: &["the watch on"],
+        words: &["etcd member", "TLS connections to it fail"],
         repair: Repair::Up,
     },
+    Fault {
+        name: "the proxy to etcd is stopped",
+        host: "node-2",
+        apply: "systemctl stop kuboard-etcd-proxy",
+        undo: "systemctl start kuboard-etcd-proxy",
+        harm: Harm::Users,
+        words: &["proxy"],
+        repair: Repair::Up,
+    },
+    Fault {
+        name: "the proxy to etcd is frozen",
+        host: "node-2",
+        apply: "systemctl kill -s STOP kuboard-etcd-proxy",
+        undo: "systemctl kill -s CONT kuboard-etcd-proxy",
+        harm: Harm::Users,
+        words: &["proxy", "frozen"],
+        repair: Repair::Up,
+    },
+    Fault {
+        name: "the bridge of a replica loses its address",
+        host: "node-2",
+        apply: "ip route del default; ip address flush dev br-kuboard",
+        undo: "ip address replace 169.254.79.1/29 dev br-kuboard",
+        harm: Harm::Users,
+        words: &["br-kuboard"],
+        repair: Repair::Up,
+    },
+    Fault {
+        name: "the secrets and backups become readable for all",
+        host: "node-3",
+        apply: "chmod -R a+rX /var/lib/kuboard-ha",
+        undo: "chmod -R go= /var/lib/kuboard-ha/kuboard",
+        harm: Harm::Redundancy,
+        words: &["/var/lib/kuboard-ha/kuboard"],
+        repair: Repair::Up,
+    },
+    // Guards
     Fault {
         name: "the check of a balancer cannot probe the network",
         host: "standby",
@@ -314,6 +332,38 @@ pub const FAULTS: [Fault; 30] = [
         undo: "true",
         harm: Harm::Users,
         words: &["QuestDB", "audit_events does not exist"],
+        repair: Repair::Up,
+    },
+];
+
+/// Without TLS, the replicas connect to the members themselves, and a watch takes the place of the proxy.
+pub const WITHOUT_TLS: [Fault; 3] = [
+    Fault {
+        name: "a container cannot reach one member",
+        host: "node-2",
+        apply: "iptables -I DOCKER-USER -d 10.99.44.13 -p tcp --dport 2379 -j REJECT --reject-with tcp-reset",
+        undo: "iptables -D DOCKER-USER 1",
+        harm: Harm::Redundancy,
+        words: &["Kuboard", "etcd on node-3"],
+        repair: Repair::Undo,
+    },
+    Fault {
+        name: "the watch cannot insert its rule in a new container",
+        host: "node-2",
+        apply: "printf '%s\\n' '#!/bin/sh' 'case \"$*\" in *tcp-reset*) echo no such target >&2; exit 1 ;; esac' 'exec /usr/sbin/iptables \"$@\"' >/usr/local/sbin/iptables
+            chmod +x /usr/local/sbin/iptables; systemctl restart kuboard-etcd-watch; docker restart kuboard",
+        undo: "sed -i /tcp-reset/d /usr/local/sbin/iptables",
+        harm: Harm::Redundancy,
+        words: &["the watch on"],
+        repair: Repair::Undo,
+    },
+    Fault {
+        name: "the watch is stopped",
+        host: "node-2",
+        apply: "systemctl stop kuboard-etcd-watch",
+        undo: "systemctl start kuboard-etcd-watch",
+        harm: Harm::Redundancy,
+        words: &["the watch on"],
         repair: Repair::Up,
     },
 ];

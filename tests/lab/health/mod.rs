@@ -15,11 +15,11 @@ use serde_json::Value;
 use crate::checks::{brief, built, holders, is_healthy, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::cells::Layout;
-use crate::failover::holder;
+use crate::failover::{self, holder};
 use crate::lab::{Image, Lab};
 use crate::pgwire;
 use crate::poll::{until, until_slowly};
-use faults::{FAULTS, FUNCTIONS, Fault, Harm, Repair};
+use faults::{FAULTS, FUNCTIONS, Fault, Harm, Repair, WITHOUT_TLS};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -40,6 +40,14 @@ fn status_names_every_fault() {
     course.step("one host keeps the address if all balancers have the same fault", holder::same_fault);
     course.step("a foreign machine with the floating address is named", holder::stranger);
     course.step("a host with another address starts neither etcd nor Keepalived", holder::clone);
+    course.must("TLS is turned off", |lab| {
+        lab.inventory.turn_tls_off();
+        built(lab);
+    });
+    for fault in &WITHOUT_TLS {
+        course.step(fault.name, |lab| try_fault(lab, fault));
+    }
+    course.step("the watch avoids a member without peers", failover::watch_avoids_member_without_peers);
     course.step("the watch returns after any signal", holder::signals);
     course.end();
 }

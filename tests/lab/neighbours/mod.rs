@@ -7,13 +7,15 @@ mod way_in;
 
 use crate::checks::converged;
 use crate::course::Course;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 
 #[test]
 #[ignore = "needs root and Docker"]
 fn others_are_neither_harmed_nor_admitted() {
+    // Without TLS, only the access lists protect etcd. TLS is turned on when they have been tested.
     let lab = Lab::boot("neighbours", "10.99.78", Image::Full, "three", |text| {
-        text.replace("clients: [10.99.78.1]", "clients: [10.99.78.1, 10.99.78.97]")
+        without_tls(&text).replace("clients: [10.99.78.1]", "clients: [10.99.78.1, 10.99.78.97]")
             + "  forward: { 12379: [\"node-1:2379\"] }\nmonitoring: { from: [10.99.78.98] }\nbackup: { audit_log: true }\n"
     });
     files::plant(&lab, "before");

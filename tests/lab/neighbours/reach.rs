@@ -174,7 +174,7 @@ pub fn public_password(lab: &Lab) {
 
 /// One of the two hosts has nftables, the other iptables.
 pub fn loopback(lab: &Lab) {
-    lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: all\n");
+    lab.inventory.turn_tls_on();
     connect(lab, "node-1", USER, "127.0.0.1");
     lab.run(&["plan"]).exits(0).says("the user with uid:65534");
     lab.exec("node-1", "systemctl stop client");

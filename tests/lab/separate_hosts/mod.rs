@@ -13,6 +13,7 @@ mod strict_audit;
 use crate::course::Course;
 use crate::failover::cells::Layout;
 use crate::failover::holder;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::predicted;
 
@@ -26,7 +27,8 @@ const BALANCERS: [&str; 2] = ["lb-1", "lb-2"];
 #[test]
 #[ignore = "needs root and Docker"]
 fn eight_hosts() {
-    let lab = Lab::boot("separate_hosts", "10.99.20", Image::Full, "eight", |text| text);
+    // This is the cluster of Kuboard's manual, which has no TLS.
+    let lab = Lab::boot("separate_hosts", "10.99.20", Image::Full, "eight", |text| without_tls(&text));
     let mut course = Course::new(&lab);
     course.must("check reports that bare hosts are ready, and changes nothing", fresh::check);
     course.early("plan gives a reason for every step", fresh::plan);

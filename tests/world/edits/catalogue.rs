@@ -29,6 +29,8 @@ pub struct Values {
     pub arch: &'static str,
     /// The last number of a floating address that the first inventory does not have.
     pub other_address: u8,
+    /// The value of `etcd.tls` that the first inventory does not have: `none` or `all`.
+    pub other_tls: &'static str,
     /// The file with a certificate for the balancer.
     pub certificate: &'static str,
     /// The first three octets of every address.
@@ -49,6 +51,7 @@ impl Values {
         Self {
             arch: "amd64",
             other_address: 50,
+            other_tls: "none",
             certificate: "example-certificate.pem",
             network: "10.99.16".to_owned(),
             etcd_3_5_6_digest: digest("56"),
@@ -87,7 +90,7 @@ pub fn connections(values: &Values) -> Vec<Edit> {
     let gateway = values.address(1);
     let clients = json!([gateway, values.address(40)]);
     let patches = vec![
-        ("TLS for all of etcd", json!({ "etcd": { "tls": "all" } })),
+        ("TLS off or on", json!({ "etcd": { "tls": values.other_tls } })),
         ("more clients", json!({ "etcd": { "clients": clients }, "questdb": { "clients": clients } })),
         ("other ports of the replicas", json!({ "kuboard": { "http_port": 8080, "agent_port": 10082 } })),
         (
