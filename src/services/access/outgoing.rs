@@ -227,6 +227,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
     let leaving = Placement::of(inventory, facts).leaving(Service::Kuboard);
     let after_run = Placement::of(inventory, &builder.facts);
     let cannot_leave = [Service::Etcd, Service::Kuboard].map(|service| after_run.leaving(service)).concat();
+    let still_serve: Vec<_> =
+        after_run.leaving(Service::Etcd).iter().map(|host| inventory.address(host)).collect();
 
     for host in inventory.hosts.keys().filter(|host| !cannot_leave.contains(host)) {
         let Some(observed) =
@@ -239,6 +241,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
             host,
             &networks::admitted(inventory, builder.predicted(host).unwrap_or(observed)),
         );
+        // The list of a former member that keeps running still admits this host.
+        let rules = rules.keeping(Rules::parse(observed.own_text(SCRIPT).unwrap_or_default()), &still_serve);
 
         let is_awaited = before_replica(builder, host).is_some();
         let mut job = builder.job(OUTGOING_JOB, STAGE, host);

@@ -1,7 +1,7 @@
 //! The content of the rules for the connections that leave a host.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use minijinja::context;
 use minijinja::value::Serde;
@@ -104,6 +104,14 @@ impl Rules {
             self.admitted.entry(to).or_default().extend(networks);
         }
         self.loopback_port = self.loopback_port.or(others.loopback_port);
+        self
+    }
+
+    /// These rules, and those of the present ones that protect other sockets of these servers.
+    pub fn keeping(mut self, present: Self, servers: &[IpAddr]) -> Self {
+        for (to, networks) in present.admitted.into_iter().filter(|(to, _)| servers.contains(&to.ip())) {
+            self.admitted.entry(to).or_insert(networks);
+        }
         self
     }
 
