@@ -83,8 +83,25 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     if *goal == Goal::Converge {
         breaches.extend(wrong_check(path, inventory, facts, planning)?);
     }
+    breaches.extend(exposures(path, goal));
     breaches.extend(UNUSED.get(inventory, || unused_arguments(inventory)));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
+}
+
+/// What the steps of the plan let others reach or read on the simulated hosts, which know nothing of a `patch`.
+fn exposures(path: &Path, goal: &Goal) -> Vec<String> {
+    let mut world = world::cases::world(path);
+    let planning = plan(&world.inventory, &world.observe(), goal);
+    let before = world.exposures();
+
+    let mut found = BTreeSet::new();
+    for (job, step) in planning.plan.steps().filter(|_| !planning.is_blocked()) {
+        if world.step(&job.host, step).is_err() {
+            break;
+        }
+        found.extend(world.exposures().difference(&before).cloned());
+    }
+    found.into_iter().collect()
 }
 
 /// The rows of the printed plan that do not fit 80 columns. A path or an address stays whole, on a row of its own.

@@ -16,7 +16,7 @@ pub(super) const QUESTDB: &str = "questdb.service";
 pub(super) const QUESTDB_PORT: u16 = 8812;
 const QUESTDB_PORTS: [u16; 2] = [QUESTDB_PORT, 9003];
 const PORTS_UNIT: &str = "kuboard-ha-ports.service";
-const OUTGOING_UNIT: &str = "kuboard-ha-outgoing.service";
+pub(super) const OUTGOING_UNIT: &str = "kuboard-ha-outgoing.service";
 const OUTGOING_SCRIPT: &str = "/etc/kuboard-ha-outgoing.sh";
 const KUBOARD_ENV: &str = "/etc/kuboard.env";
 const PROXY: &str = "/etc/kuboard-etcd-proxy/haproxy.cfg";
@@ -132,6 +132,11 @@ impl World {
         let on_disk = self.facts.host(host).and_then(|observed| list_on_disk(observed, unit));
 
         !self.is_active(host, PORTS_UNIT) || (admits(loaded, address) && admits(on_disk, address))
+    }
+
+    /// Whether the lists of a running service admit an address.
+    pub(super) fn admits(&self, host: &HostName, unit: &'static str, address: IpAddr) -> bool {
+        self.nftables_admits(host, unit, address) && self.systemd_admits(host, unit, address)
     }
 
     /// Whether the rules of a host let one of its containers connect to another host. Their unit loads a changed script by itself.

@@ -1,6 +1,6 @@
 //! Simulated hosts that carry out plans. Disk, process and cluster state are separate: a service starts with the files that
 //! are on the disk at that moment, and a power cut ends processes but keeps disks. The model records a violation if a second
-//! cluster forms, a member votes after losing its data, or acknowledged writes are lost.
+//! cluster forms, a member votes after losing its data, acknowledged writes are lost, or a step lets others in.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -181,14 +181,25 @@ impl World {
         }
     }
 
-    /// Runs one step.
+    /// Runs one step. It is a violation if the step exposes a listener or a secret.
     pub fn step(&mut self, host: &HostName, step: &Step) -> Result<(), String> {
+        let before = self.exposures();
+        let result = self.carry_out(host, step);
+
+        let after = self.exposures();
+        let new = after.difference(&before).map(|open| format!("after {} on {host}, {open}", step.resource));
+        self.violations.extend(new);
+        result
+    }
+
+    fn carry_out(&mut self, host: &HostName, step: &Step) -> Result<(), String> {
         if self.unreachable.contains_key(host) {
             return Err(format!("{host} does not answer"));
         }
         self.check_places(host, step)?;
         self.track_filters(host, step);
         self.track_processes(host, step);
+        self.track_exposure(host, step);
         if let Action::Await(probe) = &step.action {
             self.pass_time();
             match probe.name {

@@ -11,6 +11,7 @@ pub mod danger;
 pub mod edits;
 pub mod etcd;
 pub mod events;
+mod exposure;
 mod faults;
 pub mod filters;
 pub mod hosts;

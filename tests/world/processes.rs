@@ -1,6 +1,6 @@
 //! What the running services have read. A changed file means nothing to a service before its next start or reload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::hosts::{ETCD, METRICS_PROXY, World, active, container, engine};
 
 pub(super) const HAPROXY: &str = "haproxy.service";
 pub(super) const HAPROXY_CFG: &str = "/etc/haproxy/haproxy.cfg";
-const ETCD_PROXY: &str = "kuboard-etcd-proxy.service";
+pub(super) const ETCD_PROXY: &str = "kuboard-etcd-proxy.service";
 /// Stands for the container among the units.
 pub(super) const REPLICA: &str = "kuboard";
 
@@ -51,6 +51,9 @@ pub struct Processes {
     pub(super) is_starting: bool,
     /// Whether the container has lost etcd while it was leaving or had no Docker.
     pub(super) was_cut_off: bool,
+    /// Whether a run has installed Docker and has not loaded its rules yet. Others have had no time to start containers.
+    pub(super) has_new_docker: bool,
+    pub(super) files_with_secrets: BTreeSet<String>,
 }
 
 fn files_of(service: &str) -> &'static [&'static str] {
@@ -155,14 +158,14 @@ impl World {
             let urls = lists.flat_map(|list| list.split(','));
             listen(urls.filter_map(|url| url.split_once("://")?.1.parse().ok()).collect(), "etcd (101)");
         }
-        listen(after(METRICS_PROXY, "bind "), "haproxy (105)");
+        listen(after(METRICS_PROXY, "bind "), "kuboard-metrics (105)");
         listen(after(QUESTDB, "QDB_PG_NET_BIND_TO="), "java (102)");
         if observed.questdb.as_ref().is_some_and(|questdb| questdb.by_hand.is_some()) {
             listen(vec![(self.inventory.address(host), QUESTDB_PORT).into()], "java (102)");
         }
         listen(self.published(host).to_vec(), "docker-proxy (103)");
         listen(after(HAPROXY, "bind "), "haproxy (104)");
-        listen(after(ETCD_PROXY, "bind "), "haproxy (106)");
+        listen(after(ETCD_PROXY, "bind "), "kuboard-proxy (106)");
         all
     }
 

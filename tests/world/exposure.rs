@@ -1,0 +1,146 @@
+//! Who can reach a listener, and who can read a secret. A step must never let someone in who was kept out before it, because a run can end
+//! after any step.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+
+use kuboard_ha::facts::model::{HostFacts, Observed};
+use kuboard_ha::inventory::EtcdTls;
+use kuboard_ha::plan::model::{Action, Step};
+use kuboard_ha::resource::HostName;
+
+use super::filters::{Client, OUTGOING_UNIT, QUESTDB, QUESTDB_PORT};
+use super::hosts::{ETCD, METRICS_PROXY, World};
+use super::processes::ETCD_PROXY;
+
+/// A machine that no inventory names.
+const STRANGER: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 99));
+/// A container of someone else, on a host of the cluster.
+const POD: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 244, 0, 2));
+const STATE: &str = "/var/lib/kuboard-ha/";
+
+impl World {
+    /// Everything that is open now, and should not be.
+    pub fn exposures(&self) -> BTreeSet<String> {
+        let mut found = BTreeSet::new();
+        for host in self.facts.hosts.keys().filter(|host| !self.unreachable.contains_key(*host)) {
+            let Some(observed) = self.facts.host(host) else { continue };
+            found.extend(self.open_loopback(host, observed));
+            found.extend(self.open_ports(host));
+            found.extend(self.open_proxies(host));
+            found.extend(self.readable_secrets(host, observed));
+        }
+        found
+    }
+
+    /// Remembers what no fact shows. Call it before the step has changed the host.
+    pub(super) fn track_exposure(&mut self, host: &HostName, step: &Step) {
+        let lacks_docker = !self.facts.host(host).is_some_and(has_docker);
+        let own = self.processes_mut(host);
+        own.has_new_docker |= lacks_docker;
+
+        match &step.action {
+            // Of the files that are filled from secrets, only the CA's certificate has no key.
+            Action::WriteFile { path, content, .. }
+                if content.secrets().is_empty() || path.ends_with("/ca.crt") =>
+            {
+                own.files_with_secrets.remove(path);
+            }
+            Action::WriteFile { path, .. } => drop(own.files_with_secrets.insert(path.clone())),
+            Action::Call(call) if call.name == "access.load-outgoing" => own.has_new_docker = false,
+            _ => {}
+        }
+    }
+
+    /// With TLS for clients, a member still listens on loopback without it.
+    fn open_loopback(&self, host: &HostName, observed: &HostFacts) -> Option<String> {
+        let urls = self.setting(host, "ETCD_LISTEN_CLIENT_URLS")?;
+        let clients = &self.inventory.etcd.clients;
+        if self.inventory.etcd.tls != EtcdTls::All
+            || clients.iter().any(|network| network.base().is_loopback())
+        {
+            return None;
+        }
+
+        let port = urls.split(',').find_map(|url| url.strip_prefix("http://127.0.0.1:"))?;
+        let rule = format!("daddr 127.0.0.1 tcp dport {port} meta skuid != 0 ");
+        let is_loaded = self.configuration(host, OUTGOING_UNIT).is_some_and(|script| script.contains(&rule));
+        let lasts =
+            observed.units.get(OUTGOING_UNIT).and_then(Option::as_ref).is_some_and(|unit| unit.enabled);
+        let has_filter = has_docker(observed)
+            || ["iptables", "nftables"]
+                .iter()
+                .any(|name| matches!(observed.packages.get(*name), Some(Some(_))));
+
+        (!(is_loaded && lasts && has_filter)).then(|| format!("every user on {host} can reach etcd"))
+    }
+
+    /// Strangers may reach no port of etcd or QuestDB. Other containers may reach none that needs no certificate.
+    fn open_ports(&self, server: &HostName) -> Vec<String> {
+        let (etcd, questdb) = (&self.inventory.etcd, self.inventory.questdb.as_ref());
+        let is_plain = |name| self.setting(server, name).map(|urls| !urls.contains("https://"));
+        let ports = [
+            (ETCD, etcd.client_port, is_plain("ETCD_LISTEN_CLIENT_URLS"), Some(&etcd.clients)),
+            (ETCD, etcd.peer_port, is_plain("ETCD_LISTEN_PEER_URLS"), Some(&etcd.clients)),
+            (
+                QUESTDB,
+                QUESTDB_PORT,
+                self.is_active(server, QUESTDB).then_some(true),
+                questdb.map(|own| &own.clients),
+            ),
+        ];
+
+        let mut found = Vec::new();
+        for (unit, port, is_plain, clients) in ports {
+            let Some(is_plain) = is_plain else { continue };
+            let is_invited =
+                |address: IpAddr| clients.into_iter().flatten().any(|all| all.contains(&address.into()));
+
+            if !is_invited(STRANGER) && self.admits(server, unit, STRANGER) {
+                found.push(format!("a stranger can reach port {port} on {server}"));
+            }
+            if is_plain && !is_invited(POD) {
+                let hosts = self.inventory.hosts.keys().filter(|host| self.has_other_containers(host));
+                let open = hosts.filter(|host| self.passes(Client::Container(POD), host, server, port));
+                found.extend(
+                    open.map(|host| format!("a container on {host} can reach port {port} on {server}")),
+                );
+            }
+        }
+        found
+    }
+
+    fn has_other_containers(&self, host: &HostName) -> bool {
+        let is_new = self.processes.get(host).is_some_and(|own| own.has_new_docker);
+        !is_new && !self.unreachable.contains_key(host) && self.facts.host(host).is_some_and(has_docker)
+    }
+
+    /// The proxies have their own lists.
+    fn open_proxies(&self, host: &HostName) -> Vec<String> {
+        let is_open = |unit: &&str| {
+            self.configuration(host, unit)
+                .is_some_and(|text| !text.contains("tcp-request connection reject "))
+        };
+        let open = [ETCD_PROXY, METRICS_PROXY].into_iter().filter(is_open);
+        open.map(|unit| format!("everyone can use {unit} on {host}")).collect()
+    }
+
+    fn readable_secrets(&self, host: &HostName, observed: &HostFacts) -> Vec<String> {
+        let files = self.processes.get(host).into_iter().flat_map(|own| &own.files_with_secrets);
+        let files = files.filter_map(|path| Some((path, observed.files.get(path)?.known()?.as_ref()?.mode)));
+
+        let has_data = self.etcd.get(host).is_some_and(|etcd| etcd.log.is_some());
+        let directories = observed.directories.iter().filter_map(|(path, found)| {
+            let is_state = path.strip_prefix(STATE) == Some(self.name.as_str());
+            (is_state || has_data && *path == self.inventory.etcd.data_dir)
+                .then_some((path, found.as_ref()?.mode))
+        });
+
+        let open = files.chain(directories).filter(|(_, mode)| mode & 0o007 != 0);
+        open.map(|(path, _)| format!("every user on {host} can read {path}")).collect()
+    }
+}
+
+fn has_docker(observed: &HostFacts) -> bool {
+    matches!(observed.docker, Observed::Known(Some(_)))
+}
