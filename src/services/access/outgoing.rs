@@ -221,8 +221,9 @@ fn is_loaded(observed: &HostFacts) -> bool {
     observed.capabilities.network.filters_outgoing && observed.runs(OUTGOING.name)
 }
 
-/// Adds the second part, which gives each host the rules of the inventory. Call it after the replicas are planned.
-pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
+/// Adds the second part, which gives each host the rules of the inventory. Call it after the replicas are planned. The lists have
+/// their final content after the jobs in `narrowed`.
+pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     let leaving = Placement::of(inventory, facts).leaving(Service::Kuboard);
     let after_run = Placement::of(inventory, &builder.facts);
@@ -241,8 +242,9 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
             host,
             &networks::admitted(inventory, builder.predicted(host).unwrap_or(observed)),
         );
+        let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
         // The list of a former member that keeps running still admits this host.
-        let rules = rules.keeping(Rules::parse(observed.own_text(SCRIPT).unwrap_or_default()), &still_serve);
+        let rules = rules.keeping(&present, &still_serve);
 
         let is_awaited = before_replica(builder, host).is_some();
         let mut job = builder.job(OUTGOING_JOB, STAGE, host);
@@ -258,6 +260,9 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>) {
         let cuts_off_replica = networks::is_on_default_bridge(observed) || leaving.contains(&host);
         if !is_awaited && (cuts_off_replica || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
+        }
+        if !is_awaited && !rules.protect_all_of(&present) {
+            job.after(narrowed);
         }
 
         if rules.admitted.is_empty() {

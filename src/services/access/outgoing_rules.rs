@@ -108,9 +108,9 @@ impl Rules {
     }
 
     /// These rules, and those of the present ones that protect other sockets of these servers.
-    pub fn keeping(mut self, present: Self, servers: &[IpAddr]) -> Self {
-        for (to, networks) in present.admitted.into_iter().filter(|(to, _)| servers.contains(&to.ip())) {
-            self.admitted.entry(to).or_insert(networks);
+    pub fn keeping(mut self, present: &Self, servers: &[IpAddr]) -> Self {
+        for (to, networks) in present.admitted.iter().filter(|(to, _)| servers.contains(&to.ip())) {
+            self.admitted.entry(*to).or_insert_with(|| networks.clone());
         }
         self
     }

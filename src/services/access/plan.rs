@@ -98,6 +98,7 @@ fn widened(
 /// Adds the jobs that remove unneeded addresses from the lists and check that every client can still connect. If one cannot, the
 /// previous list is restored.
 pub fn restrict(builder: &mut PlanBuilder<'_>) {
+    let mut narrowed = Vec::new();
     for service in Service::RESTRICTED {
         let hosts = service.hosts(builder.inventory).to_vec();
         let (mut restricted, mut unchecked) = (Vec::new(), Vec::new());
@@ -120,10 +121,10 @@ pub fn restrict(builder: &mut PlanBuilder<'_>) {
             let mut job = builder.job(&format!("{}.checked", service.section()), service.section(), &host);
             job.after(&checks);
             job.record(&record, "checked");
-            job.done();
+            narrowed.push(job.done());
         }
     }
-    outgoing::plan(builder);
+    outgoing::plan(builder, &narrowed);
 }
 
 /// The manifest entry which says whether all clients were checked after the last change of the list. If a run ends before that, the next
