@@ -77,7 +77,9 @@ pub fn summary(host: &HostFacts) -> BTreeMap<String, String> {
             all.insert(format!("link {path}"), target.clone());
         }
     }
-    for (path, directory) in &host.directories {
+    // No step creates these: they appear with their first file.
+    let implied = ["/etc/etcd-tls", "/var/lib/kuboard-ha/kuboard"];
+    for (path, directory) in host.directories.iter().filter(|(path, _)| !implied.contains(&path.as_str())) {
         if let Some(directory) = directory {
             all.insert(format!("directory {path}"), format!("{:o} {}", directory.mode, directory.owner));
         }

@@ -171,6 +171,12 @@ fn plan_and_stopped_cluster_of_format_7_are_continued() {
     continue_plan_and_stopped_cluster(RELEASE_1_3);
 }
 
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn plan_and_stopped_cluster_of_format_8_are_continued() {
+    continue_plan_and_stopped_cluster(RELEASE_1_4);
+}
+
 /// Version 1.2 gives a new member an access list without the leader that it replaces, and then waits for its data.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
@@ -200,6 +206,9 @@ fn stuck_replacement_of_format_6_is_finished() {
 fn continue_plan_and_stopped_cluster(commit: &str) {
     let released = build_released(commit);
     let lab = boot();
+    if commit == RELEASE_1_4 {
+        lab.inventory.turn_tls_on();
+    }
     let file = lab.file("plan.json");
     let plan = file.to_str().unwrap();
     lab.run_binary(&released, &["up"]).exits(0);

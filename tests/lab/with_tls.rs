@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::{converged, login_works};
+use crate::checks::{built, converged, login_works};
 use crate::lab::Lab;
-use crate::load::{NODES, finish_up, kill_up};
+use crate::load::{NODES, finish_up, kill_up, up_while_users_log_in};
+use crate::sequences::{MANAGED, back_up};
 
+const SECRETS: &str = "/var/lib/kuboard-ha/kuboard/secrets";
 const POLL: &str = include_str!("poll_etcd.sh");
 
 /// On each host, an unprivileged user starts to ask etcd for its keys, five times a second.
@@ -29,9 +31,9 @@ pub fn nobody_got_an_answer(lab: &Lab) {
 
 /// node-4 takes over all roles of node-3. The first run is killed when the new member is about to join.
 pub fn replace_host(lab: &Lab) {
-    let (old, new) = (lab.address("node-3"), lab.address("node-4"));
+    let new = lab.address("node-4");
     let text = lab.inventory.text().replace("node-2, node-3]", "node-2, node-4]");
-    lab.inventory.write(&text.replace(&format!("node-3: {old}"), &format!("node-4: {new}")));
+    lab.inventory.write(&text.replace("\nhosts:\n", &format!("\nhosts:\n  node-4: {new}\n")));
 
     kill_up(lab, "etcd.join", 1);
     finish_up(lab);
@@ -49,4 +51,85 @@ pub fn only_the_balancer_is_named_haproxy(lab: &Lab) {
 pub fn units_named_haproxy(lab: &Lab, host: &str) -> BTreeSet<String> {
     let script = "for id in $(pidof haproxy; pgrep haproxy); do grep -o '[^/]*[.]service$' /proc/$id/cgroup; done; true";
     lab.exec(host, script).lines().map(str::to_owned).collect()
+}
+
+/// Members read their certificate for each connection, so all of them refuse new ones at once.
+pub fn unreadable_certificates(lab: &Lab) {
+    lab.exec_all(&NODES.map(str::to_owned), "chmod 700 /etc/etcd-tls");
+    let status = lab.until_status("Kuboard is down", |status| status["verdict"] == "down");
+    assert!(status["reasons"][0].to_string().contains("permission denied"), "{}", status["reasons"]);
+    built(lab);
+}
+
+/// The hint names a backup with the CA, and a restore needs no such step.
+pub fn lost_authority(lab: &Lab) {
+    let lose = || lab.exec_all(&NODES.map(str::to_owned), &format!("rm {SECRETS}/etcd-ca"));
+    let authority = || lab.exec(NODES[1], &format!("cat {SECRETS}/etcd-ca"));
+    let (before, users) = (authority(), MANAGED.users(lab));
+    back_up(lab, NODES[0]);
+
+    lose();
+    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
+    let mut findings = check["findings"].as_array().unwrap().iter();
+    let hint = findings.find(|found| found["code"] == "etcd.ca-missing").unwrap()["hint"].as_str().unwrap();
+    let (text, command) = hint.split_once("\n  ").unwrap();
+    lab.exec(NODES.into_iter().find(|host| text.contains(host)).unwrap(), command);
+    built(lab);
+    assert_eq!(authority(), before);
+
+    lose();
+    lab.run(&["up", "--restore", "newest", "--yes"]).exits(0);
+    converged(lab);
+    assert_eq!((authority(), MANAGED.users(lab)), (before, users));
+}
+
+pub fn ciphers(lab: &Lab) {
+    let accepts = |port: u16, cipher: &str| {
+        let client = "openssl s_client -tls1_2 -cert /etc/etcd-tls/member.pem";
+        let script =
+            format!("{client} -cipher {cipher} -connect {}:{port} </dev/null", lab.address(NODES[1]));
+        lab.try_exec(NODES[0], &script).is_ok()
+    };
+    for port in [2379, 2380] {
+        assert!(accepts(port, "ECDHE-ECDSA-AES128-GCM-SHA256") && !accepts(port, "ECDHE-ECDSA-AES128-SHA"));
+    }
+
+    let inventory = lab.inventory.text();
+    let only_rsa = "\netcd:\n  settings: { ETCD_CIPHER_SUITES: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 }\n";
+    lab.inventory.edit("\netcd:\n", only_rsa);
+    let refused = lab.run(&["up", "--yes"]);
+    lab.inventory.write(&inventory);
+    refused.exits(5).says("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
+    converged(lab);
+}
+
+/// Nothing listens at this proxy, so a replica fails if it sends its requests for etcd there.
+pub fn http_proxy(lab: &Lab) {
+    let inventory = lab.inventory.text();
+    let variables = "\nkuboard:\n  env: { HTTPS_PROXY: 'http://127.0.0.1:9', NO_PROXY: 10.0.0.0/8 }\n";
+    lab.inventory.edit("\nkuboard:\n", variables);
+    up_while_users_log_in(lab).exits(0);
+    converged(lab);
+
+    lab.inventory.write(&inventory);
+    built(lab);
+}
+
+/// Runs each command of the manual that asks a member on its own host. Only `make-mirror` is left out, because it needs a second cluster.
+pub fn commands_of_the_manual(lab: &Lab) {
+    let pages = [
+        include_str!("../../docs/codes/etcd.md"),
+        include_str!("../../docs/codes/kubernetes.md"),
+        include_str!("../../docs/etcd-tls.md"),
+    ];
+    let lines = pages.into_iter().flat_map(str::lines).filter(|line| !line.contains("make-mirror"));
+    let commands: BTreeSet<&str> =
+        lines.filter(|line| line.contains("etcdctl --endpoints=") && line.contains("127.0.0.1:")).collect();
+    assert!(commands.len() > 10, "{commands:?}");
+
+    for command in commands {
+        let command = command.replace("CLIENT_PORT", "2379").replace("REVISION", "0");
+        let printed = lab.exec(NODES[0], &format!("{{ {command}; }} 2>&1"));
+        assert!(!printed.contains("unhealthy") && !printed.contains("Error:"), "{command}: {printed}");
+    }
 }

@@ -15,7 +15,9 @@ files=$(
 	} | awk '$1 == "packaged" { packaged[$2]; next } !($2 in packaged) { print $2 }' | grep -vE "$not_ours|$identity|$binaries"
 )
 # shellcheck disable=SC2086  # one word for each file
-find $files -maxdepth 0 -printf 'file %p %m %u:%g %l\n' -type f -exec grep -HI '' {} +
+find $files -maxdepth 0 -printf 'file %p %m %u:%g %l\n' -type f -exec grep -HI '' {} + |
+	# A host that returns gets a new certificate for etcd.
+	grep -vE '^/etc/(etcd-tls/member|kuboard-etcd-proxy/client)\.pem:[^-]'
 
 for secret in "$state"/secrets/*; do
 	[ ! -f "$secret" ] || printf 'secret %s %s\n' "${secret##*/}" "$(head -n 1 "$secret")"

@@ -149,7 +149,8 @@ pub fn expired(lab: &Lab) {
     }
     lab.exec_all(&NODES.map(str::to_owned), "systemctl restart --no-block etcd kuboard-etcd-proxy");
     lab.until_status("etcd has no quorum", |status| status["etcd"]["quorum"]["healthy"] == 0);
-    lab.run(&["status"]).says("has expired");
+    let reasons = &lab.status()["reasons"];
+    assert!(reasons[0].to_string().contains("has expired"), "{reasons}");
     finish_up(lab);
     converged(lab);
 }

@@ -33,7 +33,7 @@ pub fn replace_dead_host(lab: &Lab) {
     expect_reason(&status, "node-3", "the inventory does not");
     expect_blocked(lab, &["node-1", "node-2", "node-4"], &[]);
     up_repairs(lab, &["--yes"], writer);
-    let endpoints = lab.exec("node-1", "grep ^KUBOARD_ETCD_ENDPOINTS= /etc/kuboard.env");
+    let endpoints = lab.exec("node-1", "grep '^ *server ' /etc/kuboard-etcd-proxy/haproxy.cfg");
     assert!(endpoints.contains(&new) && !endpoints.contains(&dead), "{endpoints}");
 
     // The old host boots again with the data of a removed member. The other members refuse it, and it does no harm. Its boot never

@@ -172,6 +172,25 @@ fn panics_after_wipe(lab: &Lab, name: &str) -> bool {
     panics
 }
 
+/// Only the start of the member shows that its data is too old. The same run then replaces it.
+pub fn returns_to_snapshot(lab: &Lab) {
+    lead_on(lab, &MEMBERS, "node-1");
+    let old = id(lab, "node-3");
+    lab.exec(
+        "node-3",
+        &format!("systemctl stop etcd && cp -a {DATA}/member /root/snapshot && systemctl start etcd"),
+    );
+    stop_writer(start_writer(&etcd(lab), "after-the-snapshot"));
+    super::same_data(lab);
+    lab.exec("node-3", &format!("{KILL}; rm -r {DATA}/member && mv /root/snapshot {DATA}/member"));
+
+    // Nothing is written meanwhile, because the leader would then send all missing entries.
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
+    assert_ne!(old, id(lab, "node-3"), "the member must be replaced");
+    super::in_sync(lab);
+    lab.exec("node-3", &format!("rm -r {DATA}/aside-*"));
+}
+
 /// Someone started to replace the member by hand and then stopped. Its old data is still there.
 pub fn added(lab: &Lab) {
     let writer = start_writer(&etcd(lab), "added");

@@ -51,6 +51,7 @@ fn states_of_etcd() {
     course.step("a data directory was copied from another cluster", foreign::data_of_other_cluster);
     course.step("a member formed a second cluster because of a wrong `new`", foreign::second_cluster);
     course.step("a wiped member started before `up` and lost its Raft log", member::wiped_and_restarted);
+    course.step("the host of a member returns to a snapshot", member::returns_to_snapshot);
     course.step("a member was wiped", member::wiped);
     course.step("the log of a member was damaged", member::corrupt);
     course.step("the leader was wiped", member::leader_wiped);

@@ -136,7 +136,7 @@ pub const FAULTS: [Fault; 32] = [
         apply: "ip route del default; ip address flush dev br-kuboard",
         undo: "ip address replace 169.254.79.1/29 dev br-kuboard",
         harm: Harm::Users,
-        words: &["br-kuboard"],
+        words: &["bridge has lost its address"],
         repair: Repair::Up,
     },
     Fault {
