@@ -72,7 +72,7 @@ fn explain_is_chinese_and_fits_the_window() {
 /// Reasons are put together from several parts, so only real states show whether the patterns match them.
 #[test]
 fn reasons_of_damaged_clusters_are_translated_but_not_in_json() {
-    const INVENTORY: &str = "tests/inventories/manual.yaml";
+    const INVENTORY: &str = "tests/inventories/six-hosts.yaml";
     let healthy = world::hosts::World::running(&world::inventory(Path::new(INVENTORY)));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("facts.json");
@@ -80,7 +80,7 @@ fn reasons_of_damaged_clusters_are_translated_but_not_in_json() {
         |command: &str, language| run(&format!("{command} {INVENTORY} --facts {}", file.display()), language);
     let mut seen = BTreeSet::new();
     for case in world::cases::all().iter().map(|path| world::cases::read(path)) {
-        let is_plain = case["inventory"] == "manual.yaml"
+        let is_plain = case["inventory"] == "six-hosts.yaml"
             && case["base"] == "running"
             && case.as_object().unwrap().len() == 3;
         let Some(events) = case["events"].as_array().filter(|_| is_plain) else { continue };

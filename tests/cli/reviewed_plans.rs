@@ -362,7 +362,11 @@ fn plan_that_replaces_a_member_is_printed_with_yes() {
 
 #[test]
 fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
-    let pipeline = Pipeline::on_new_hosts();
+    // With TLS, today's plan has steps that the earlier one lacks.
+    let mut pipeline = Pipeline::new();
+    let file = pipeline.path("inventory.yaml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("tls: all", "tls: none")).unwrap();
+    pipeline.world = World::bare(&world::inventory(&file));
     pipeline.run(&SAVE, 0);
     let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
     saved["revision"] = 2.into();

@@ -1,3 +1,4 @@
+# The cluster of Kuboard's manual, which has no TLS. six-hosts.yaml is the same with TLS.
 cluster: kuboard
 ssh:
   user: root

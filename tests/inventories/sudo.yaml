@@ -16,6 +16,7 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [etcd1, etcd2, etcd3]
+  tls: all
 questdb:
   host: questdb
 kuboard:

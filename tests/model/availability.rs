@@ -20,7 +20,7 @@ use world::hosts::World;
 use world::sampling;
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
-const MEMBERS: [&str; 3] = ["10.99.16.31:2379", "10.99.16.32:2379", "10.99.16.33:2379"];
+const PROXY: &str = "169.254.79.1:2479";
 const STATES: [&str; 11] = [
     "works",
     "unproven",
@@ -65,7 +65,7 @@ fn observe(wanted: &Inventory, states: [&str; 3]) -> Facts {
         let patch = match state {
             "unproven" => json!({ "manifest": { "kuboard served": "before" } }),
             "no logins" => json!({ "kuboard": { "login": false } }),
-            "no etcd" => json!({ "health": { "unreachable": MEMBERS } }),
+            "no etcd" => json!({ "health": { "unreachable": [PROXY] } }),
             "no pages" => json!({ "kuboard": { "web": { "known": false } } }),
             "no agent port" => json!({ "kuboard": { "agent": { "known": false } } }),
             "late" => {
@@ -95,7 +95,7 @@ fn request(change: &str) -> (Inventory, Goal) {
     let mut wanted = inventory(&match change {
         "setting" => json!({ "kuboard": { "env": { "TZ": "Asia/Shanghai" } } }),
         "image" => json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.8" } }),
-        "tls" => json!({ "etcd": { "tls": "all" } }),
+        "tls" => json!({ "etcd": { "tls": "none" } }),
         _ => Value::Null,
     });
     if change == "import" {

@@ -261,12 +261,13 @@ fn check_all(edits: &[Edit]) {
 fn cross(role: Role) {
     check_all(&edits(role, &json!({})));
     if is_full() {
-        check_all(&edits(role, &with_tls()));
+        check_all(&edits(role, &without_tls()));
     }
 }
 
-fn with_tls() -> Value {
-    json!({ "etcd": { "tls": "all" } })
+/// Without TLS, only the lists and the rules protect etcd, and the replicas connect to it themselves.
+fn without_tls() -> Value {
+    json!({ "etcd": { "tls": "none" } })
 }
 
 #[test]
@@ -313,7 +314,7 @@ fn run_until(world: &mut World, planning: &Planning, wait: &str) -> usize {
 #[test]
 fn leaving_member_is_removed_first_only_if_its_list_cannot_change() {
     for (stays_in_inventory, first) in [(true, "etcd.join"), (false, "etcd.remove-")] {
-        let world = replaced_leader(&with_tls(), stays_in_inventory);
+        let world = replaced_leader(&without_tls(), stays_in_inventory);
         let jobs = next_plan(&world).unwrap().plan.jobs;
         let mut changes = jobs.iter().map(|job| job.id.as_str());
         let change = changes.find(|id| id.starts_with("etcd.join") || id.starts_with("etcd.remove-"));
@@ -390,8 +391,8 @@ fn port_filters_admit_a_leaving_leader_and_a_new_replica() {
 
 #[test]
 fn replica_is_added_to_a_member_while_tls_is_turned_on() {
-    let before = Layout::with_subject(&[Role::Member]);
-    let after = Layout { settings: with_tls(), ..before.added(Role::Replica) };
+    let before = Layout { settings: without_tls(), ..Layout::with_subject(&[Role::Member]) };
+    let after = Layout { settings: json!({}), ..before.added(Role::Replica) };
 
     let world = edited(&World::running(&before.inventory()), &after.inventory(), &HostName::new(SUBJECT));
     assert_eq!(arrives(world).err(), None);
@@ -399,7 +400,7 @@ fn replica_is_added_to_a_member_while_tls_is_turned_on() {
 
 #[test]
 fn proxy_that_was_never_started_leaves_no_key() {
-    let before = Layout { settings: with_tls(), ..Layout::with_subject(&[]) };
+    let before = Layout::with_subject(&[]);
     let mut world = World::running(&before.inventory());
     world.set_inventory(&before.added(Role::Replica).inventory());
     let step = "write-file file:/etc/systemd/system/kuboard-etcd-proxy.service";

@@ -36,11 +36,13 @@ fn places(first: &str) -> Vec<Value> {
     let pem = "../../inventories/example-certificate.pem";
     let key = json!({ "file": "key.pem" });
     let tls = json!({ "ca": pem, "certificate": pem, "key": key });
-    let external = |etcd: Value| json!({ "etcd": { "hosts": null, "version": null, "external": etcd } });
+    let external =
+        |etcd: Value| json!({ "etcd": { "hosts": null, "version": null, "tls": null, "external": etcd } });
 
     vec![
         json!({ "cluster": "other" }),
         json!({ "hosts": { first: { "address": "10.99.16.98", "ssh": { "host": "old.example.com" } } } }),
+        json!({ "etcd": { "tls": "none" } }),
         json!({ "etcd": { "tls": "all" } }),
         json!({ "etcd": { "tls": "peers" } }),
         json!({ "etcd": { "client_port": 12379 } }),
@@ -286,11 +288,11 @@ fn no_edit_makes_a_running_service_broken() {
 #[test]
 fn tls_and_other_balancer_hosts_are_only_drift() {
     let edits = [
-        (json!({ "etcd": { "tls": "all" } }), "Users can log in meanwhile."),
+        (json!({ "etcd": { "tls": "none" } }), "Users can log in meanwhile."),
         (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Users cannot log in while balancer restarts."),
         (json!({ "kuboard": { "hosts": [SPARE[0]] } }), "Users can log in meanwhile."),
         (
-            json!({ "kuboard": { "hosts": [SPARE[0]] }, "etcd": { "tls": "all" } }),
+            json!({ "kuboard": { "hosts": [SPARE[0]] }, "etcd": { "tls": "none" } }),
             "until this run has ended.",
         ),
     ];
@@ -357,14 +359,14 @@ fn failures_are_reported_in_spite_of_an_edit() {
     let silent_address = json!({ "capabilities": { "installed_entrance": { "answers": false } } });
     let no_pages =
         json!({ "kuboard": { "web": { "known": false } }, "balancer": { "answers": { "known": false } } });
-    let (none, tls) = (json!({}), json!({ "etcd": { "tls": "all" } }));
+    let (none, tls) = (json!({ "etcd": { "tls": "none" } }), json!({}));
 
     for (applied, wanted, failure, verdict) in [
         (&none, &tls, &lost_proxy, Verdict::Degraded),
         (&none, &tls, &lost_members, Verdict::Down),
         (&tls, &none, &lost_proxy, Verdict::Down),
-        (&none, &json!({ "load_balancer": { "port": 8000 } }), &silent_address, Verdict::Down),
-        (&none, &json!({ "kuboard": { "hosts": [SPARE[0]] } }), &no_pages, Verdict::Down),
+        (&tls, &json!({ "load_balancer": { "port": 8000 } }), &silent_address, Verdict::Down),
+        (&tls, &json!({ "kuboard": { "hosts": [SPARE[0]] } }), &no_pages, Verdict::Down),
     ] {
         let edit = Edit::of_three_machines(applied, wanted);
         let mut facts = observe(&edit.applied, &edit.wanted);

@@ -5,8 +5,8 @@ use std::iter::repeat;
 use std::path::Path;
 
 use kuboard_ha::facts::model::{DirectoryFact, Docker, Facts, HostFacts, Observed};
-use kuboard_ha::inventory::Inventory;
 use kuboard_ha::inventory::model::{Audit, EnvValue, Packages, QuestdbFlavour};
+use kuboard_ha::inventory::{EtcdTls, Inventory};
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Action, Job, Planning, Risk, SecretChange, Severity, Step};
 use kuboard_ha::planner::lint::lint;
@@ -95,7 +95,9 @@ fn first_replicas(planning: &Planning) -> Vec<&str> {
 
 #[test]
 fn no_installation_delays_the_first_replica_unless_it_is_needed() {
-    let inventory = three_machines();
+    // Only without TLS does the first replica start while etcd forms.
+    let mut inventory = three_machines();
+    inventory.etcd.tls = EtcdTls::None;
     let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
     let earlier = |id: &str| before(&planning, job(&planning, id));
     assert_eq!(first_replicas(&planning), ["node-2"]);
@@ -198,7 +200,10 @@ fn new_replicas_wait_for_the_rolling_update_of_an_existing_etcd() {
 #[test]
 fn replicas_start_while_members_join_a_restored_etcd() {
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plan_cases/backup-restored/case.json");
-    let (inventory, facts) = world::cases::facts(&case);
+    // With TLS, a replica waits for its proxy, which waits for the members.
+    let inventory = manual();
+    let mut facts = world::hosts::World::running(&inventory).observe();
+    on(&mut facts, "etcd2").backups = on(&mut world::cases::facts(&case).1, "etcd2").backups.clone();
     let restore = plan(&inventory, &facts, &world::cases::goal(&case));
     let planning = plan(&inventory, &world::after(&inventory, facts, &restore), &Goal::Converge);
     for host in &inventory.kuboard.hosts {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use kuboard_ha::facts::model::{Active, FileFact, FileState, Observed, UnitState};
 use kuboard_ha::facts::service::{ManualQuestdb, ManualReplica, QuestdbFacts};
+use kuboard_ha::inventory::EtcdTls;
 use kuboard_ha::inventory::model::{DockerArchive, Download};
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::planner::plan;
@@ -160,7 +161,7 @@ pub fn apply_event(world: &mut World, event: &str) {
             for host in hosts(0) {
                 let url = world.url(&host);
                 for cluster in world.clusters.values_mut() {
-                    cluster.members.retain(|member| !member.peer_urls.contains(&url));
+                    cluster.members.retain(|member| !member.is_at(&url));
                     cluster.published.remove(&host);
                 }
             }
@@ -313,7 +314,7 @@ fn empty_manifest(world: &mut World, host: &HostName) {
 }
 
 fn add(world: &mut World, host: &HostName, learner: bool) {
-    let url = world.url(host);
+    let url = world.peer_url_in(host, world.inventory.etcd.tls != EtcdTls::None);
     for id in world.clusters.keys().cloned().collect::<Vec<_>>() {
         world.add(&id, url.clone(), learner).unwrap_or_else(|why| panic!("{host}: {why}"));
     }

@@ -36,8 +36,9 @@ impl World {
     /// Remembers what no fact shows. Call it before the step has changed the host.
     pub(super) fn track_exposure(&mut self, host: &HostName, step: &Step) {
         let lacks_docker = !self.facts.host(host).is_some_and(has_docker);
+        let has_rules = self.is_active(host, OUTGOING_UNIT);
         let own = self.processes_mut(host);
-        own.has_new_docker |= lacks_docker;
+        own.has_new_docker = (own.has_new_docker || lacks_docker) && !has_rules;
 
         match &step.action {
             // Of the files that are filled from secrets, only the CA's certificate has no key.
@@ -47,7 +48,6 @@ impl World {
                 own.files_with_secrets.remove(path);
             }
             Action::WriteFile { path, .. } => drop(own.files_with_secrets.insert(path.clone())),
-            Action::Call(call) if call.name == "access.load-outgoing" => own.has_new_docker = false,
             _ => {}
         }
     }
@@ -57,6 +57,7 @@ impl World {
         let urls = self.setting(host, "ETCD_LISTEN_CLIENT_URLS")?;
         let clients = &self.inventory.etcd.clients;
         if self.inventory.etcd.tls != EtcdTls::All
+            || !urls.contains("https://")
             || clients.iter().any(|network| network.base().is_loopback())
         {
             return None;

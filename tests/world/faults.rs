@@ -1,6 +1,7 @@
 //! Breaks simulated hosts before a round of edits, as `tests/lab/edits/faults.sh` breaks real ones.
 
 use kuboard_ha::facts::model::{FileState, Observed};
+use kuboard_ha::inventory::EtcdTls;
 use kuboard_ha::resource::HostName;
 
 use super::edits::walk::{Fault, HAND_EDIT, pick};
@@ -58,7 +59,8 @@ impl World {
 
     /// Edits a file, and lets its service read the edit.
     fn edit_by_hand(&mut self, host: &HostName, path: &str) {
-        let listens = format!("ETCD_LISTEN_PEER_URLS=http://{}:", self.inventory.address(host));
+        let listens = self.peer_url_in(host, self.inventory.etcd.tls != EtcdTls::None);
+        let everywhere = listens.replace(&self.inventory.address(host).to_string(), "0.0.0.0");
         let Some(Observed::Known(Some(file))) = self.host_mut(host).files.get_mut(path) else {
             panic!("{host} has no {path}")
         };
@@ -68,7 +70,7 @@ impl World {
                 "\nfrontend kuboard\n",
                 "\nfrontend kuboard\n    http-request deny if { path /sso/auth }\n",
             )
-            .replace(&listens, "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:");
+            .replace(&format!("LISTEN_PEER_URLS={listens}"), &format!("LISTEN_PEER_URLS={everywhere}"));
         file.text = Some(format!("{text}{HAND_EDIT}\n"));
         if let FileState::Ours { intact, .. } = &mut file.state {
             *intact = false;

@@ -69,8 +69,9 @@ impl World {
             .collect();
         let mut found = Vec::new();
         for member in &members {
-            let has_file =
-                |path: &&str| self.facts.host(member).and_then(|host| recorded_key(path, host)).is_some();
+            let has_file = |path: &&str| {
+                self.facts.host(member).and_then(|host| host.files.get(*path)?.known()?.as_ref()).is_some()
+            };
             if self.setting(member, "ETCD_PEER_CERT_FILE").is_some() && !FILES.iter().all(has_file) {
                 found.push(format!("the member on {member} lacks its certificates"));
             }

@@ -23,7 +23,8 @@ fn services_stop_in_order_and_the_leader_last() {
     let order =
         ["down.replica", "backup.last", "down.questdb", "down.etcd", "down.keepalived", "down.haproxy"];
     assert!(order.map(|job| position(&history, job)).is_sorted(), "{:?}", history.site.jobs);
-    assert_eq!(position(&history, &format!("down.etcd@{leader}")) + 1, position(&history, "down.keepalived"));
+    let last_member = history.site.jobs.iter().rfind(|id| id.starts_with("down.etcd@"));
+    assert_eq!(last_member, Some(&format!("down.etcd@{leader}")));
     assert_eq!(history.succeeds(&Command::Down).result, RunResult::Unchanged);
     history.is_refused(&Command::Backup, "down.stopped");
 }
@@ -57,7 +58,8 @@ fn uninstall_leaves_only_data_in_the_manifest() {
     let outcome = history.succeeds(&Command::Uninstall);
     assert!(outcome.planning.findings.is_empty(), "the backup of the stop counts");
     for host in outcome.facts.hosts.keys() {
-        let mut entries = outcome.facts.host(host).unwrap().manifest.keys();
+        let entries = outcome.facts.host(host).unwrap().manifest.keys();
+        let mut entries = entries.filter(|entry| !entry.starts_with("file /var/lib/kuboard-ha/"));
         assert_eq!(entries.find(|entry| entry.starts_with("file ") || entry.starts_with("install ")), None);
     }
 }

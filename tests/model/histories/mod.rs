@@ -38,7 +38,7 @@ fn rules_hold_with_a_managed_etcd() {
 
 #[test]
 fn rules_hold_with_tls() {
-    histories(Setup::Encrypted);
+    histories(Setup::WithoutTls);
 }
 
 #[test]

@@ -28,14 +28,15 @@ pub enum Setup {
     Managed,
     External,
     OnlyEtcd,
-    Encrypted,
+    /// The default of the inventory, which many clusters still have.
+    WithoutTls,
 }
 
 impl Setup {
     pub fn bare(self) -> Site {
         let (file, patch) = match self {
             Self::Managed => ("three-machines", json!({})),
-            Self::Encrypted => ("three-machines", json!({ "etcd": { "tls": "all" } })),
+            Self::WithoutTls => ("three-machines", json!({ "etcd": { "tls": "none" } })),
             Self::External => ("shared-etcd", json!({ "questdb": null, "kuboard": { "audit": "disabled" } })),
             Self::OnlyEtcd => {
                 ("three-machines", json!({ "questdb": null, "kuboard": null, "load_balancer": null }))

@@ -73,7 +73,7 @@ fn a_loss_is_accepted_only_with_a_confirmation() {
 fn a_loss_can_be_accepted_before_a_member_has_caught_up_with_a_restore() {
     let cases = [
         (Setup::Managed, None),
-        (Setup::Encrypted, None),
+        (Setup::WithoutTls, None),
         (Setup::Managed, Some("kuboard.reset")),
         (Setup::Managed, Some("backup.accept@node-2")),
         (Setup::Managed, Some("etcd.join")),
@@ -391,7 +391,7 @@ fn the_dry_run_of_a_migration_has_all_parts_and_refusals() {
 fn a_change_to_an_empty_etcd_needs_a_confirmation() {
     let mut history = backed_up(Setup::Managed);
     let snapshot = first_backup(&history, "node-1");
-    let patch = json!({ "etcd": { "hosts": null, "version": null, "external": { "endpoints": ["http://10.99.16.11:2379"] } } });
+    let patch = json!({ "etcd": { "hosts": null, "version": null, "tls": null, "external": { "endpoints": ["http://10.99.16.11:2379"] } } });
     history
         .site
         .world

@@ -9,6 +9,7 @@ hosts:
   kuboard-3: 10.99.16.23
 etcd:
   hosts: [etcd1, etcd2, etcd3]
+  tls: all
 questdb:
   host: questdb
 kuboard:

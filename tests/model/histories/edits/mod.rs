@@ -79,8 +79,8 @@ fn member_that_leaves_while_uninstalled_keeps_no_copies_of_secrets() {
 
 #[test]
 fn former_members_with_tls_return_to_a_cluster_without_it() {
-    let (mut three, one) = (first(Layout::Together), with_one_member());
-    three["etcd"]["tls"] = "peers".into();
+    let (mut three, mut one) = (first(Layout::Together), with_one_member());
+    (three["etcd"]["tls"], one["etcd"]["tls"]) = ("peers".into(), "none".into());
     let mut history = built(&three);
 
     for (before, after) in [(&three, &one), (&one, &three)] {
@@ -136,13 +136,16 @@ fn first_outgoing_rules_of_a_host_wait_until_its_replica_has_left() {
     before["kuboard"]["hosts"] = json!(["node-1", "node-2"]);
     after["kuboard"]["hosts"] = json!(["node-3"]);
 
-    // Both replicas start again, and all hosts but node-2 get their rules.
+    // As after a run of 1.4 that was killed.
     let mut history = built(&before);
-    succeeds(&mut history, &Command::Uninstall);
-    history.kill_at("access.outgoing@node-2", &Command::Up);
-    history.leave_out("node-2");
-    succeeds(&mut history, &Command::Up);
-    history.boot();
+    let unit = "kuboard-ha-outgoing.service";
+    for event in [
+        format!("stop {unit}"),
+        format!("delete /etc/systemd/system/{unit}"),
+        "delete /etc/kuboard-ha-outgoing.sh".to_owned(),
+    ] {
+        world::events::apply_event(&mut history.site.world, &format!("{event} node-2"));
+    }
 
     write_inventory(&mut history, &after, &before);
     succeeds(&mut history, &Command::Up);

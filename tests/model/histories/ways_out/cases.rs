@@ -11,7 +11,7 @@ use super::super::rules::Command;
 use super::Operator;
 
 pub const CLUSTERS: [&str; 4] =
-    ["three members", "one member", "etcd 3.6, TLS, off-site", "external etcd, off-site"];
+    ["three members", "one member", "etcd 3.6, no TLS, off-site", "external etcd, off-site"];
 
 pub fn inventory(cluster: &str) -> Value {
     let backup = json!({
@@ -22,8 +22,8 @@ pub fn inventory(cluster: &str) -> Value {
     let patch = match cluster {
         "three members" => json!({}),
         "one member" => json!({ "etcd": { "hosts": ["node-1"] } }),
-        "etcd 3.6, TLS, off-site" => {
-            json!({ "etcd": { "version": "3.6.14", "tls": "all" }, "backup": backup })
+        "etcd 3.6, no TLS, off-site" => {
+            json!({ "etcd": { "version": "3.6.14", "tls": "none" }, "backup": backup })
         }
         _ => json!({ "etcd": external("10.99.16.11"), "backup": backup }),
     };
