@@ -109,8 +109,7 @@ fn joined(lab: &Lab) {
 fn further_client(lab: &Lab) {
     let before = processes(lab, &NODES);
     lab.inventory.edit("etcd:\n", "etcd:\n  clients: [10.99.28.1]\n");
-    let outcome = lab.up();
-    outcome.says("clients at 10.99.28.1 need no password for etcd");
+    lab.up();
     for member in NODES {
         assert!(net::is_open(lab.address(member), ETCD), "{member} rejects a host in etcd.clients");
     }

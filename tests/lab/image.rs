@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::checks::{LOGIN, built, leader_and_follower, login};
+use crate::checks::{LOGIN, built, converged, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::is_connected;
 use crate::lab::{Image, Lab};
@@ -48,9 +48,14 @@ fn image_behaves_as_assumed() {
         lab.exec(REPLICA, "docker exec kuboard kuboard-admin reset-password");
         has_password(lab, "printf Kuboard123");
     });
-    course.step("etcd client", etcd_client);
     course.step("loop, timing, start without QuestDB, import file", restart_of_the_server);
     course.step("up replaces the replicas while users log in", crate::load::roll_replicas);
+    course.must("TLS is turned off, so that the image itself connects to the members", |lab| {
+        lab.inventory.turn_tls_off();
+        crate::load::finish_up(lab);
+        converged(lab);
+    });
+    course.step("etcd client", etcd_client);
     course.end();
 }
 

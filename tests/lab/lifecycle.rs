@@ -23,6 +23,7 @@ fn cluster_is_built_changed_repaired_and_removed() {
     course.must("up builds the cluster", built);
     course.step("a second up changes nothing", separate_hosts::again::up);
     course.step("only the balancer is named haproxy", with_tls::only_the_balancer_is_named_haproxy);
+    course.step("the etcdctl commands of the manual and of the hints work", with_tls::etcdctl_commands);
     course.step("up replaces the replicas while users log in", load::roll_replicas);
     course.step("up replaces the only working replica last", turns::only_one_works);
     course.step("up finishes a rolling update of etcd that was killed", killed_run);

@@ -27,7 +27,10 @@ pub fn first_up(lab: &Lab) {
 
     let check = lab.run(&["check", "--bundle", bundle, "-o", "json"]).exits(0).document();
     let packages = messages(&check, "package.needed").concat();
-    assert!(packages.contains("on node-1: default-jre-headless docker.io haproxy keepalived"), "{packages}");
+    assert!(
+        packages.contains("on node-1: curl default-jre-headless docker.io haproxy iptables keepalived"),
+        "{packages}"
+    );
     for name in packages
         .split("; ")
         .flat_map(|list| list.split_once(": ").unwrap().1.trim_end_matches('.').split(' '))

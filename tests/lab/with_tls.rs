@@ -115,20 +115,24 @@ pub fn http_proxy(lab: &Lab) {
     built(lab);
 }
 
-/// Runs each command of the manual that asks a member on its own host. Only `make-mirror` is left out, because it needs a second cluster.
-pub fn commands_of_the_manual(lab: &Lab) {
+/// Runs each command that is meant for an etcd host. Only `make-mirror` is left out, because it needs a second cluster.
+pub fn etcdctl_commands(lab: &Lab) {
     let pages = [
         include_str!("../../docs/codes/etcd.md"),
         include_str!("../../docs/codes/kubernetes.md"),
         include_str!("../../docs/etcd-tls.md"),
+        include_str!("../plan_cases/messages.txt"),
     ];
     let lines = pages.into_iter().flat_map(str::lines).filter(|line| !line.contains("make-mirror"));
+    let is_for_member = |line: &&str| line.contains("127.0.0.1:") || line.contains("=/etc/etcd-tls/");
     let commands: BTreeSet<&str> =
-        lines.filter(|line| line.contains("etcdctl --endpoints=") && line.contains("127.0.0.1:")).collect();
+        lines.filter(|line| line.contains("etcdctl --endpoints=")).filter(is_for_member).collect();
     assert!(commands.len() > 10, "{commands:?}");
 
+    let network = lab.address(NODES[0]).rsplit_once('.').unwrap().0;
     for command in commands {
-        let command = command.replace("CLIENT_PORT", "2379").replace("REVISION", "0");
+        let command =
+            command.replace("CLIENT_PORT", "2379").replace("REVISION", "0").replace("10.99.16", network);
         let printed = lab.exec(NODES[0], &format!("{{ {command}; }} 2>&1"));
         assert!(!printed.contains("unhealthy") && !printed.contains("Error:"), "{command}: {printed}");
     }

@@ -77,3 +77,21 @@ fn certificates_that_still_work_are_no_drift() {
     let expected = [(false, false, false), (true, false, false), (true, true, false), (true, true, true)];
     assert_eq!([1300, 90, 89, 0].map(drift), expected);
 }
+
+/// Version 1.4 loaded the rules at the end of a run.
+#[test]
+fn simulator_finds_a_member_that_starts_before_its_rules() {
+    let mut world = World::running(&inventory("all"));
+    apply_event(&mut world, "replace node-3");
+    let mut planning = plan(&world.inventory, &world.observe(), &Goal::Converge);
+
+    let mut in_order = world.clone();
+    assert_eq!((in_order.run(&planning, usize::MAX), in_order.violations()), (Ok(()), &[][..]));
+
+    planning.plan.jobs.sort_by_key(|job| job.id.as_str().starts_with("access.close@"));
+    assert_eq!(world.run(&planning, usize::MAX), Ok(()));
+    assert_eq!(
+        world.violations(),
+        ["after unit:etcd.service on node-3, every user on node-3 can reach etcd"]
+    );
+}

@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn replica_with_a_proxy_reaches_etcd_directly() {
         let proxy = ("HTTPS_PROXY", "http://proxy:3128");
-        let cases: [(EtcdTls, &[(&str, &str)], &[&str]); 7] = [
+        let cases: [(EtcdTls, &[_], &[&str]); 7] = [
             (EtcdTls::All, &[("NO_PROXY", "localhost")], &["NO_PROXY=localhost"]),
             (EtcdTls::All, &[proxy], &["NO_PROXY=169.254.79.1"]),
             (EtcdTls::All, &[proxy, ("NO_PROXY", "10.0.0.0/8")], &["NO_PROXY=10.0.0.0/8,169.254.79.1"]),

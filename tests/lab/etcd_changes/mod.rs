@@ -25,7 +25,6 @@ fn etcd_changes_over_the_years() {
     course.step("expired certificates are repaired", tls::expired);
     course.step("up opens the directory of the certificates again", with_tls::unreadable_certificates);
     course.step("old ciphers are refused, and so is a list that cannot work", with_tls::ciphers);
-    course.step("the commands of the manual work", with_tls::commands_of_the_manual);
     course.step("a replica with an HTTP proxy still reaches etcd", with_tls::http_proxy);
     course.step("a lost CA comes back from a backup", with_tls::lost_authority);
     course.must("the upgrade waits for a host that is down", versions::upgrade_with_a_host_down);

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::checks::{brief, built, holders, is_healthy, leader_and_follower, login};
+use crate::checks::{brief, built, converged, holders, is_healthy, leader_and_follower, login};
 use crate::course::Course;
 use crate::failover::cells::Layout;
 use crate::failover::{self, holder};
@@ -42,7 +42,8 @@ fn status_names_every_fault() {
     course.step("a host with another address starts neither etcd nor Keepalived", holder::clone);
     course.must("TLS is turned off", |lab| {
         lab.inventory.turn_tls_off();
-        built(lab);
+        lab.run(&["up", "--yes"]).exits(0);
+        converged(lab);
     });
     for fault in &WITHOUT_TLS {
         course.step(fault.name, |lab| try_fault(lab, fault));

@@ -10,7 +10,7 @@ pub(in super::super) const SUITES: &str = "ETCD_CIPHER_SUITES";
 const MIN_VERSION: &str = "ETCD_TLS_MIN_VERSION";
 const MAX_VERSION: &str = "ETCD_TLS_MAX_VERSION";
 
-/// Those of the load balancer: forward secrecy and AEAD. etcd 3.5.0 knows ChaCha20 only by this shorter name.
+/// Those of the load balancer: forward secrecy and AEAD. etcd 3.5.0 knows the last one only by this shorter name.
 pub(in super::super) const DEFAULT: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305";
 /// Earlier releases of 3.5 never use TLS 1.3.
 const FIRST_PATCH_WITH_1_3: u32 = 8;
@@ -63,7 +63,7 @@ mod tests {
     fn only_settings_that_rule_out_every_handshake_conflict() {
         let rsa = (SUITES, "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
         let (min_1_3, max_1_2) = ((MIN_VERSION, "TLS1.3"), (MAX_VERSION, "TLS1.2"));
-        let cases: [(&str, &[(&str, &str)], Option<&str>); 10] = [
+        let cases: [(_, &[_], _); 10] = [
             ("3.5.6", &[], None),
             ("3.5.6", &[(SUITES, DEFAULT)], None),
             ("3.5.6", &[rsa], Some(SUITES)),
