@@ -82,11 +82,13 @@ fn failed_steps(lab: &Lab) {
     until("apt holds the lock", || lab.try_exec(HOST, "test -e /run/locked"));
 
     let up = shown(lab, &["up"], 6);
-
     up.says("useradd: error 4711");
+    assert!(!up.has_said("does not exist") && !up.has_said("2379"));
+
+    lab.exec(HOST, "rm /usr/local/sbin/useradd");
+    let up = shown(lab, &["up"], 6);
     up.says("locked by apt-get");
     assert!(!up.has_said("does not exist") && !up.has_said("2379"));
-    lab.exec(HOST, "rm /usr/local/sbin/useradd");
 }
 
 fn installation(lab: &Lab) {

@@ -238,6 +238,10 @@ impl World {
             return Ok(());
         }
         effects(step, host, &self.inventory, &mut self.facts);
+        if step.resource.as_str() == "package:docker.io" {
+            // It depends on this package.
+            self.host_mut(host).packages.insert("iptables".to_owned(), Some("1".to_owned()));
+        }
         match &step.action {
             Action::Call(call) if call.name == RETIRE => {
                 if call.args["units"].contains(ETCD) {

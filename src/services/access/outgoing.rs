@@ -180,7 +180,11 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
 
     let has_replica = inventory.kuboard.hosts.contains(host) || Service::Kuboard.is_installed(observed);
     let replica = has_replica.then(|| networks::admitted(inventory, observed));
-    let needed = Rules::for_services(inventory, host, &admitting(inventory, facts, host), replica.as_ref());
+    let mut needed =
+        Rules::for_services(inventory, host, &admitting(inventory, facts, host), replica.as_ref());
+    for member in Placement::of(inventory, facts).leaving(Service::Etcd) {
+        needed.protect_former_member(inventory, member);
+    }
     let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
     let is_ready =
         is_loaded(observed) && present.protect_all_of(&needed) && !stops_replica(inventory, facts, host);
@@ -242,7 +246,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
             host,
             &networks::admitted(inventory, builder.predicted(host).unwrap_or(observed)),
         );
-        let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
+        let script = builder.predicted(host).and_then(|predicted| predicted.own_text(SCRIPT));
+        let (has_script, present) = (script.is_some(), Rules::parse(script.unwrap_or_default()));
         // The list of a former member that keeps running still admits this host.
         let rules = rules.keeping(&present, &still_serve);
 
@@ -258,7 +263,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
             job.after([&JobId::new(ETCD_INSTALL_JOB, host)]);
         }
         let cuts_off_replica = networks::is_on_default_bridge(observed) || leaving.contains(&host);
-        if !is_awaited && (cuts_off_replica || observed.has_written(SCRIPT)) {
+        if !is_awaited && (cuts_off_replica || has_script || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
         }
         if !is_awaited && !rules.protect_all_of(&present) {

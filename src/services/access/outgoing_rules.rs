@@ -72,6 +72,17 @@ impl Rules {
         rules
     }
 
+    /// Gives a leaving member the rules of the staying ones, because its list admits their clients until it has left.
+    pub fn protect_former_member(&mut self, inventory: &Inventory, member: &HostName) {
+        for staying in forward::sockets(Service::Etcd, inventory) {
+            let Some(clients) = self.admitted.get(&staying).cloned() else { continue };
+            let former = SocketAddr::new(inventory.address(member), staying.port());
+            if former.is_ipv4() == staying.is_ipv4() {
+                self.admitted.entry(former).or_insert(clients);
+            }
+        }
+    }
+
     /// Reads the rules for nftables in the text of [`Self::script`].
     pub fn parse(script: &str) -> Self {
         let mut rules = Self::default();

@@ -53,7 +53,9 @@ pub(crate) fn admit_new_members(builder: &mut PlanBuilder<'_>) -> Vec<JobId> {
         list.keep_admitting(AccessList::wanted(service, inventory, facts, host));
 
         // An earlier run may have ended after it wrote the list, so it is always loaded.
+        let closed = outgoing::close_clients(builder, service);
         let mut job = builder.job(&admit_job(service), service.section(), host);
+        job.after(&closed);
         write(&mut job, service, &list);
         let reason = Reason::Needed(tr!(
             "until this member leaves, it may have to send data to the new ones",
