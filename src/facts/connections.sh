@@ -70,15 +70,18 @@ connect_from_container() {
 	namespace=kuboard-ha-$$ link=kha$$ inside=--net=/proc/self/fd/6
 	bridge=$1 gateway=$2 container=$3 own=$4
 	shift 4
+	# Until our bridge exists, the link has its name, so that rules for that interface apply. Docker needs its own name when it starts.
+	has_bridge=false
+	if [ -d "/sys/class/net/$bridge" ]; then has_bridge=true; elif [ "$bridge" != docker0 ]; then link=$bridge; fi
 	ip netns add "$namespace" 2>/dev/null || return 0
 	# Only this descriptor keeps the namespace, so the link also goes if the test is killed. It would take the route of the replicas.
 	exec 6<"/run/netns/$namespace"
 	ip netns del "$namespace" 2>/dev/null || return 0
-	# The kernel would remove the link later, and the next test needs its name.
-	trap 'ip link del "$link" 2>/dev/null || :' EXIT
+	# The kernel would remove the link later, and the next test needs its name. Deleting one end deletes both.
+	trap 'nsenter "$inside" ip link del eth0 2>/dev/null || :' EXIT
 	{
 		nsenter "$inside" ip link add eth0 type veth peer name "$link" netns "$$" &&
-			if [ -d "/sys/class/net/$bridge" ]; then
+			if "$has_bridge"; then
 				gateway=$(ip -o -4 addr show "$bridge" | awk '{ print $4; exit }')
 				ip link set "$link" master "$bridge"
 			else

@@ -1,5 +1,6 @@
 //! The rules of TLS: who can connect to a member. A broken connection is a violation, because the hosts only end their steps.
 
+use kuboard_ha::facts::model::Observed;
 use kuboard_ha::plan::effects::recorded_key;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::secret::SecretId;
@@ -69,8 +70,12 @@ impl World {
             .collect();
         let mut found = Vec::new();
         for member in &members {
+            // A user may have deleted a file or its record, but only a plan deletes both.
             let has_file = |path: &&str| {
-                self.facts.host(member).and_then(|host| host.files.get(*path)?.known()?.as_ref()).is_some()
+                self.facts.host(member).is_some_and(|host| {
+                    recorded_key(path, host).is_some()
+                        || matches!(host.files.get(*path), Some(Observed::Known(Some(_))))
+                })
             };
             if self.setting(member, "ETCD_PEER_CERT_FILE").is_some() && !FILES.iter().all(has_file) {
                 found.push(format!("the member on {member} lacks its certificates"));

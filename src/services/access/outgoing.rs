@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use super::filter_unit::FilterUnit;
+use super::list::AccessList;
 use super::networks;
 use super::outgoing_rules::{Rules, services_of, sockets};
 use crate::facts::capabilities::Offer;
@@ -153,7 +154,7 @@ pub(super) fn close_clients(builder: &mut PlanBuilder<'_>, service: Service) -> 
     clients.filter_map(|host| close(builder, host)).collect()
 }
 
-/// The services whose lists admit a host during this run. A leaving client only counts for new servers, because it has rules for the others.
+/// The services whose lists admit a host during this run. They admit a leaving client until it has left.
 fn admitting(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Service> {
     let placement = Placement::of(inventory, facts);
     let mut services = services_of(inventory, host);
@@ -161,12 +162,19 @@ fn admitting(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Servi
         let is_leaving = [Service::Kuboard, service]
             .iter()
             .any(|role| placement.presence(*role, host) == Presence::Leaving);
-        let mut servers = service.hosts(inventory).iter();
-        if is_leaving && servers.any(|server| placement.presence(service, server) == Presence::Joining) {
+        if is_leaving {
             services.push(service);
         }
     }
     services
+}
+
+/// The servers that have lost their role. Their lists admit the old clients and the new members until they have left.
+fn former_servers<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<(Service, &'i HostName)> {
+    let leaving = |service| {
+        Placement::of(inventory, facts).leaving(service).into_iter().map(move |host| (service, host))
+    };
+    Service::RESTRICTED.into_iter().flat_map(leaving).collect()
 }
 
 /// Adds the first part for one host, if its rules lack a socket, would stop its new replica, or are not loaded. All later jobs on the host wait for it.
@@ -180,10 +188,13 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
 
     let has_replica = inventory.kuboard.hosts.contains(host) || Service::Kuboard.is_installed(observed);
     let replica = has_replica.then(|| networks::admitted(inventory, observed));
-    let mut needed =
-        Rules::for_services(inventory, host, &admitting(inventory, facts, host), replica.as_ref());
-    for member in Placement::of(inventory, facts).leaving(Service::Etcd) {
-        needed.protect_former_member(inventory, member);
+    let services = admitting(inventory, facts, host);
+    let mut needed = Rules::for_services(inventory, host, &services, replica.as_ref());
+    for (service, server) in former_servers(inventory, facts) {
+        let list = facts.host(server).and_then(|found| AccessList::present(service, found));
+        if services.contains(&service) || list.is_some_and(|list| list.admits(inventory.address(host))) {
+            needed.protect_former(inventory, [host, server], service, replica.as_ref());
+        }
     }
     let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
     let is_ready =
@@ -215,7 +226,10 @@ fn can_close(builder: &PlanBuilder<'_>, host: &HostName, observed: &HostFacts, r
     // A host without a packet filter has no NAT, so only its users must be kept out.
     let has_docker = observed.docker.known().is_some_and(Option::is_some);
     let has_filter = has_docker || ["iptables", "nftables"].iter().any(|name| observed.has_package(name));
-    let is_needed = has_filter || observed.has_written(SCRIPT) || rules.loopback_port.is_some();
+    // The second part has no rules for former servers. The unit loads them as soon as the host has a filter.
+    let has_former_server = !former_servers(inventory, builder.observed).is_empty();
+    let is_needed =
+        has_filter || observed.has_written(SCRIPT) || rules.loopback_port.is_some() || has_former_server;
 
     let knows_replica = !inventory.kuboard.hosts.contains(host) || networks::has_bridge(inventory, observed);
     !is_postponed && is_needed && knows_replica && !belongs_to_other_cluster(inventory, observed)
@@ -232,8 +246,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
     let leaving = Placement::of(inventory, facts).leaving(Service::Kuboard);
     let after_run = Placement::of(inventory, &builder.facts);
     let cannot_leave = [Service::Etcd, Service::Kuboard].map(|service| after_run.leaving(service)).concat();
-    let still_serve: Vec<_> =
-        after_run.leaving(Service::Etcd).iter().map(|host| inventory.address(host)).collect();
+    let still_serve = former_servers(inventory, &builder.facts).into_iter();
+    let still_serve: Vec<_> = still_serve.map(|(_, host)| inventory.address(host)).collect();
 
     for host in inventory.hosts.keys().filter(|host| !cannot_leave.contains(host)) {
         let Some(observed) =
@@ -248,7 +262,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
         );
         let script = builder.predicted(host).and_then(|predicted| predicted.own_text(SCRIPT));
         let (has_script, present) = (script.is_some(), Rules::parse(script.unwrap_or_default()));
-        // The list of a former member that keeps running still admits this host.
+        // The list of a former server that keeps running still admits this host.
         let rules = rules.keeping(&present, &still_serve);
 
         let is_awaited = before_replica(builder, host).is_some();

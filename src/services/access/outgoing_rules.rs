@@ -7,6 +7,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::forward;
+use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{Inventory, Service};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
@@ -53,33 +54,41 @@ impl Rules {
     ) -> Self {
         let mut rules = Self {
             admitted: BTreeMap::new(),
-            loopback_port: loopback_port(inventory, host),
+            loopback_port: loopback_port(inventory).filter(|_| inventory.etcd.hosts.contains(host)),
             has_replica: replica.is_some(),
         };
         for service in services {
-            let mut clients = service.named_clients(inventory);
-            if let Some(networks) = replica {
-                clients.extend(networks);
-                // Its own network in any case, because it moves there before these rules change.
-                clients.insert(proxy_network());
-            }
-
-            for to in sockets(inventory, *service) {
-                let usable = clients.iter().filter(|network| network.base().is_ipv4() == to.is_ipv4());
-                rules.admitted.entry(to).or_default().extend(usable);
-            }
+            rules.protect(sockets(inventory, *service), &clients(inventory, *service, replica));
         }
         rules
     }
 
-    /// Gives a leaving member the rules of the staying ones, because its list admits their clients until it has left.
-    pub fn protect_former_member(&mut self, inventory: &Inventory, member: &HostName) {
-        for staying in forward::sockets(Service::Etcd, inventory) {
-            let Some(clients) = self.admitted.get(&staying).cloned() else { continue };
-            let former = SocketAddr::new(inventory.address(member), staying.port());
-            if former.is_ipv4() == staying.is_ipv4() {
-                self.admitted.entry(former).or_insert(clients);
-            }
+    /// Also protects a server that is about to leave. `host` is the host of these rules.
+    pub fn protect_former(
+        &mut self,
+        inventory: &Inventory,
+        [host, server]: [&HostName; 2],
+        service: Service,
+        replica: Option<&BTreeSet<Network>>,
+    ) {
+        let etcd = &inventory.etcd;
+        let ports = if service == Service::Etcd {
+            vec![etcd.client_port, etcd.peer_port]
+        } else {
+            vec![QUESTDB_PORT]
+        };
+        let sockets = ports.into_iter().map(|port| SocketAddr::new(inventory.address(server), port));
+        self.protect(sockets, &clients(inventory, service, replica));
+
+        if service == Service::Etcd && host == server {
+            self.loopback_port = loopback_port(inventory);
+        }
+    }
+
+    fn protect(&mut self, sockets: impl IntoIterator<Item = SocketAddr>, clients: &BTreeSet<Network>) {
+        for to in sockets {
+            let usable = clients.iter().filter(|network| network.base().is_ipv4() == to.is_ipv4());
+            self.admitted.entry(to).or_default().extend(usable);
         }
     }
 
@@ -153,11 +162,26 @@ impl Rules {
     }
 }
 
-fn loopback_port(inventory: &Inventory, host: &HostName) -> Option<u16> {
+fn clients(
+    inventory: &Inventory,
+    service: Service,
+    replica: Option<&BTreeSet<Network>>,
+) -> BTreeSet<Network> {
+    let mut clients = service.named_clients(inventory);
+    if let Some(networks) = replica {
+        clients.extend(networks);
+        // Its own network in any case, because it moves there before these rules change.
+        clients.insert(proxy_network());
+    }
+    clients
+}
+
+/// The port on loopback that only root may use on the host of a member.
+fn loopback_port(inventory: &Inventory) -> Option<u16> {
     let etcd = &inventory.etcd;
     let is_admitted = etcd.clients.iter().any(|network| network.base().is_loopback());
 
-    (inventory.uses_etcd_proxy() && etcd.hosts.contains(host) && !is_admitted).then_some(etcd.client_port)
+    (inventory.uses_etcd_proxy() && !is_admitted).then_some(etcd.client_port)
 }
 
 #[cfg(test)]

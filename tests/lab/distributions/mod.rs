@@ -126,6 +126,13 @@ fn blocked(lab: &Lab) {
         "no other has it: gone",
     );
     lab.exec(RHEL, "mv /root/lab.repo /etc/yum.repos.d/");
+    // The HAProxy of RHEL 8 cannot be the proxy to etcd, so this cluster follows the hint.
+    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
+    assert!(
+        hint(&check, RHEL, "haproxy.too-old", "1.8.27").contains("`tls: peers` and `accept: [etcd.no-tls]`")
+    );
+    lab.inventory
+        .write(&(lab.inventory.text().replace("tls: all", "tls: peers") + "accept: [etcd.no-tls]\n"));
     let check = lab.run(&["check", "-o", "json"]).exits(0).document();
     hint(&check, RHEL, "docker.archive", "Docker 18.09.0 is too old");
     hint(&check, KUBERNETES, "docker.archive", "would remove or replace containerd.io");

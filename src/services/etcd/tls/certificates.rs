@@ -82,9 +82,9 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
 /// Whether a member with data was started with certificates.
 pub(super) fn are_in_use(inventory: &Inventory, facts: &Facts) -> bool {
     let views = MemberView::all(inventory, facts);
-    // A former member keeps its data and its records, but it returns to a running cluster as a new one.
-    let is_running = views.iter().any(MemberView::is_healthy);
-    let members = views.iter().filter(|view| !is_running || view.is_configured() || view.process().is_some());
+    // A former member keeps its data and its records, but it returns to an existing cluster as a new one.
+    let exists = views.iter().any(|view| view.is_healthy() || view.has_wal() && view.is_configured());
+    let members = views.iter().filter(|view| !exists || view.is_configured() || view.process().is_some());
 
     members.filter_map(Listeners::present).any(Listeners::uses_certificates)
 }
