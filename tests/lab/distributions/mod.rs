@@ -37,6 +37,7 @@ fn mixed_systems_form_one_cluster() {
     let version = docker_archive::add(&lab);
     let mut course = Course::new(&lab);
     course.must("the hosts become other systems", change_systems);
+    course.must("the hint for an old HAProxy leads to TLS between the members", old_haproxy);
     course.must("check blocks with the commands for each host", blocked);
     course.must("a killed up is continued, and leaves the runtime of the Kubernetes node alone", build);
     course.step("check explains a refusal of sudo-rs", sudo_refuses);
@@ -91,6 +92,16 @@ fn commands(hint: &str) -> Vec<&str> {
     hint.lines().filter(|line| line.starts_with("  ") && !line.starts_with("  #")).collect()
 }
 
+/// The HAProxy of RHEL 8 cannot be the proxy to etcd, so the rest of this lab has TLS only between the members.
+fn old_haproxy(lab: &Lab) {
+    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
+    let advice = hint(&check, RHEL, "haproxy.too-old", "1.8.27");
+    assert!(advice.contains("`tls: peers` and `accept: [etcd.no-tls]`"), "{advice}");
+
+    lab.inventory
+        .write(&(lab.inventory.text().replace("tls: all", "tls: peers") + "accept: [etcd.no-tls]\n"));
+}
+
 fn blocked(lab: &Lab) {
     let old_systemd = "/usr/lib/systemd/libsystemd-shared-219.so";
     let old_docker = "/usr/bin/dockerd /etc/systemd/system/docker.service";
@@ -126,13 +137,6 @@ fn blocked(lab: &Lab) {
         "no other has it: gone",
     );
     lab.exec(RHEL, "mv /root/lab.repo /etc/yum.repos.d/");
-    // The HAProxy of RHEL 8 cannot be the proxy to etcd, so this cluster follows the hint.
-    let check = lab.run(&["check", "-o", "json"]).exits(5).document();
-    assert!(
-        hint(&check, RHEL, "haproxy.too-old", "1.8.27").contains("`tls: peers` and `accept: [etcd.no-tls]`")
-    );
-    lab.inventory
-        .write(&(lab.inventory.text().replace("tls: all", "tls: peers") + "accept: [etcd.no-tls]\n"));
     let check = lab.run(&["check", "-o", "json"]).exits(0).document();
     hint(&check, RHEL, "docker.archive", "Docker 18.09.0 is too old");
     hint(&check, KUBERNETES, "docker.archive", "would remove or replace containerd.io");

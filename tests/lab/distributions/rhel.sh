@@ -76,7 +76,7 @@ imitate_cgroup_v1() {
 	systemctl restart ssh
 }
 
-add dnf rpm createrepo-c haproxy keepalived iptables nftables
+add curl dnf rpm createrepo-c haproxy keepalived iptables nftables
 systemctl disable --now haproxy keepalived
 (cd /srv && apt-get download -qq age rclone && for file in ./*.deb; do dpkg-deb -x "$file" downloads; done)
 use_dnf
