@@ -25,6 +25,7 @@ STATE
 		timeout 2 journalctl "_SYSTEMD_INVOCATION_ID=$run" + "INVOCATION_ID=$run" -n 300 -o cat --no-pager -q 2>/dev/null |
 			cut -c1-4000 | redact | sed 's/^/>/'
 	fi
-	timeout 2 journalctl -u "$unit" --since "-${since}s" -n 300 -o cat --no-pager -q 2>/dev/null |
+	# With --since, -n takes the oldest lines unless -r is given.
+	timeout 2 journalctl -u "$unit" --since "-${since}s" -r -n 300 -o cat --no-pager -q 2>/dev/null | tac |
 		cut -c1-4000 | redact | sed 's/^/</'
 done

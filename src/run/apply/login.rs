@@ -19,7 +19,7 @@ use crate::services::common::units;
 const EVIDENCE: &str = r#"set +e
 exec 2>&1
 ip -o route get "$(ssh_client)"
-journalctl -q -n 3 -o cat --since=-1min -t sshd -t sshd-session
+journalctl -q -o cat --since=-1min -t sshd -t sshd-session | tail -n 3
 sshd -t
 true"#;
 

@@ -50,7 +50,8 @@ fi
 if [ "$load" = loaded ] && [ "$active/$sub" != active/running ] && [ "$active" != inactive ] && [ -n "$run" ]; then
 	set -- "_SYSTEMD_INVOCATION_ID=$run"
 	[ "$restarts" = 0 ] || set -- _SYSTEMD_UNIT=etcd.service --since=-1min
-	timeout 2 journalctl "$@" -n 200 -o cat --no-pager -q 2>/dev/null | sed -n \
+	# With --since, -n takes the oldest lines unless -r is given.
+	timeout 2 journalctl "$@" -r -n 200 -o cat --no-pager -q 2>/dev/null | sed -n \
 		-e 's/.*tocommit(.*) is out of range.*/complaint amnesiac/p' \
 		-e 's/.*has already been bootstrapped.*/complaint already-bootstrapped/p' \
 		-e 's/.*cluster ID mismatch.*/complaint cluster-id-mismatch/p' \

@@ -7,7 +7,7 @@ case $code in 35 | 51 | 55 | 56 | 60) ;; *) exit 0 ;; esac
 
 echo "url $url"
 # etcd also logs each test of its port, which sends no handshake.
-timeout 2 journalctl -u etcd.service --since=-10s -n 100 -o cat -q 2>/dev/null | grep -F 'rejected connection' |
-	grep -vE 'EOF"|reset by peer|first record' | tail -n 1
+timeout 2 journalctl -u etcd.service --since=-10s -r -n 100 -o cat -q 2>/dev/null | grep -F 'rejected connection' |
+	grep -vE 'EOF"|reset by peer|first record' | head -n 1
 printf '%s\n' "${error%%"$newline"*}"
 exit 1
