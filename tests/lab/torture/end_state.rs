@@ -123,7 +123,7 @@ fn files(
     }
 }
 
-/// The bytes of a file. The secrets of this test have only letters, digits and `-`, so nothing must be escaped.
+/// The bytes of a file. The passwords of this test have only letters, digits and `-`, so nothing must be escaped.
 fn filled(content: &Content, observation: &Observation) -> Vec<u8> {
     let secrets = observation.named("private");
     let mut bytes = Vec::new();
@@ -137,6 +137,13 @@ fn filled(content: &Content, observation: &Observation) -> Vec<u8> {
                 let value: Vec<u8> = (0..hex.len() / 2)
                     .map(|place| u8::from_str_radix(&hex[2 * place..2 * place + 2], 16).unwrap())
                     .collect();
+                if *form == SecretForm::Issuer {
+                    let chain = String::from_utf8(value).unwrap();
+                    bytes.extend(
+                        chain.split_once("-----END CERTIFICATE-----\n").unwrap_or_default().1.bytes(),
+                    );
+                    continue;
+                }
                 let mark: &[u8] = if *form == SecretForm::SystemdEnv { b"\"" } else { b"" };
                 bytes.extend([mark, &value, mark].concat());
             }
@@ -183,11 +190,11 @@ fn processes(host: &str, observation: &Observation, violations: &mut Vec<String>
     }
 }
 
-/// A secret must have the same value on all hosts.
+/// A secret must have the same value on all hosts, except for the certificate of each host.
 fn secrets(observations: &BTreeMap<String, Observation>, violations: &mut Vec<String>) {
     let mut values: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (path, entry) in observations.values().flat_map(|observation| observation.named("private")) {
-        if path.starts_with(SECRETS) {
+        if path.starts_with(SECRETS) && !path.ends_with("/etcd-certificate") {
             values.entry(path.to_owned()).or_default().insert(entry.to_owned());
         }
     }

@@ -41,7 +41,7 @@ for path in "$state" "$state/secrets" "$state/backups"; do
     [ ! -d "$path" ] || echo "folder $path $(stat -c '%a %U' "$path")"
 done
 for path in "$state"/secrets/* "$state"/backups/[0-9]*Z-*/*; do
-    [ ! -f "$path" ] || echo "private $path $(stat -c '%a %U' "$path") $(od -An -v -tx1 -N 256 "$path" | tr -d ' \n')"
+    [ ! -f "$path" ] || echo "private $path $(stat -c '%a %U' "$path") $(od -An -v -tx1 -N 4096 "$path" | tr -d ' \n')"
 done
 [ -n "$FULL" ] || exit 0
 

@@ -118,8 +118,9 @@ fn combinations(open: &[(&Job, usize)]) -> Vec<Vec<usize>> {
     combinations
 }
 
-/// Treats a starting unit as started.
-fn normalize(summary: BTreeMap<String, String>) -> BTreeMap<String, String> {
+/// Treats a starting unit as started, and leaves out the drains, which a balancer ends by itself when the run is gone.
+fn normalize(mut summary: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    summary.retain(|thing, _| !thing.starts_with("manifest drained "));
     summary.into_iter().map(|(thing, words)| (thing, words.replace("Activating", "Active"))).collect()
 }
 
