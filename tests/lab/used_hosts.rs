@@ -215,7 +215,7 @@ pub fn address_comes_late(lab: &Lab) {
         host,
         &format!(
             "sysctl -qw net.ipv4.ip_nonlocal_bind=0; ip address del {address}/24 dev eth0
-            for unit in etcd questdb docker haproxy keepalived kuboard-etcd-watch; do systemctl kill -s KILL $unit; done; true"
+            for unit in etcd questdb docker haproxy keepalived kuboard-etcd-proxy; do systemctl kill -s KILL $unit; done; true"
         ),
     );
     until("the container cannot start", || {

@@ -8,6 +8,7 @@ use super::cells::{Cell, Effect, Host, Layout, Packets};
 use super::users::Users;
 use super::{PATIENCE, lead_on};
 use crate::checks::login;
+use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
 use crate::poll::until;
@@ -146,11 +147,11 @@ pub fn run() {
     assert_eq!(missed, 0, "of {} cells", outcomes.len());
 }
 
-/// A small cluster, so that eight of them fit on two cores.
+/// A small cluster, so that eight of them fit on two cores. It has no TLS, like the one that the published figures describe.
 fn cluster(layout: Layout, name: &'static str, network: &'static str) -> Lab {
     let topology = if layout == Layout::Shared { "three" } else { "eight" };
     let lab = Lab::boot(name, network, Image::Full, topology, |text| {
-        super::without_audit_log(&text.replace(", etcd2, etcd3", ""))
+        super::without_audit_log(&without_tls(&text).replace(", etcd2, etcd3", ""))
             .replace(&format!("  etcd2: {network}.12\n  etcd3: {network}.13\n"), "")
     });
     lab.up();
