@@ -183,10 +183,17 @@ impl World {
 
     /// Runs one step. It is a violation if the step exposes a listener or a secret.
     pub fn step(&mut self, host: &HostName, step: &Step) -> Result<(), String> {
-        let before = self.exposures();
+        let mut before = self.exposures();
+        let ran_etcd = self.is_running(host, ETCD);
         let result = self.carry_out(host, step);
 
         let after = self.exposures();
+        // A member that was installed by hand is open from the start. Restarting it opens nothing new.
+        if ran_etcd && !self.is_running(host, ETCD) {
+            self.processes_mut(host).open_before_stop = before.difference(&after).cloned().collect();
+        } else if !ran_etcd && self.is_running(host, ETCD) {
+            before.append(&mut self.processes_mut(host).open_before_stop);
+        }
         let new = after.difference(&before).map(|open| format!("after {} on {host}, {open}", step.resource));
         self.violations.extend(new);
         result

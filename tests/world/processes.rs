@@ -54,6 +54,8 @@ pub struct Processes {
     /// Whether a run has installed Docker and has not loaded its rules yet. Others have had no time to start containers.
     pub(super) has_new_docker: bool,
     pub(super) files_with_secrets: BTreeSet<String>,
+    /// What was exposed until a step stopped the member.
+    pub(super) open_before_stop: BTreeSet<String>,
 }
 
 fn files_of(service: &str) -> &'static [&'static str] {
