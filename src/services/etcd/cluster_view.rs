@@ -5,12 +5,12 @@
 //! too: with an alarm, `/health` fails before it reads.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use super::assessment::{Assessment, ClusterState, MemberState};
 use super::member_view::{Disk, MemberView, listing};
 use super::peer_url;
 use super::stopped_cluster::{self, Peers};
-use super::upgrade::UNINSTALLED;
 use crate::facts::model::{Facts, HostState, Observed};
 use crate::facts::service::Member;
 use crate::inventory::Inventory;
@@ -48,7 +48,7 @@ struct ClusterView<'a> {
     published: BTreeSet<&'a str>,
     /// The best member list; `None` if no member gives one.
     listed: Option<&'a [Member]>,
-    /// The members with which `down` has stopped the cluster; `None` if it has run since.
+    /// The members according to the hosts with the newest data; `None` if a member gives a list.
     stopped_with: Option<Peers>,
     /// Whether any host has recorded that Kuboard worked with this etcd.
     served: bool,
@@ -276,21 +276,11 @@ impl<'a> ClusterView<'a> {
 
     /// Whether a host was no longer a member when the cluster stopped.
     fn has_left(&self, view: &MemberView<'_>) -> bool {
-        let Some(members) = &self.stopped_with else {
-            // A member is stopped before it loses the role, so one that runs has only lost its file.
-            let is_installed = view.is_configured() || view.is_started();
-            // An uninstallation leaves its record on former members too.
-            let is_awaited = view.entry(UNINSTALLED).is_some()
-                && self.views.iter().any(|other| stopped_cluster::names(other, view.host));
-            let has_lost_role = view.is_ours() && !is_installed && !is_awaited;
-            return has_lost_role
-                && self.listed.is_none()
-                && self.views.iter().any(MemberView::is_configured);
-        };
         let address = self.inventory.address(view.host);
-        let is_named = members.iter().any(|(name, peer)| name == view.host.as_str() || peer.ip() == address);
+        let is_member =
+            |(name, peer): (&String, &SocketAddr)| name == view.host.as_str() || peer.ip() == address;
 
-        !is_named && !view.is_configured()
+        self.stopped_with.as_ref().is_some_and(|members| !members.iter().any(is_member))
     }
 
     fn voters(&self) -> usize {

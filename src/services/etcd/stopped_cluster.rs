@@ -12,7 +12,6 @@ use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
 use crate::plan::way_out::WayOut;
-use crate::resource::HostName;
 use crate::services::common::placement::Placement;
 
 /// Manifest entry: the members at the last stop, in the form of `ETCD_INITIAL_CLUSTER`.
@@ -51,18 +50,16 @@ fn configured_members(view: &MemberView<'_>) -> Option<String> {
     config::on_disk(view.reached?)?.remove("ETCD_INITIAL_CLUSTER")
 }
 
-/// Whether the environment file of a member names this host as a member.
-pub(super) fn names(view: &MemberView<'_>, host: &HostName) -> bool {
-    configured_members(view).is_some_and(|members| peers(&members).contains_key(host.as_str()))
-}
-
-/// The members that `down` has recorded on the host with the newest data.
+/// The members that the hosts with the newest data have recorded.
 pub(super) fn at_last_stop(views: &[MemberView<'_>]) -> Option<Peers> {
-    let newest = views.iter().filter(|view| view.has_wal()).max_by_key(|view| {
-        let written = view.reached.map(|observed| observed.capabilities.etcd.etcd_written);
-        (written, view.entry(MEMBERS).is_some())
-    })?;
-    newest.entry(MEMBERS).map(peers)
+    let record = |view: &MemberView<'_>| {
+        let age = (view.reached?.capabilities.etcd.etcd_written, view.entry(MEMBERS).is_some());
+        Some((age, known_to(view)?))
+    };
+    let records: Vec<_> = views.iter().filter_map(record).collect();
+    let newest = records.iter().map(|(age, _)| age).max()?;
+
+    Some(records.iter().filter(|(age, _)| age == newest).flat_map(|(_, members)| peers(members)).collect())
 }
 
 /// Records the members before the one on this host stops. `down` has checked that a running cluster has those of the inventory.
