@@ -11,7 +11,7 @@
 //! 4. [`planner::plan`] compares them with the inventory, without any I/O. Each of the [`services`] adds its jobs.
 //! 5. [`run::apply::apply`] runs the jobs on the locked hosts. [`plan::script::script`] turns their steps into calls of `shell/steps.sh`.
 //! 6. [`artifact::fetch()`] downloads each archive and verifies its SHA-256, before a host unpacks it.
-//! 7. [`services::etcd::plan`] writes [the unit](services::etcd::unit) and [`etcd.env`](services::etcd::env()), and starts all members with the
+//! 7. [`services::etcd::plan`] writes the unit and [`etcd.env`](services::etcd::env()), and starts all members with the
 //!    [initial state](services::etcd::InitialState) "new".
 //! 8. When they are healthy, `flip_to_existing` in `services/etcd/rolling_update.rs` writes that file again, with "existing".
 //! 9. [`services::kuboard::plan()`] adds a [container](plan::model::Action::Container) for each replica. `container_run` in `shell/steps.sh` is

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::model::HostFacts;
 use super::probe::Section;
 use super::requests::Probe;
+use crate::facts::model::Observed;
 use crate::language::{Text, tr};
 use crate::limits;
 use crate::resource::HostName;
@@ -16,6 +17,20 @@ use crate::shell::Procedure;
 
 /// The reason of a value that is unknown for this cause.
 pub(crate) const NO_ANSWER: Text = Text("it did not answer in time", "没有及时响应");
+
+/// Reads a result from saved facts. Those of 1.2 have a timeout as a failure, in these words.
+pub(super) fn timeout_as_unknown<'de, D: serde::Deserializer<'de>>(
+    saved: D,
+) -> Result<Observed<Result<(), String>>, D::Error> {
+    Ok(match Observed::<Result<(), String>>::deserialize(saved)? {
+        Observed::Known(Err(why))
+            if ["it did not answer in time", "没有及时响应"].contains(&why.as_str()) =>
+        {
+            Observed::Unknown(why)
+        }
+        other => other,
+    })
+}
 /// Finds the file systems that hang. It is worth its time only if a part has not ended.
 pub(crate) const MOUNTS: &str = include_str!("late_mounts.sh");
 /// Prints each peer of the host with the milliseconds since its last data. A connection without any would show its age.

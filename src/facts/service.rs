@@ -29,6 +29,7 @@ pub struct EtcdFacts {
     /// listens.
     pub status: Observed<Option<MaintenanceStatus>>,
     /// `GET /health` on loopback, which needs quorum: `Ok`, or why it failed.
+    #[serde(deserialize_with = "super::late::timeout_as_unknown")]
     pub health: Observed<Result<(), String>>,
     /// `member list` on loopback, as a serializable read.
     pub members: Observed<Vec<Member>>,

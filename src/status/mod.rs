@@ -42,7 +42,7 @@ pub(crate) use crate::status::verdict::Contact;
 /// The schema name of the document.
 pub const SCHEMA: &str = "kuboard-ha.status/1";
 
-/// The status of the cluster.
+/// The status of the cluster. `status` prints it as part of a `StatusDocument`, which has the later fields.
 #[derive(Clone, Debug, Serialize)]
 pub struct Status {
     /// [`SCHEMA`].

@@ -82,6 +82,7 @@ fn timeout_in_saved_facts_is_unknown_too() {
     change_members(&inventory, &mut facts, |observed| {
         observed.etcd.as_mut().unwrap().health = Observed::Known(Err("it did not answer in time".to_owned()));
     });
+    let facts = serde_json::from_value(serde_json::to_value(facts).unwrap()).unwrap();
 
     assert_eq!(status(&inventory, &facts, &Planning::default()).verdict, Verdict::Unknown);
 }

@@ -57,7 +57,7 @@ use crate::services::common::unread::keep_unread;
 use crate::services::etcd::FsyncSource;
 use crate::status::Contact;
 
-/// A command.
+/// The commands of release 1.0. The program parses `AnyCommand`, which also has the later ones.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     #[expect(missing_docs, reason = "the help text comes from the arguments")]

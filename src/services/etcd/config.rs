@@ -93,7 +93,7 @@ pub(super) fn env_with(
     render(template!("etcd/etcd.env"), &values)
 }
 
-/// `/etc/systemd/system/etcd.service` for one state. With `Existing`, it asserts that there is data.
+/// An earlier form of `/etc/systemd/system/etcd.service`, for one state. `up` writes one unit for all states (`member_unit`).
 pub fn unit(inventory: &Inventory, state: InitialState<'_>) -> Result<Content, RenderError> {
     unit_with(inventory, context! { settled => state == InitialState::Existing })
 }

@@ -1,7 +1,6 @@
 //! The facts of one member host.
 
 use super::{BOOTSTRAP, CLUSTER_ID, DISK, UNIT};
-use crate::facts::late::NO_ANSWER;
 use crate::facts::model::{Active, Facts, HostFacts, Mount, Observed, UnitState};
 use crate::facts::service::{DataIds, EtcdFacts, MaintenanceStatus, Member, PeerView, RunningEtcd};
 use crate::inventory::{Inventory, Service};
@@ -194,9 +193,8 @@ pub(crate) fn member_health(observed: &HostFacts) -> Option<bool> {
     let etcd = observed.etcd.as_ref()?;
     match &etcd.health {
         Observed::Known(Ok(())) => Some(true),
-        // Facts that 1.2 has saved have a timeout as a failure.
-        Observed::Known(Err(why)) if ![NO_ANSWER.0, NO_ANSWER.1].contains(&why.as_str()) => Some(false),
-        _ => shows_failure(observed, etcd).then_some(false),
+        Observed::Known(Err(_)) => Some(false),
+        Observed::Unknown(_) => shows_failure(observed, etcd).then_some(false),
     }
 }
 
