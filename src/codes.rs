@@ -1,7 +1,11 @@
 //! The explanations of all finding and cause codes, from `docs/codes/` and `docs/zh-CN/codes/`.
 
+mod table;
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+
+pub(crate) use table::Treatment;
 
 // Codes that one part of the program reports and another one looks for.
 pub(crate) const BACKUP_RESTORE: &str = "backup.restore";
@@ -26,6 +30,7 @@ pub(crate) const ETCD_DATA_LOST: &str = "etcd.data-lost";
 pub(crate) const ETCD_DATA_MISSING: &str = "etcd.data-missing";
 pub(crate) const ETCD_EMPTIED: &str = "etcd.emptied";
 pub(crate) const ETCD_EXCHANGED: &str = "etcd.exchanged";
+pub(crate) const ETCD_EXPOSED: &str = "etcd.exposed";
 pub(crate) const ETCD_FOREIGN_DATA: &str = "etcd.foreign-data";
 pub(crate) const ETCD_HARMFUL_SETTING: &str = "etcd.harmful-setting";
 pub(crate) const ETCD_LOST_QUORUM: &str = "etcd.lost-quorum";
@@ -37,8 +42,10 @@ pub(crate) const ETCD_TLS_HANDSHAKE: &str = "etcd.tls-handshake";
 pub(crate) const ETCD_TLS_WAITS: &str = "etcd.tls-waits";
 pub(crate) const EXAMPLE_ADDRESS: &str = "hosts.example-address";
 pub(crate) const EXAMPLE_RECIPIENT: &str = "backup.example-key";
+pub(crate) const FILE_EDITED: &str = "file.edited";
 pub(crate) const FILE_FOREIGN: &str = "file.foreign";
 pub(crate) const HOST_LATE: &str = "host.late";
+pub(crate) const HOST_SLOW: &str = "host.slow";
 pub(crate) const HOST_UNKNOWN_CALLER: &str = "host.unknown-caller";
 pub(crate) const HOST_UNREACHABLE: &str = "host.unreachable";
 pub(crate) const IMPORT_WAITS: &str = "kubernetes.import-waits";

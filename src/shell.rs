@@ -8,7 +8,7 @@
 //! | what | where | proof |
 //! |---|---|---|
 //! | write or link a file | `place_file`, `make_link` | the manifest lists it, or it links into `/opt/kuboard-ha`. A package's default, an adopted file and a hand edit get a copy first |
-//! | delete a file | `remove_file`, `retire.sh` | it has the digest that the manifest lists. A changed file is renamed if its path has `kuboard` in it, and otherwise only forgotten |
+//! | delete a file | `remove_file`, `retire.sh` | it has the digest that the manifest lists. An edited file is renamed. `created` lists the copies of its earlier edits |
 //! | owner and mode of a directory | `make_dir`, `give_back` | it has no foreign entry; `created` has its former values |
 //! | remove an empty directory | `give_back`, `tidy.sh` | `created` lists it |
 //! | replace or delete programs | `unpack`, `programs.sh`, `tidy.sh` | `created` lists each path of the archive. Work directories have its digest in their name |

@@ -44,4 +44,7 @@ pub(crate) struct Files {
     /// The files that `up` has written back after a hand edit, and that their service has not read since.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub written_back: BTreeSet<String>,
+    /// By the path of each copy of a hand edit: whether only root can read it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub kept_edits: BTreeMap<String, bool>,
 }

@@ -227,6 +227,10 @@ read_paths() {
 	for path in $regular; do
 		if [ -e "/run/kuboard-ha.stamps/$CLUSTER$path" ]; then printf '%s\n' "$path"; fi
 	done
+	section kept-edits
+	copies=$(kept_edits)
+	# shellcheck disable=SC2086  # our paths contain no spaces
+	[ -z "$copies" ] || find $copies -maxdepth 0 -type f -printf '%p %m %U\n' 2>/dev/null
 }
 
 # package_default PATH : whether it is an unmodified configuration file of a package.

@@ -51,7 +51,9 @@ fn read(output: &str, facts: &mut HostFacts) {
 /// Whether the path is that of a configuration with passwords, a key, a backup, or data of etcd.
 pub(crate) fn may_hold_secrets(path: &str) -> bool {
     names_secret(path)
-        || [".env", ".conf.", ".pem", "Z-", "/aside-"].iter().any(|part| path.contains(part))
+        || [".env", "keepalived.conf", ".conf.before", ".pem", "admin.yaml", "Z-", "/aside-"]
+            .iter()
+            .any(|part| path.contains(part))
         || path.ends_with("etcd")
 }
 

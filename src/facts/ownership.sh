@@ -32,5 +32,5 @@ for directory in $directories; do
 	none) continue ;;
 	own-names) entry=$(find "$directory/" -mindepth 1 -maxdepth 1 ! -user "$kind" -print -quit) && [ -z "$entry" ] && continue ;;
 	esac
-	entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*)\$"
+	entries foreign "$kind" "$directory" | grep -m 3 -vE "/(${data:+$data|}aside-[^/]*|[^/]*\.edited[^/]*)\$"
 done

@@ -96,6 +96,7 @@ pub(crate) fn read_sections(requests: &FactRequests, all: &[Section<'_>]) -> Hos
     let edited = changed.iter().filter(|(path, _)| keys.get(*path).is_some_and(|key| key == EDITED));
     facts.capabilities.files.edited = edited.map(|(path, time)| (path.clone(), time.to_string())).collect();
     facts.capabilities.files.written_back = lines("written-back").into_iter().map(str::to_owned).collect();
+    facts.capabilities.files.kept_edits = files::kept_edits(&lines("kept-edits"));
 
     probes(requests, all, &mut facts);
     units::compare_with_files(&mut facts);

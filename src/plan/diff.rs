@@ -216,8 +216,7 @@ impl JobBuilder<'_, '_> {
     /// Stops a unit of ours that is no longer wanted. It keeps running if somebody deletes its file.
     pub(crate) fn no_unit(&mut self, unit: &str, file: &str, why: &str) {
         let change = match self.predicted() {
-            Some(host) if host.own_text(file).is_some() => UnitChange::DisableNow,
-            Some(host) if host.is_edited(file) && !host.may_be_taken(file) => UnitChange::DisableNow,
+            Some(host) if host.own_text(file).is_some() || host.is_edited(file) => UnitChange::DisableNow,
             Some(host) if host.has_written(file) && host.runs(unit) => UnitChange::Stop,
             _ => return,
         };

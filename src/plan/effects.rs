@@ -118,8 +118,14 @@ fn generic(step: &Step, predicted: &mut HostFacts) {
         Action::Record { entries } => {
             predicted.manifest.extend(entries.clone());
         }
-        Action::Forget { entry } => {
-            predicted.manifest.remove(entry);
+        Action::Forget { entry } => hand_edits::forget(entry, predicted),
+        Action::Call(call) if call.name == hand_edits::CLOSE => {
+            predicted
+                .capabilities
+                .files
+                .kept_edits
+                .entry(call.args["path"].clone())
+                .and_modify(|is_closed| *is_closed = true);
         }
         Action::Call(call) => retire::effects(call, predicted),
         Action::Secret { .. } | Action::Await(_) => {}

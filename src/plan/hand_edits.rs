@@ -1,15 +1,26 @@
-//! Files of ours that somebody has changed since. A service may have read any version of its file, so it reads the file again when `up`
-//! writes it back. `place_file` and `remove_file` in `shell/steps.sh` have the same rules.
+//! Files of ours that somebody has edited. `place_file` and `remove_file` in `shell/steps.sh` follow the same rule.
+//!
+//! | situation | what happens |
+//! |---|---|
+//! | the service stays | the file is written back, and the edit is kept as a copy that only root can read. The service reads the file again |
+//! | the service is removed | the file is renamed to such a copy, and the copies of earlier edits are deleted with it |
+//! | the service left the host earlier | its unit is only forgotten, because another installer may own it (`services::common::owners`) |
 
+use crate::codes::FILE_EDITED;
 use crate::facts::manifest::{UNKNOWN, file_entry};
 use crate::facts::model::{FileFact, FileState, HostFacts, Observed};
+use crate::facts::ownership::may_hold_secrets;
 use crate::language::{choose, tr};
+use crate::limits;
+use crate::plan::builder::JobBuilder;
 use crate::plan::effects::stamp_key;
-use crate::plan::model::{Action, Finding, Severity};
+use crate::plan::model::{Action, Finding, Reason, Risk, Severity};
 use crate::plan::retire;
-use crate::resource::{HostName, Sha256Digest};
+use crate::resource::{HostName, ResourceId, Sha256Digest};
+use crate::shell::{Procedure, TITLE};
 
-const CODE: &str = "file.edited";
+const SUFFIX: &str = ".edited";
+pub(super) const CLOSE: &str = "file.close-copy";
 /// Stands for these reloads among the changes that a saved plan of an earlier version lacks.
 pub(crate) const RELOADS: &str = "reloads after hand edits";
 
@@ -41,9 +52,54 @@ impl HostFacts {
         has_stamp && !files.iter().any(|path| self.may_use_edit(path))
     }
 
-    /// Whether another installer may have taken the path of a file of ours.
-    pub(crate) fn may_be_taken(&self, path: &str) -> bool {
-        self.is_edited(path) && !path.contains("kuboard")
+    /// The copies of hand edits, each after the path of its file.
+    pub(crate) fn kept_edits(&self) -> impl Iterator<Item = (&str, &str)> {
+        let copies = self.capabilities.files.kept_edits.keys();
+        copies.filter_map(|copy| Some((copy.rsplit_once(SUFFIX)?.0, copy.as_str())))
+    }
+
+    /// The copies that remain when all our files are removed.
+    pub(crate) fn copies_after_removal(&self) -> Vec<String> {
+        let renamed =
+            self.written_files().filter(|path| self.is_edited(path)).map(|path| format!("{path}{SUFFIX}"));
+        let left = self.kept_edits().filter(|(file, _)| !self.has_written(file));
+        renamed.chain(left.map(|(_, copy)| copy.to_owned())).collect()
+    }
+
+    /// The copies that are deleted together with this file.
+    fn copies_of(&self, path: &str) -> Vec<String> {
+        let exists = self.files.get(path) != Some(&Observed::Known(None));
+        self.kept_edits()
+            .filter(|(file, _)| exists && *file == path)
+            .map(|(_, copy)| copy.to_owned())
+            .collect()
+    }
+}
+
+impl JobBuilder<'_, '_> {
+    /// Adds a step for each copy of a hand edit that other users can read.
+    pub(crate) fn close_kept_edits(&mut self) {
+        let observed = self.observed().host(self.host_name());
+        let copies = observed.into_iter().flat_map(|observed| &observed.capabilities.files.kept_edits);
+        let open: Vec<String> =
+            copies.filter(|(_, is_closed)| !**is_closed).map(|(path, _)| path.clone()).collect();
+
+        for path in open {
+            let args = [
+                ("path", path.clone()),
+                (TITLE, tr!("let only root read {path}", "只允许 root 读取 {path}")),
+            ];
+            let text =
+                r#"[ ! -f "$path" ] || [ -L "$path" ] || { chown 0:0 "$path" && chmod 0600 "$path"; }"#;
+            let reason = Reason::Differs(tr!("other users can read it", "其他用户可以读取它"));
+            self.call(
+                ResourceId::new("file", &path),
+                Procedure::new(CLOSE, text, args),
+                reason,
+                Risk::None,
+                limits::QUICK,
+            );
+        }
     }
 }
 
@@ -54,7 +110,7 @@ pub(crate) fn edit_in_use(path: &str) -> String {
 
 /// The warnings about the edited files that a step writes back or removes.
 pub(super) fn findings(action: &Action, host: &HostName, before: &HostFacts) -> Vec<Finding> {
-    let paths = match action {
+    let mut removed = match action {
         Action::WriteFile { path, .. } | Action::Sysctl { path, .. } if before.is_edited(path) => {
             return vec![written_back(host, path)];
         }
@@ -62,46 +118,77 @@ pub(super) fn findings(action: &Action, host: &HostName, before: &HostFacts) -> 
         Action::Call(call) if call.name == retire::NAME => call.args["files"].split(' ').collect(),
         _ => Vec::new(),
     };
+    removed.retain(|path| before.has_written(path));
 
-    let edited = paths.into_iter().filter(|path| before.is_edited(path));
-    edited.map(|path| not_deleted(host, path, before)).collect()
+    let deleted: Vec<String> = removed.iter().flat_map(|path| before.copies_of(path)).collect();
+    let renamed = removed.into_iter().filter(|path| before.is_edited(path)).map(|path| renamed(host, path));
+    renamed.chain((!deleted.is_empty()).then(|| deleted_copies(host, &deleted))).collect()
 }
 
 fn written_back(host: &HostName, path: &str) -> Finding {
     let message = tr!(
-        "{path} was changed by hand. `up` writes it back, and keeps the changed text as {path}.edited.",
-        "{path} 被手工修改过。`up` 会把它写回原样，并把修改后的内容保存为 {path}.edited。"
+        "{path} was edited by hand. `up` overwrites it, and keeps your version as {path}{SUFFIX}.",
+        "{path} 被手工修改过。`up` 会覆盖它，并把修改后的内容保存为 {path}{SUFFIX}。"
     );
     let hint = choose(
-        "to keep a setting, put it into the inventory. `kuboard-ha plan --diff` shows the change",
-        "要保留某项设置，请把它写入清单。`kuboard-ha plan --diff` 会显示改动",
+        "`kuboard-ha plan --diff` shows the edit. Only settings that the inventory has a key for can be kept",
+        "`kuboard-ha plan --diff` 会显示改动。只有清单中有对应键的设置才能保留",
     );
-    Finding::on(host, Severity::Warning, CODE, message).hint(hint)
+    Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint)
 }
 
-fn not_deleted(host: &HostName, path: &str, before: &HostFacts) -> Finding {
-    let message = if before.may_be_taken(path) {
-        tr!(
-            "{path} was changed after kuboard-ha wrote it, and may belong to another installer now. It stays, and kuboard-ha forgets it.",
-            "{path} 在 kuboard-ha 写入后被修改过，现在可能属于其他安装程序。它会保留，kuboard-ha 不再管理它。"
+fn renamed(host: &HostName, path: &str) -> Finding {
+    let message = tr!(
+        "{path} was edited by hand. This host no longer needs it, so it is renamed to {path}{SUFFIX}.",
+        "{path} 被手工修改过。这台主机不再需要它，所以它会被改名为 {path}{SUFFIX}。"
+    );
+    let hint = if may_hold_secrets(path) {
+        choose(
+            "the copy may contain secrets, so delete it after the run",
+            "这个文件可能含有敏感信息，请在运行结束后删除",
         )
     } else {
-        tr!(
-            "{path} was changed after kuboard-ha wrote it. This host no longer needs it, so it is renamed to {path}.edited.",
-            "{path} 在 kuboard-ha 写入后被修改过。这台主机不再需要它，所以它会被改名为 {path}.edited。"
-        )
+        choose("delete the copy when you no longer need it", "不再需要这个文件时请删除它")
     };
-    let hint = choose(
-        "if nothing uses this file, delete it after the run. It may contain secrets",
-        "如果没有程序使用这个文件，请在运行结束后删除它。其中可能有密钥",
+    Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint)
+}
+
+fn deleted_copies(host: &HostName, copies: &[String]) -> Finding {
+    let message = tr!(
+        "These copies of earlier hand edits are deleted together with their files: {}.",
+        "以下文件保存着之前的手工修改，会随原文件一起删除：{}。",
+        copies.join(", ")
     );
-    Finding::on(host, Severity::Warning, CODE, message).hint(hint)
+    let hint = choose("if you still need one, move it first", "如果还需要其中的内容，请先把文件移走");
+    Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint)
+}
+
+/// The warning about copies with secrets that have outlived their files.
+pub(crate) fn left_secrets(host: &HostName, observed: &HostFacts) -> Option<Finding> {
+    let left =
+        observed.kept_edits().filter(|(file, copy)| !observed.has_written(file) && may_hold_secrets(copy));
+    let copies: Vec<&str> = left.map(|(_, copy)| copy).collect();
+
+    let message = tr!(
+        "These copies of hand edits may contain secrets that this host no longer needs: {}.",
+        "以下文件保存着手工修改，其中可能有这台主机不再需要的敏感信息：{}。",
+        copies.join(", ")
+    );
+    let hint = choose("delete them on the host", "请在主机上删除这些文件");
+    (!copies.is_empty()).then(|| Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint))
 }
 
 /// Applies the effects of replacing a file. Call it before the file changes.
 pub(super) fn replace(path: &str, predicted: &mut HostFacts) {
+    keep_edit(path, predicted);
     if predicted.is_edited(path) || predicted.is_deleted(path) {
         predicted.capabilities.files.written_back.insert(path.to_owned());
+    }
+}
+
+fn keep_edit(path: &str, predicted: &mut HostFacts) {
+    if predicted.is_edited(path) {
+        predicted.capabilities.files.kept_edits.insert(format!("{path}{SUFFIX}"), true);
     }
 }
 
@@ -114,13 +201,20 @@ pub(crate) fn mark_read(files: &[impl AsRef<str>], predicted: &mut HostFacts) {
 
 /// Applies the effects of the removal of a file.
 pub(super) fn remove(path: &str, predicted: &mut HostFacts) {
-    let is_taken = predicted.may_be_taken(path);
+    for copy in predicted.copies_of(path) {
+        predicted.capabilities.files.kept_edits.remove(&copy);
+    }
+    keep_edit(path, predicted);
     predicted.manifest.remove(&file_entry(path));
+    predicted.files.insert(path.to_owned(), Observed::Known(None));
+}
 
-    match predicted.files.get_mut(path) {
-        Some(Observed::Known(Some(FileFact { state, text, .. }))) if is_taken => {
-            *state = FileState::Foreign(Sha256Digest::of(text.as_deref().unwrap_or_default().as_bytes()));
-        }
-        _ => drop(predicted.files.insert(path.to_owned(), Observed::Known(None))),
+/// Applies the effects of deleting an entry of the manifest. A file without an entry is foreign.
+pub(super) fn forget(entry: &str, predicted: &mut HostFacts) {
+    predicted.manifest.remove(entry);
+
+    let file = entry.strip_prefix("file ").and_then(|path| predicted.files.get_mut(path));
+    if let Some(Observed::Known(Some(FileFact { state, text, .. }))) = file {
+        *state = FileState::Foreign(Sha256Digest::of(text.as_deref().unwrap_or_default().as_bytes()));
     }
 }

@@ -24,7 +24,7 @@ pub struct Role<'r> {
     pub units: &'r [&'r str],
     /// Its container.
     pub container: Option<&'r str>,
-    /// Its files that contain secrets or would start it again. Files that kuboard-ha did not write, or that were changed since, are kept.
+    /// Its files that contain secrets or would start it again. Files that kuboard-ha did not write are kept, and edited ones are renamed.
     pub files: &'r [String],
     /// The manifest entry which says that it has worked, if there is one.
     pub entry: Option<&'r str>,

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::{finish, new_builder};
-use crate::codes::HOST_LATE;
+use crate::codes::{HOST_LATE, HOST_SLOW};
 use crate::facts::late::Late;
 use crate::facts::{Facts, HostFacts, HostState};
 use crate::inventory::Inventory;
@@ -15,8 +15,6 @@ use crate::plan::model::{Finding, Planning, Severity};
 use crate::resource::HostName;
 use crate::services::{backup, health};
 use crate::shell::quote;
-
-pub(super) const SLOW: &str = "host.slow";
 
 fn reached(facts: &Facts) -> impl Iterator<Item = (&HostName, &HostFacts)> {
     facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?)))
@@ -145,5 +143,5 @@ fn slow(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<
         None => return None,
     };
 
-    Some(Finding::on(host, Severity::Warning, SLOW, message).hint(hint))
+    Some(Finding::on(host, Severity::Warning, HOST_SLOW, message).hint(hint))
 }

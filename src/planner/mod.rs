@@ -221,12 +221,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     questdb::plan_retention(builder, saved.as_ref());
     monitoring::plan(builder);
     tls_change::after_replicas(builder);
-    for service in Service::ALL {
-        service.retire(builder);
-    }
-    backup::retire(builder);
-    etcd::tls::certificates::retire(builder);
-    access::filter::retire(builder);
+    sweep::retire(builder);
     access::restrict(builder);
     recovery::plan(builder);
     sweep::plan(builder);

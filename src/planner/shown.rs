@@ -2,19 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{
-    BACKUP_RESTORE, BACKUP_RESTORED_BEFORE, ETCD_CERTIFICATE_EXPIRES, ETCD_DATA_LOST, ETCD_SLOW_DISK,
-    EXAMPLE_RECIPIENT, HOST_LATE, KUBERNETES_CLIENT_CERTIFICATE, KUBOARD_PUBLIC_AGENT_KEY,
-    KUBOARD_PUBLIC_PASSWORD, LIFTED_BLOCK, MOVING_DONE, MOVING_UNFINISHED, QUESTDB_DELETES, QUESTDB_RESTORE,
-    TURNS_OFF, UNDOES_CHANGES, UNIT_FROZEN,
-};
+use crate::codes::Treatment;
 use crate::facts::Facts;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{
     Action, Finding, Job, JobId, Plan, Planning, Reason, Risk, Severity, Stage, StageId, Step,
 };
-use crate::planner::preflight::EXPOSED;
 use crate::resource::{HostName, ResourceId, Sha256Digest};
 use crate::services::load_balancer::is_about_certificate;
 
@@ -88,39 +82,20 @@ fn last_job(plan: &Plan, host: HostName, step: Step) -> Job {
 
 /// Whether a warning has a deadline, or leaves the site open. No screen says beside it that there is nothing to do.
 pub(crate) fn is_pressing(finding: &Finding) -> bool {
-    let is_open = [KUBOARD_PUBLIC_PASSWORD, KUBOARD_PUBLIC_AGENT_KEY, EXAMPLE_RECIPIENT, EXPOSED];
-    let has_deadline = [ETCD_CERTIFICATE_EXPIRES, KUBERNETES_CLIENT_CERTIFICATE];
-    let code = finding.code.as_str();
-
     finding.severity == Severity::Warning
-        && (is_open.contains(&code) || has_deadline.contains(&code) || is_about_certificate(finding))
+        && (Treatment::Pressing.applies_to(&finding.code) || is_about_certificate(finding))
 }
 
 /// Whether every run shows this warning completely, because it is pressing, it is about a loss, it is a measurement, or it
 /// would block without `accept`.
 pub fn is_always_shown(finding: &Finding) -> bool {
-    let codes = [
-        TURNS_OFF,
-        UNDOES_CHANGES,
-        BACKUP_RESTORE,
-        QUESTDB_RESTORE,
-        QUESTDB_DELETES,
-        LIFTED_BLOCK,
-        BACKUP_RESTORED_BEFORE,
-        ETCD_DATA_LOST,
-        ETCD_SLOW_DISK,
-        MOVING_DONE,
-        MOVING_UNFINISHED,
-        UNIT_FROZEN,
-        HOST_LATE,
-        super::late::SLOW,
-    ];
-    is_pressing(finding) || codes.contains(&finding.code.as_str())
+    let treatments = [Treatment::AlwaysShown, Treatment::Measurement];
+    is_pressing(finding) || treatments.iter().any(|treatment| treatment.applies_to(&finding.code))
 }
 
 /// The warnings that the inventory may be an old copy. On a terminal, `up` asks because of them, also if it restarts nothing.
 pub(crate) fn doubts(planning: &Planning) -> impl Iterator<Item = &Finding> {
-    planning.findings.iter().filter(|finding| [TURNS_OFF, UNDOES_CHANGES].contains(&finding.code.as_str()))
+    planning.findings.iter().filter(|finding| Treatment::Doubt.applies_to(&finding.code))
 }
 
 /// Whether a step changes a service. Unused archives do no harm, so they are no reason to record anything.

@@ -73,8 +73,8 @@ pub struct Hosts<'a> {
     undone: Vec<Finding>,
     /// The certificate that this run replaces, for its record.
     renewal: Option<InventoryChange>,
-    /// What `down --delete-data` leaves. The hosts cannot tell it after their records are deleted.
-    kept: BTreeMap<HostName, Vec<String>>,
+    /// The foreign files and the copies of hand edits that `down --delete-data` leaves. A host cannot list them without its records.
+    kept: BTreeMap<HostName, (Vec<String>, Vec<String>)>,
     /// Archives of the plans that have no path.
     pub(crate) files: OpenFiles,
     /// The only changes that the run may make.
@@ -323,8 +323,16 @@ impl Hosts<'_> {
     fn remember_kept(&mut self, facts: &mut Facts) {
         for (name, state) in &mut facts.hosts {
             if let HostState::Reached(observed) = state {
-                let kept = &mut observed.leftovers.foreign;
-                *kept = self.kept.entry(name.clone()).or_insert_with(|| kept.clone()).clone();
+                let first = || (observed.leftovers.foreign.clone(), observed.copies_after_removal());
+                let (foreign, copies) = self.kept.entry(name.clone()).or_insert_with(first);
+                observed.leftovers.foreign.clone_from(foreign);
+                if observed.manifest.is_empty() {
+                    observed
+                        .capabilities
+                        .files
+                        .kept_edits
+                        .extend(copies.iter().map(|copy| (copy.clone(), true)));
+                }
             }
         }
     }

@@ -49,7 +49,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::Step;
 use crate::profile::Profile;
 use crate::resource::HostName;
-use common::owners::{self, Belongings};
+use common::owners::{self, Belongings, Component};
 use common::units;
 
 pub mod access;
@@ -108,8 +108,8 @@ pub fn add_former_services(
     observed: &HostFacts,
     requests: &mut FactRequests,
 ) -> bool {
-    let unwanted = Service::ALL.into_iter().filter(|service| !service.hosts(inventory).contains(host));
-    let rows = unwanted.map(|service| Belongings::of(service, inventory));
+    let unwanted = Component::all().filter(|component| !component.is_wanted(inventory, host));
+    let rows = unwanted.map(|component| Belongings::of(component, inventory));
     if !rows.flat_map(Belongings::all_files).any(|path| observed.has_written(&path)) {
         return false;
     }

@@ -93,7 +93,7 @@ recorded() {
 }
 
 # ---- $STATE/created: lines of "KIND NAME" for each directory, image, container and backup that a step has created. The kind `taken` has a
-# directory that existed, with its owner and mode at that time. `left` has what an adoption has copied, and `unpacked` each path from an archive.
+# directory that existed, with its owner and mode at that time. `left` has what an adoption has copied and the copies of hand edits, and `unpacked` each path from an archive.
 # `pulled` has the name and the id of each image from a registry.
 
 # note_created KIND NAME : a failure only means that `down` leaves it there.
@@ -226,15 +226,20 @@ place_file() {
 # adopt_file PATH KEY : keeps a copy of a file that a user wrote, then records the file as ours.
 adopt_file() {
 	if [ ! -f "$1" ] || [ -L "$1" ]; then fail "$1 is no longer a regular file"; fi
-	keep_copy "$1" "$1.before-kuboard-ha"
+	keep_copy "$1" "$1.before-kuboard-ha" -p
 	record_with "$1.before-kuboard-ha" "file $1" "$2 ${copy_sum%% *}"
 }
 
-# keep_copy PATH COPY : an earlier copy with another content stays too. Sets $copy_sum.
+# keep_copy PATH COPY [-p] : only root can read the copy, unless -p keeps the mode. An earlier copy with another content stays too.
+# Sets $copy_sum.
 keep_copy() {
 	copy_sum=$(sha256sum <"$1")
 	if [ -e "$2" ] && [ "$(sha256sum <"$2")" != "$copy_sum" ]; then mv "$2" "$2.$RUN"; fi
-	cp -p "$1" "$2.new"
+	rm -f "$2.new"
+	: >"$2.new"
+	chmod 0600 "$2.new" # a default ACL overrides the umask
+	cp ${3:+"$3"} "$1" "$2.new"
+	sync "$2.new" 2>/dev/null || sync
 	mv -f "$2.new" "$2"
 }
 
@@ -248,10 +253,15 @@ is_edited() {
 	[ "$edited_sum" != "${edited_record#* }" ]
 }
 
-# keep_edit PATH : copies an edited file to PATH.edited. `down` lists it, and the earlier copies.
+# keep_edit PATH : copies an edited file to PATH.edited.
 keep_edit() {
 	keep_copy "$1" "$1.edited"
-	for kept_edit in "$1".edited*; do note_created left "$kept_edit"; done
+	for kept_edit in "$1.edited" "$1.edited.$RUN"; do note_created left "$kept_edit"; done
+}
+
+# kept_edits [PATH] : prints the copies that keep_edit has made of this file, or of all files. Some may no longer exist.
+kept_edits() {
+	[ ! -f "$STATE/created" ] || sed -n "s|^left \\(${1:-.*}\\.edited\\(\\.[[:alnum:]]*\\)\\{0,1\\}\\)\$|\\1|p" "$STATE/created"
 }
 
 make_dir() {
@@ -275,13 +285,11 @@ make_link() {
 	[ -z "$(recorded "file $1")" ] || forget "file $1"
 }
 
-# remove_file PATH : deletes a file only if its digest is ours. Another installer may own a changed one now, unless its path has our name.
+# remove_file PATH : deletes a file with the copies of its earlier edits. An edited file is renamed instead.
 remove_file() {
-	if is_edited "$1"; then
-		case $1 in *kuboard*) keep_edit "$1"; rm -f "$1" ;; *) echo "$1 was changed, so it stays" ;; esac
-	else
-		rm -f "$1"
-	fi
+	if [ -e "$1" ] && [ -e "$1.edited" ]; then kept_edits "$1" | xargs rm -f; fi
+	if is_edited "$1"; then keep_edit "$1"; fi
+	rm -f "$1"
 	forget "file $1"
 }
 

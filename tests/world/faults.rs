@@ -89,16 +89,14 @@ impl World {
         self.processes.values_mut().for_each(|processes| processes.fails_logins = false);
     }
 
-    /// Follows the hint of `file.edited`, and deletes the edited files that `up` has forgotten.
-    pub fn delete_kept_edits(&mut self) {
-        for host in self.facts.hosts.keys().cloned().collect::<Vec<_>>() {
-            for file in self.host_mut(&host).files.values_mut() {
-                if let Observed::Known(found) = file {
-                    found.take_if(|found| {
-                        let is_edited = found.text.as_ref().is_some_and(|text| text.contains(HAND_EDIT));
-                        is_edited && matches!(found.state, FileState::Foreign(_))
-                    });
-                }
+    /// Edits each file that kuboard-ha has written on a host. No service reads these edits.
+    pub fn edit_all_files(&mut self, host: &HostName) {
+        for file in self.host_mut(host).files.values_mut() {
+            if let Observed::Known(Some(file)) = file
+                && let FileState::Ours { intact, .. } = &mut file.state
+            {
+                *intact = false;
+                file.text.get_or_insert_default().push_str("# a remark\n");
             }
         }
     }

@@ -88,14 +88,12 @@ pub(super) fn down_view(
         );
     }
 
-    if extent == DownExtent::DeleteData {
-        for (label, is_secret) in [(tr!("secrets", "敏感文件"), true), (tr!("kept", "已保留"), false)]
-        {
-            for (paths, hosts) in kept(facts, is_secret) {
-                row(&label, &tr!("still on {}: {paths}", "仍在 {} 上：{paths}", names(hosts)));
-            }
+    for (label, is_secret) in [(tr!("secrets", "敏感文件"), true), (tr!("kept", "已保留"), false)] {
+        for (paths, hosts) in kept(facts, extent, is_secret) {
+            row(&label, &tr!("still on {}: {paths}", "仍在 {} 上：{paths}", names(hosts)));
         }
-    } else if extent == DownExtent::Uninstall && shutdown.is_some() {
+    }
+    if extent == DownExtent::Uninstall && shutdown.is_some() {
         let state = manual::state(&site.inventory);
         row(
             &tr!("secrets", "敏感文件"),
@@ -116,13 +114,20 @@ pub(super) fn down_view(
     text
 }
 
-/// The lists of files that a deletion has left, each with its hosts.
-fn kept(facts: &Facts, is_secret: bool) -> BTreeMap<String, Vec<&HostName>> {
+/// The lists of files that an uninstallation or a deletion has left, each with its hosts.
+fn kept(facts: &Facts, extent: DownExtent, is_secret: bool) -> BTreeMap<String, Vec<&HostName>> {
     let mut lists: BTreeMap<String, Vec<&HostName>> = BTreeMap::new();
     for host in facts.hosts.keys() {
-        let paths = facts.host(host).into_iter().flat_map(|observed| &observed.leftovers.foreign);
-        let paths: Vec<&str> =
-            paths.map(String::as_str).filter(|path| may_hold_secrets(path) == is_secret).collect();
+        let Some(observed) = facts.host(host) else { continue };
+        let mut paths: Vec<&str> = Vec::new();
+        if extent >= DownExtent::Uninstall {
+            paths.extend(observed.kept_edits().map(|(_, copy)| copy));
+        }
+        if extent == DownExtent::DeleteData {
+            paths.extend(observed.leftovers.foreign.iter().map(String::as_str));
+        }
+
+        paths.retain(|path| may_hold_secrets(path) == is_secret);
         if !paths.is_empty() {
             lists.entry(clean_line(&paths.join(", "))).or_default().push(host);
         }

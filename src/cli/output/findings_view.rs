@@ -8,8 +8,8 @@ use regex::Regex;
 use crate::cli::invocation::with_options;
 use crate::cli::language::tr;
 use crate::cli::output::login_view::{has_login, is_login, observed_only};
-use crate::cli::output::question::DECISIVE;
 use crate::cli::output::text::{Canvas, Tone, clean, columns, names, wrap};
+use crate::codes::Treatment;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::Text;
@@ -54,7 +54,7 @@ impl Notices {
             if detail == Detail::Normal { known_codes(&planning.findings, facts) } else { BTreeSet::new() };
         // Before something is replaced, the user must see the hints about it.
         if planning.plan.risk() == Risk::Replace {
-            known.retain(|code| !DECISIVE.contains(&code.as_str()));
+            known.retain(|code| !Treatment::Decisive.applies_to(code));
         }
         // An urgent repair has the findings that block as warnings.
         let hides_accepted = !planning.only_repairs();

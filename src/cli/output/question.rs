@@ -4,12 +4,7 @@ use crate::cli::output::down_view::consequence;
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::plan_view::{restarts, service_title};
 use crate::cli::output::text::{Canvas, Tone, clean_line, names};
-use crate::codes::{
-    BACKUP_RESTORE, BACKUP_SECRETS, DOWN_DELETES_DATA, DOWN_FORWARDED_PORTS, DOWN_NO_BACKUP, ETCD_ADOPTION,
-    ETCD_DATA_LOST, ETCD_EXCHANGED, ETCD_NO_MARGIN, HOST_UNKNOWN_CALLER, KUBERNETES_AGENTS,
-    KUBOARD_URL_CHANGED, MOVING_PLAN, QUESTDB_BEGINS_EMPTY, QUESTDB_DELETES, QUESTDB_RESTORE,
-    QUESTDB_UPGRADE, SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION, TURNS_OFF, UNDOES_CHANGES,
-};
+use crate::codes::Treatment;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::{spaced, tr};
@@ -21,34 +16,6 @@ use crate::services::health::{Logins, logins};
 
 /// The height of a small terminal.
 const ROWS: usize = 24;
-
-/// The findings that say what a run replaces or loses, the most important first.
-pub(super) const DECISIVE: [&str; 21] = [
-    BACKUP_RESTORE,
-    MOVING_PLAN,
-    DOWN_DELETES_DATA,
-    ETCD_DATA_LOST,
-    ETCD_EXCHANGED,
-    ETCD_ADOPTION,
-    TURNS_OFF,
-    UNDOES_CHANGES,
-    QUESTDB_RESTORE,
-    QUESTDB_DELETES,
-    QUESTDB_BEGINS_EMPTY,
-    BACKUP_SECRETS,
-    SECRET_AGENT_KEY_ROTATION,
-    SECRET_ROTATION,
-    ETCD_NO_MARGIN,
-    DOWN_NO_BACKUP,
-    DOWN_FORWARDED_PORTS,
-    QUESTDB_UPGRADE,
-    KUBOARD_URL_CHANGED,
-    KUBERNETES_AGENTS,
-    HOST_UNKNOWN_CALLER,
-];
-
-/// Those that a restore itself can have.
-const OF_RESTORE: [&str; 4] = [BACKUP_RESTORE, ETCD_DATA_LOST, ETCD_EXCHANGED, BACKUP_SECRETS];
 
 /// The text that ends with the question. It has at most 24 lines.
 pub fn question(
@@ -139,10 +106,9 @@ fn losses(plan: &Plan, canvas: &Canvas) -> Vec<String> {
 fn warnings(planning: &Planning, canvas: &Canvas) -> Vec<String> {
     let of_code = |code| planning.findings.iter().filter(move |finding| finding.code == code);
     // An urgent repair also has the findings about the changes that wait.
-    let codes = if planning.only_repairs() { &OF_RESTORE[..] } else { &DECISIVE };
-    let mut paragraphs: Vec<String> = codes
-        .iter()
-        .copied()
+    let repeated = if planning.only_repairs() { Treatment::OfRestore } else { Treatment::Decisive };
+    let mut paragraphs: Vec<String> = repeated
+        .codes()
         .flat_map(of_code)
         .map(|finding| canvas.wrapped(&clean_line(&finding.message)))
         .collect();

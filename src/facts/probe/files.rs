@@ -109,6 +109,12 @@ fn file(mode: &str, owner: &str, sum: &str, recorded: Option<&String>) -> Result
     Ok(FileFact { state, mode, owner: owner.to_owned(), text: None })
 }
 
+/// Parses `PATH MODE UID` into whether only root can read each path.
+pub(crate) fn kept_edits(lines: &[&str]) -> BTreeMap<String, bool> {
+    let copies = lines.iter().filter_map(|line| line.split_once(' '));
+    copies.map(|(path, access)| (path.to_owned(), access.ends_with("00 0"))).collect()
+}
+
 /// Where `up` installs programs.
 const PROGRAMS: &str = "/opt/kuboard-ha/";
 

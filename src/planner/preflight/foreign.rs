@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::codes::{
-    ETCD_FOREIGN_DATA, FILE_FOREIGN, KUBOARD_FOREIGN_AGENT_KEY, PORT_TAKEN, QUESTDB_FOREIGN_DATA,
-    UNIT_FOREIGN, VIP_BY_HAND,
-};
+use crate::codes::{Treatment, UNIT_FOREIGN};
 use crate::facts::model::HostFacts;
 use crate::inventory::Inventory;
 use crate::language::tr;
@@ -99,16 +96,6 @@ fn has_foreign_data(observed: &HostFacts, service: Service) -> bool {
 /// Drops findings that a more serious finding about the same host explains. Their hints would set aside the
 /// files and data of another cluster one by one. A firewall explains the connections that fail.
 pub fn drop_explained(mut findings: Vec<Finding>) -> Vec<Finding> {
-    const EXPLAINED: [&str; 7] = [
-        FILE_FOREIGN,
-        PORT_TAKEN,
-        UNIT_FOREIGN,
-        ETCD_FOREIGN_DATA,
-        QUESTDB_FOREIGN_DATA,
-        KUBOARD_FOREIGN_AGENT_KEY,
-        VIP_BY_HAND,
-    ];
-
     let hosts_of_others: BTreeSet<Option<HostName>> = findings
         .iter()
         .filter(|finding| finding.code == OTHER_CLUSTER && finding.severity == Severity::Blocked)
@@ -118,7 +105,8 @@ pub fn drop_explained(mut findings: Vec<Finding>) -> Vec<Finding> {
 
     findings.retain(|finding| {
         let code = finding.code.as_str();
-        let is_of_other_cluster = hosts_of_others.contains(&finding.host) && EXPLAINED.contains(&code);
+        let is_of_other_cluster =
+            hosts_of_others.contains(&finding.host) && Treatment::OfOtherCluster.applies_to(code);
         let is_of_firewall = has_firewall && !finding.blocks() && network::SYMPTOMS.contains(&code);
         !is_of_other_cluster && !is_of_firewall
     });

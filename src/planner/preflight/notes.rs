@@ -15,7 +15,7 @@ use crate::services::common::names::proxy_network;
 use crate::services::network::allow_port;
 
 /// The code of the finding about ports that are open to everyone.
-pub const EXPOSED: &str = "etcd.exposed";
+pub const EXPOSED: &str = crate::codes::ETCD_EXPOSED;
 const DIRECT_PORT: &str = "kuboard.direct-port";
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {

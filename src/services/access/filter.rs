@@ -11,18 +11,18 @@ use crate::facts::requests::{FactRequests, FileRequest, Probe};
 use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::limits;
-use crate::plan::builder::{JobBuilder, PlanBuilder};
+use crate::plan::builder::JobBuilder;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
-use crate::plan::retire::{self, Role};
+use crate::plan::retire;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::earlier_plans;
+use crate::services::common::owners::FILTER_SCRIPT as SCRIPT;
 use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
 use crate::template;
 
-const SCRIPT: &str = "/opt/kuboard-ha/filter-ports";
 const UNIT_FILE: &str = units::PORTS.file;
 const UNIT: FilterUnit = FilterUnit {
     unit: units::PORTS,
@@ -137,20 +137,6 @@ pub(super) fn undo(observed: &HostFacts) -> Option<Action> {
     let stop =
         Action::Unit { unit: PORTS_UNIT.to_owned(), change: UnitChange::DisableNow, stamp: Vec::new() };
     is_installed(observed).then(|| if is_active(observed) { reload() } else { stop })
-}
-
-/// Adds the jobs that remove the filter from hosts that no longer have an access list.
-pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
-    let files = [UNIT_FILE, SCRIPT].map(str::to_owned);
-    let role = Role {
-        name: choose("the packet filter", "包过滤规则"),
-        stage: "system",
-        units: &[PORTS_UNIT],
-        container: None,
-        files: &files,
-        entry: None,
-    };
-    builder.retire(&role, &hosts(builder.inventory), |_, observed| is_installed(observed).then(Vec::new));
 }
 
 /// Applies the effects of a step.

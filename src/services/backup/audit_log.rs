@@ -9,26 +9,25 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
-use crate::language::{choose, tr};
-use crate::limits;
+use crate::language::choose;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
-use crate::plan::model::{BEFORE_CHANGE, Finding, JobId, Reason, Risk};
-use crate::plan::retire;
+use crate::plan::model::{BEFORE_CHANGE, Finding, JobId};
 use crate::render::{RenderError, render};
-use crate::resource::{HostName, ResourceId};
+use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::backup::{
     FUNCTIONS, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
 };
 use crate::services::common::jobs::OFF_SITE_JOB;
+use crate::services::common::owners::{AUDIT_BACKUP_SCRIPT, Belongings, Component};
 use crate::services::common::units;
 use crate::services::questdb;
 use crate::shell::{PGWIRE, quote};
 use crate::template;
 
-pub(super) const SCRIPT: &str = "/opt/kuboard-ha/questdb/backup";
+pub(super) const SCRIPT: &str = AUDIT_BACKUP_SCRIPT;
 const INSTALL: &str = "backup.audit-log";
 const SERVICE: &str = units::AUDIT_BACKUP.name;
 const TIMER: &str = units::AUDIT_BACKUP_TIMER.name;
@@ -42,7 +41,7 @@ pub fn wanted(inventory: &Inventory) -> Option<&Questdb> {
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) -> bool {
     let is_wanted = wanted(inventory).is_some_and(|questdb| questdb.host == *host);
     if is_wanted {
-        for path in paths() {
+        for path in Belongings::of(Component::AuditBackups, inventory).all_files() {
             requests.files.insert(path, FileRequest::default());
         }
         requests.units.extend([SERVICE, TIMER].map(|unit| (unit.to_owned(), Vec::new())));
@@ -50,25 +49,13 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     is_wanted
 }
 
-fn paths() -> [String; 3] {
-    // The last one has the entry by which a former host is found, so an interrupted removal is repeated.
-    [unit_file(SERVICE), unit_file(TIMER), SCRIPT.to_owned()]
-}
-
 pub(super) fn is_set_up(observed: &HostFacts) -> bool {
     observed.has_written(SCRIPT)
 }
 
-/// Adds the job that schedules the backups, and those that end them on other hosts.
+/// Adds the job that schedules the backups.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    let wanted = wanted(builder.inventory);
-    for host in builder.inventory.hosts.keys() {
-        let is_former = builder.predicted(host).is_some_and(is_set_up);
-        if is_former && wanted.is_none_or(|questdb| questdb.host != *host) {
-            remove(builder, host);
-        }
-    }
-    let Some(questdb) = wanted else { return };
+    let Some(questdb) = wanted(builder.inventory) else { return };
     let host = &questdb.host;
     let arch = builder.observed.host(host).and_then(|observed| observed.system.arch);
     // QuestDB's own jobs report a release without a digest.
@@ -127,22 +114,6 @@ pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
     let why = choose("before audit records are deleted", "在删除审计记录之前");
     run_script(&mut job, SCRIPT, &arguments, why);
     Some(job.done())
-}
-
-fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
-    let procedure = retire::removal(
-        tr!(
-            "end the backups of the audit log (the existing ones are kept)",
-            "停止备份审计日志（已有的备份保留）"
-        ),
-        &[TIMER],
-        &paths(),
-        &[],
-    );
-    let mut job = builder.job("backup.no-audit-log", STAGE, host);
-    let reason = Reason::Needed(tr!("the inventory does not ask for them any more", "清单不再要求这些备份"));
-    job.call(ResourceId::new("backup", "audit-log"), procedure, reason, Risk::None, limits::QUICK);
-    job.done();
 }
 
 /// The script and its units.

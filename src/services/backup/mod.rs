@@ -30,12 +30,10 @@ use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
 use crate::plan::model::{BEFORE_CHANGE, Finding, JobId, Reason, Risk, Step};
-use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, ResourceId};
-use crate::secret::SecretId;
 use crate::services::common::jobs::{BACKUP_INSTALL_JOB, BASELINE_JOB, SCHEDULE_JOB};
-use crate::services::common::owners::certificate_copy;
+use crate::services::common::owners::{BACKUP_SCRIPT as SCRIPT, Belongings, Component, certificate_copy};
 use crate::services::common::timers::{install, script_file, start};
 use crate::services::common::units;
 use crate::services::{Service, etcd, kuboard};
@@ -59,7 +57,6 @@ pub(crate) use restore::{STAGE as RESTORE_STAGE, lacks_undo, resolve, returned_m
 pub use restore::{has_begun, restore};
 
 pub(crate) const STAGE: &str = "backup";
-const SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";
 const SERVICE: &str = units::BACKUP.name;
 const TIMER: &str = units::BACKUP_TIMER.name;
 
@@ -357,26 +354,13 @@ fn time(inventory: &Inventory, host: &HostName) -> String {
 
 /// Adds the jobs that end the backups on hosts that lost the role. Call it after etcd has retired its members.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    // The backups of the audit log may still need the off-site copies, which have their own job.
-    let (timer, mut files) = leftovers(builder.inventory);
-    files.retain(|path| path != off_site::SCRIPT);
-    let (name, units) = (choose("the backups", "备份"), &[timer][..]);
-    let role = Role { name, stage: STAGE, units, container: None, files: &files, entry: None };
-
-    builder.retire(&role, members(builder.inventory), |_, predicted| {
-        let has_lost_role = predicted.has_written(SCRIPT) && !Service::Etcd.is_installed(predicted);
-        let secrets = predicted
-            .secrets
-            .keys()
-            .filter(|id| id.is_only_for_etcd_hosts() && id.as_str() != SecretId::RCLONE_CONFIG);
-        has_lost_role.then(|| secrets.cloned().collect())
-    });
+    Belongings::of(Component::Backups, builder.inventory).retire_leaving(builder);
 }
 
 /// The unit and the files that go when a host no longer takes backups. Its backups are kept.
 pub fn leftovers(inventory: &Inventory) -> (&'static str, Vec<String>) {
-    let files = [SCRIPT, off_site::SCRIPT].map(str::to_owned).into_iter();
-    (TIMER, files.chain([unit_file(SERVICE), unit_file(TIMER), certificate_copy(inventory)]).collect())
+    let rows = [Component::Backups, Component::OffSiteCopies].map(|kind| Belongings::of(kind, inventory));
+    (TIMER, rows.map(Belongings::all_files).concat())
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
 use crate::plan::model::{Action, BEFORE_CHANGE, Finding, JobId, Reason, Risk, Severity, Step};
-use crate::plan::retire;
 use crate::plan::secrets::SecretWanted;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
@@ -24,11 +23,12 @@ use crate::services::backup::{
 };
 use crate::services::common::jobs::OFF_SITE_JOB;
 use crate::services::common::jobs::{BASELINE_JOB, SCHEDULE_JOB};
+use crate::services::common::owners::COPY_SCRIPT;
 use crate::shell::{Procedure, TITLE, quote};
 use crate::template;
 
 /// The script on each host with backups.
-pub const SCRIPT: &str = "/opt/kuboard-ha/etcd/copy-backup";
+pub const SCRIPT: &str = COPY_SCRIPT;
 /// What the script copies: the newest backup of etcd, also if there is a new copy.
 pub const DATA: &str = "now";
 const PACKAGES: [&str; 2] = ["age", "rclone"];
@@ -42,13 +42,12 @@ pub fn requests(inventory: &Inventory, requests: &mut FactRequests) {
     }
 }
 
-/// Adds the jobs that set up the copies on all hosts with backups, and remove what other hosts needed for them.
+/// Adds the jobs that set up the copies on all hosts with backups.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    let Some(folder) = &builder.inventory.backup.copy_to else { return remove(builder, &[]) };
+    let Some(folder) = &builder.inventory.backup.copy_to else { return };
     let mut hosts = hosts(builder);
     let audit_log = audit_log::wanted(builder.inventory).map(|questdb| &questdb.host);
     hosts.extend(audit_log.filter(|host| !hosts.contains(host)).cloned());
-    remove(builder, &hosts);
     let id = SecretId::new(SecretId::RCLONE_CONFIG);
     let members = members(builder.inventory);
     if !builder.observed.supplied.contains_key(&id) && builder.holders(&id, members, false).is_empty() {
@@ -201,23 +200,6 @@ pub fn newest_copy<'f>(inventory: &Inventory, facts: &'f Facts) -> Option<&'f Ba
 pub(super) fn is_in_folder(inventory: &Inventory, name: &str) -> bool {
     let folder = inventory.backup.copy_to.as_ref();
     folder.is_some_and(|folder| name.starts_with(&format!("{}/", folder.rclone)))
-}
-
-/// Removes the configuration, which contains passwords, and the script from all hosts except these.
-fn remove(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
-    let id = SecretId::new(SecretId::RCLONE_CONFIG);
-    for host in builder.inventory.hosts.keys().filter(|host| !hosts.contains(host)) {
-        if !builder.predicted(host).is_some_and(|predicted| predicted.secrets.contains_key(&id)) {
-            continue;
-        }
-        let title = tr!("remove the configuration of rclone", "删除 rclone 的配置");
-        let procedure = retire::removal(title, &[], &[SCRIPT.to_owned()], std::slice::from_ref(&id));
-        let mut job = builder.job(OFF_SITE_JOB, STAGE, host);
-        job.after([&JobId::new(SCHEDULE_JOB, host)]);
-        let reason = Reason::Needed(tr!("this host copies no backups any more", "这台主机不再复制备份"));
-        job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::QUICK);
-        job.done();
-    }
 }
 
 fn script(inventory: &Inventory, folder: &OffSiteFolder, host: &HostName) -> Result<FileWanted, RenderError> {

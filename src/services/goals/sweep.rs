@@ -1,25 +1,133 @@
-//! Deletes the files and secrets without a present owner. That also covers a host on which an interrupted run never set a service up, and
-//! one that lost the role under an earlier version. Nothing runs with them, so this needs no confirmation.
+//! Removes the files and secrets that have no present owner in `common::owners`.
 
 use crate::inventory::Service;
-use crate::language::{choose, spaced, tr};
+use crate::language::{Text, choose, spaced, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
-use crate::plan::model::{Reason, Risk};
-use crate::plan::retire::removal;
+use crate::plan::hand_edits;
+use crate::plan::model::{JobId, Reason, Risk};
+use crate::plan::retire::{Role, removal};
 use crate::plan::secrets::is_used;
-use crate::resource::ResourceId;
+use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::filter;
-use crate::services::common::earlier_plans::is_before_1_3;
-use crate::services::common::owners::{Belongings, owners};
+use crate::services::common::earlier_plans::{is_before_1_3, is_before_1_5};
+use crate::services::common::owners::{Belongings, Component, main_holders, release};
 use crate::services::common::placement::{Placement, Presence};
-use crate::services::{questdb, recovery};
+use crate::services::etcd::tls::certificates;
+use crate::services::{backup, questdb, recovery};
 
 const FORMER_ROLES: &str = "former-roles";
 const UNUSED_SECRETS: &str = "unused-secrets";
+const NOT_NEEDED: Text =
+    Text("the inventory no longer needs it on this host", "按照清单，这台主机不再需要它");
 
-/// Adds the jobs for each host. Call it after all services are planned and retired, because they wait for all jobs so far.
+/// Components that go even while hosts are unreachable. Saved plans name the job, the resource and the title.
+struct Accessory {
+    components: &'static [Component],
+    job: &'static str,
+    stage: (&'static str, Text),
+    resource: (&'static str, &'static str),
+    title: Text,
+    risk: Risk,
+}
+
+const METRICS_PROXY: Accessory = Accessory {
+    components: &[Component::MetricsProxy],
+    job: "monitoring.remove",
+    stage: ("monitoring", Text("Monitoring", "监控")),
+    resource: ("service", "monitoring"),
+    title: Text("stop and remove the metrics proxy", "停止并删除指标代理"),
+    risk: Risk::Restart,
+};
+const RETENTION: Accessory = Accessory {
+    components: &[Component::Retention],
+    job: "questdb.no-retention",
+    stage: ("questdb", Text("QuestDB", "QuestDB")),
+    resource: ("questdb", "retention"),
+    title: Text("stop deleting old audit records", "不再删除旧的审计记录"),
+    risk: Risk::None,
+};
+const AUDIT_BACKUPS: Accessory = Accessory {
+    components: &[Component::AuditBackups],
+    job: "backup.no-audit-log",
+    stage: ("backup", Text("Backups", "备份")),
+    resource: ("backup", "audit-log"),
+    title: Text(
+        "end the backups of the audit log (the existing ones are kept)",
+        "停止备份审计日志（已有的备份保留）",
+    ),
+    risk: Risk::None,
+};
+const OFF_SITE_COPIES: Accessory = Accessory {
+    components: &[Component::OffSiteCopies],
+    job: "backup.off-site-end",
+    resource: ("backup", "copy"),
+    title: Text("remove the configuration of rclone", "删除 rclone 的配置"),
+    ..AUDIT_BACKUPS
+};
+const CERTIFICATES: Accessory = Accessory {
+    components: &[Component::MemberKeys, Component::HostCertificate],
+    job: "etcd.remove-certificates",
+    stage: ("etcd", Text("etcd", "etcd")),
+    resource: ("secret", SecretId::ETCD_CERTIFICATE),
+    title: Text("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书"),
+    risk: Risk::None,
+};
+
+/// Adds the jobs that stop each component on the hosts that have lost it. Call it after all services are planned.
+pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
+    let inventory = builder.inventory;
+    // These wait for nothing, so that they also end if a rolling update fails.
+    for accessory in [METRICS_PROXY, RETENTION, AUDIT_BACKUPS] {
+        accessory.remove(builder, &[], &[]);
+    }
+    for service in Service::ALL {
+        service.retire(builder);
+    }
+    backup::retire(builder);
+
+    let before = builder.job_ids();
+    OFF_SITE_COPIES.remove(builder, &before, &[]);
+    CERTIFICATES.remove(builder, &before, &certificates::members_with_tls(inventory, &builder.facts));
+    Belongings::of(Component::PortFilter, inventory).retire_leaving(builder);
+}
+
+impl Accessory {
+    /// Adds a job for each host that should not have it, except those that are `still_using` it.
+    fn remove(&self, builder: &mut PlanBuilder<'_>, after: &[JobId], still_using: &[&HostName]) {
+        let inventory = builder.inventory;
+        for host in inventory.hosts.keys().filter(|host| !still_using.contains(host)) {
+            let Some(predicted) = builder.predicted(host) else { continue };
+            let unwanted = self.components.iter().filter(|component| !component.is_wanted(inventory, host));
+            let rows: Vec<Belongings> =
+                unwanted.map(|component| Belongings::of(*component, inventory)).collect();
+            let secrets: Vec<SecretId> =
+                rows.iter().flat_map(|row| row.secrets(inventory, host, predicted)).collect();
+            if secrets.is_empty() && !rows.iter().any(|row| row.is_on(predicted)) {
+                continue;
+            }
+
+            let files: Vec<String> = rows.iter().flat_map(|row| row.role().files.to_vec()).collect();
+            let procedure = Role { files: &files, ..rows[0].role() }.procedure(self.title.into(), &secrets);
+            let resource = ResourceId::new(self.resource.0, self.resource.1);
+
+            builder.stage(self.stage.0, self.stage.1.get());
+            let mut job = builder.job(self.job, self.stage.0, host);
+            job.after(after).call(
+                resource,
+                procedure,
+                Reason::Needed(NOT_NEEDED.into()),
+                self.risk,
+                limits::INSTALL,
+            );
+            job.done();
+        }
+    }
+}
+
+/// Adds the jobs that delete what is left, also after an interrupted run or an earlier version. Nothing runs with these files, so the jobs
+/// need no confirmation. They wait for all jobs so far.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let parts: [(_, _, fn(&mut JobBuilder<'_, '_>)); 2] = [
         (FORMER_ROLES, choose("Former roles", "原有角色"), former_roles),
@@ -36,6 +144,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
             }
         }
     }
+    close_kept_edits(builder);
 }
 
 /// Deletes what remains of the services that a host neither has nor should have.
@@ -75,7 +184,7 @@ fn former_roles(job: &mut JobBuilder<'_, '_>) {
 /// Whether every host of its main owner has a secret, so that no other copy can be the last one.
 fn is_spare(job: &JobBuilder<'_, '_>, id: &SecretId) -> bool {
     let has_it = |host| job.facts().host(host).is_some_and(|predicted| predicted.secrets.contains_key(id));
-    owners(job.inventory(), id).first().is_some_and(|owner| owner.hosts(job.inventory()).iter().all(has_it))
+    main_holders(job.inventory(), id).iter().all(has_it)
 }
 
 /// Adds the step if anything remains; returns whether it did.
@@ -87,12 +196,13 @@ fn delete(
     secrets: &[SecretId],
 ) -> bool {
     files.retain(|path| job.predicted().is_some_and(|predicted| predicted.has_written(path)));
+    files.retain(|path| !release(job, path));
     if files.is_empty() && secrets.is_empty() {
         return false;
     }
 
     let title = tr!("delete the remaining files of {}", "删除{}的剩余文件", spaced(name));
-    let reason = Reason::Needed(tr!("this host no longer needs them", "这台主机不再需要它们"));
+    let reason = Reason::Needed(NOT_NEEDED.into());
     let procedure = removal(title, units, &files, secrets);
     job.call(ResourceId::new("service", FORMER_ROLES), procedure, reason, Risk::None, limits::UNIT);
     true
@@ -121,4 +231,20 @@ fn unused_secrets(job: &mut JobBuilder<'_, '_>) {
         removal(tr!("delete the secrets {}", "删除密钥 {}", names.join(", ")), &[], &[], &secrets);
     let reason = Reason::Needed(tr!("the inventory no longer names them", "清单不再使用它们"));
     job.call(ResourceId::new("secret", UNUSED_SECRETS), procedure, reason, Risk::None, limits::UNIT);
+}
+
+/// Names the copies of hand edits that may hold unused secrets, and closes those that others can read.
+fn close_kept_edits(builder: &mut PlanBuilder<'_>) {
+    for host in builder.inventory.hosts.keys() {
+        let Some(observed) = builder.observed.host(host) else { continue };
+        if let Some(finding) = hand_edits::left_secrets(host, observed) {
+            builder.find(finding);
+        }
+
+        if !is_before_1_5(observed) {
+            let mut job = builder.job("kept-edits.close", FORMER_ROLES, host);
+            job.close_kept_edits();
+            job.done();
+        }
+    }
 }

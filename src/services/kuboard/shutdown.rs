@@ -12,6 +12,7 @@ use crate::limits;
 use crate::plan::builder::JobBuilder;
 use crate::plan::model::{Action, Reason, Risk, UnitChange};
 use crate::resource::ResourceId;
+use crate::services::common::owners::is_taken;
 use crate::services::etcd_proxy;
 use crate::shell::{Procedure, TITLE};
 
@@ -71,7 +72,7 @@ pub(crate) fn uninstall(job: &mut JobBuilder<'_, '_>, was_removed: bool) {
     let has_files = Service::Kuboard.is_installed(predicted);
     // A host that has lost the role still has the image.
     let may_have_image = engine(predicted).is_some() && !was_removed;
-    if is_set_up(predicted) || may_have_image || removes_docker(predicted) {
+    if is_set_up(predicted) || may_have_image || removes_docker(job) {
         start_docker(job);
         let args = [
             ("container", CONTAINER.to_owned()),
@@ -97,8 +98,10 @@ pub(crate) fn keeps_docker(observed: &HostFacts) -> bool {
     !observed.leftovers.containers.is_empty()
 }
 
-fn removes_docker(observed: &HostFacts) -> bool {
-    observed.own_text(UNIT_FILE).is_some()
+fn removes_docker(job: &JobBuilder<'_, '_>) -> bool {
+    let Some(observed) = job.observed().host(job.host_name()) else { return false };
+    !is_taken(observed, UNIT_FILE)
+        && observed.own_text(UNIT_FILE).is_some()
         && observed.docker != Observed::Known(None)
         && !keeps_docker(observed)
 }
@@ -110,7 +113,7 @@ pub(crate) fn is_part_of_docker(path: &str) -> bool {
 
 /// Adds the step that stops the Docker from the archive. Its other files are deleted like those of every service.
 pub(crate) fn uninstall_docker(job: &mut JobBuilder<'_, '_>) {
-    if !job.predicted().is_some_and(removes_docker) {
+    if !removes_docker(job) {
         return;
     }
     let is_unused =

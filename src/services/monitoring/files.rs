@@ -14,7 +14,7 @@ use crate::plan::model::Check;
 use crate::profile::METRICS_PROCESS;
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
-use crate::services::common::units;
+use crate::services::common::{owners, units};
 use crate::template;
 
 pub(crate) const USER: &str = "kuboard-ha-metrics";
@@ -22,7 +22,7 @@ pub(crate) const USER: &str = "kuboard-ha-metrics";
 pub(crate) const HOME: &str = "/nonexistent";
 pub(crate) const UNIT: &str = units::METRICS.name;
 const UNIT_FILE: &str = units::METRICS.file;
-pub(crate) const CONFIGURATION: &str = "/etc/kuboard-ha-metrics.cfg";
+pub(crate) const CONFIGURATION: &str = owners::METRICS_CFG;
 /// Every file that the process reads at its start, in the order of the stamp.
 pub(super) const STAMP: [&str; 2] = [CONFIGURATION, UNIT_FILE];
 

@@ -11,21 +11,19 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{JobId, Reason, Risk, UnitChange};
-use crate::plan::retire;
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::{BALANCER_PACKAGES_JOB, PROXY_INSTALL_JOB};
 use crate::shell::{Procedure, TITLE};
 
 const STAGE: &str = "monitoring";
 
-/// Adds the jobs that start the proxy on hosts with metrics, and remove it from the others.
+/// Adds the jobs that start the proxy on hosts with metrics.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     builder.stage(STAGE, choose("Monitoring", "监控"));
     for host in inventory.hosts.keys() {
-        match inventory.metrics_port(host) {
-            Some(port) => start(builder, host, SocketAddr::new(inventory.address(host), port)),
-            None => remove(builder, host),
+        if let Some(port) = inventory.metrics_port(host) {
+            start(builder, host, SocketAddr::new(inventory.address(host), port));
         }
     }
 }
@@ -92,21 +90,4 @@ fn answers(listen: SocketAddr) -> Procedure {
         (TITLE, tr!("{PROXY} answers", "{PROXY}有响应")),
     ];
     Procedure::new("monitoring.live", include_str!("live.sh"), args)
-}
-
-/// Unlike other roles, this one ends at once, also while hosts are unreachable: nothing depends on it.
-fn remove(builder: &mut PlanBuilder<'_>, host: &HostName) {
-    let mut job = builder.job("monitoring.remove", STAGE, host);
-    if !job.predicted().is_some_and(|predicted| STAMP.iter().any(|path| predicted.has_written(path))) {
-        return;
-    }
-    let files = STAMP.map(str::to_owned);
-    let procedure =
-        retire::removal(tr!("stop and remove {PROXY}", "停止并删除{PROXY}"), &[UNIT], &files, &[]);
-    let reason = Reason::Needed(tr!(
-        "the inventory no longer publishes metrics of this host",
-        "清单不再发布这台主机的指标"
-    ));
-    job.call(ResourceId::new("service", STAGE), procedure, reason, Risk::Restart, limits::UNIT);
-    job.done();
 }

@@ -53,6 +53,5 @@ pub fn java(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
 
 /// Adds the job that stops QuestDB on a host that lost the role; its data stays.
 pub fn retire(builder: &mut PlanBuilder<'_>) {
-    super::retention::retire(builder);
     Belongings::of(Service::Questdb, builder.inventory).retire_leaving(builder);
 }

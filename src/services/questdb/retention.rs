@@ -15,9 +15,9 @@ use crate::plan::diff::FileWanted;
 use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange};
-use crate::plan::retire::Role;
 use crate::render::{RenderError, render};
 use crate::resource::ResourceId;
+use crate::services::common::owners::{RETENTION_DAYS as ENTRY, RETENTION_SCRIPT as SCRIPT};
 use crate::services::common::units::{RETENTION, RETENTION_TIMER};
 use crate::services::common::{GIB, timers};
 use crate::services::questdb::names::{SERVED, STAMP, TABLE, UNIT, UNIT_FILE};
@@ -28,8 +28,6 @@ use crate::template;
 
 /// The name of the job, the procedure and the finding.
 const NAME: &str = "questdb.retention";
-const ENTRY: &str = "questdb retention";
-const SCRIPT: &str = "/opt/kuboard-ha/questdb/retention";
 /// The argument with the number of records that the user confirms.
 const RECORDS: &str = "records";
 /// One hour.
@@ -271,35 +269,6 @@ fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
             RETENTION.name
         );
         job.find(Severity::Warning, NAME, message, hint);
-    }
-}
-
-/// Adds the jobs that stop the timer where it is no longer wanted. They wait for nothing, because it would delete records.
-pub(super) fn retire(builder: &mut PlanBuilder<'_>) {
-    let inventory = builder.inventory;
-    let wanted = inventory.audit_retention().and(inventory.questdb.as_ref()).map(|questdb| &questdb.host);
-    for host in inventory.hosts.keys().filter(|host| Some(*host) != wanted) {
-        if builder.predicted(host).is_some_and(|predicted| predicted.manifest.contains_key(ENTRY)) {
-            let files = FILES.map(str::to_owned);
-            let role = Role {
-                name: "retention",
-                stage: STAGE,
-                units: &UNITS,
-                container: None,
-                files: &files,
-                entry: Some(ENTRY),
-            };
-            let procedure =
-                role.procedure(tr!("stop deleting old audit records", "不再删除旧的审计记录"), &[]);
-            let reason = Reason::Needed(tr!(
-                "the inventory has no retention for this host",
-                "清单没有为这台主机设置保留期"
-            ));
-            builder.stage(STAGE, "QuestDB");
-            let mut job = builder.job("questdb.no-retention", STAGE, host);
-            job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::None, limits::INSTALL);
-            job.done();
-        }
     }
 }
 

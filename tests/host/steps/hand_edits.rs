@@ -1,6 +1,7 @@
 //! Files of ours that somebody else has changed.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use kuboard_ha::facts::requests::{FactRequests, FileRequest};
@@ -27,41 +28,69 @@ fn written_back(scratch: &Scratch, path: &Path) -> Value {
     serde_json::to_value(observed.capabilities).unwrap()["written_back"].take()
 }
 
+fn mode(path: &Path) -> u32 {
+    fs::metadata(path).unwrap().permissions().mode() & 0o777
+}
+
+fn retire(scratch: &Scratch, paths: &[&Path]) {
+    let files: Vec<String> = paths.iter().map(|path| name(path)).collect();
+    let role = Role { name: "", stage: "", units: &[], container: None, files: &files, entry: None };
+    scratch.act(Action::Call(role.procedure(String::new(), &[]))).unwrap();
+}
+
 #[test]
-fn role_leaves_with_its_files_but_not_with_those_of_another_installer() {
+fn role_leaves_with_its_files_and_their_copies_but_an_edit_is_renamed() {
     in_every_shell(|scratch| {
-        let [intact, foreign, edited] =
-            ["etcd.env", "etcd.service", "kuboard.env"].map(|file| scratch.path(file));
-        for path in [&intact, &foreign, &edited] {
-            scratch.write(path, &Content::text("ours")).unwrap();
+        let [intact, edited] = ["kuboard.env", "etcd.env"].map(|file| scratch.path(file));
+        for edit in ["", "an edit", "another edit"] {
+            for path in [&intact, &edited] {
+                scratch.write(path, &Content::text("ours")).unwrap();
+                fs::write(path, edit).unwrap();
+            }
         }
-        fs::write(&foreign, "of kubespray").unwrap();
-        fs::write(&edited, "by hand").unwrap();
+        scratch.write(&intact, &Content::text("ours")).unwrap();
+        fs::write(scratch.path("kuboard.env.edited.mine"), "of the user").unwrap();
 
-        let files = [&intact, &foreign, &edited].map(|path| name(path));
-        let role = Role { name: "", stage: "", units: &[], container: None, files: &files, entry: None };
-        scratch.act(Action::Call(role.procedure(String::new(), &[]))).unwrap();
+        retire(scratch, &[&intact, &edited]);
 
-        assert_eq!([content(&intact), content(&edited)], [None, None]);
-        assert_eq!(content(&foreign).unwrap(), "of kubespray");
-        assert_eq!(content(&scratch.path("kuboard.env.edited")).unwrap(), "by hand");
+        let names = fs::read_dir(intact.parent().unwrap()).unwrap().map(|entry| entry.unwrap().file_name());
+        let mut left: Vec<_> = names.filter(|name| name.to_string_lossy().contains(".env")).collect();
+        left.sort();
+        assert_eq!(left, ["etcd.env.edited", "kuboard.env.edited.mine"]);
+        assert_eq!(content(&scratch.path("etcd.env.edited")).unwrap(), "another edit");
         assert!(scratch.manifest().is_empty());
     });
 }
 
 #[test]
-fn changed_configuration_of_a_package_is_not_replaced_by_its_default() {
+fn package_gets_its_default_back_after_an_edit() {
     in_every_shell(|scratch| {
         let path = scratch.path("haproxy.cfg");
         fs::write(&path, "default").unwrap();
         scratch.write(&path, &Content::text("ours")).unwrap();
         fs::write(&path, "of the user").unwrap();
 
-        let files = [name(&path)];
-        let role = Role { name: "", stage: "", units: &[], container: None, files: &files, entry: None };
-        scratch.act(Action::Call(role.procedure(String::new(), &[]))).unwrap();
+        retire(scratch, &[&path]);
 
-        assert_eq!(content(&path).unwrap(), "of the user");
+        assert_eq!(content(&path).unwrap(), "default");
+        assert_eq!(content(&scratch.path("haproxy.cfg.edited")).unwrap(), "of the user");
+    });
+}
+
+#[test]
+fn copy_of_a_readable_edit_is_closed_and_an_open_one_is_observed() {
+    in_every_shell(|scratch| {
+        let (path, copy) = (scratch.path("kuboard.env"), scratch.path("kuboard.env.edited"));
+        scratch.write(&path, &Content::text("ours")).unwrap();
+        fs::write(&path, "by hand").unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
+
+        scratch.write(&path, &Content::text("ours")).unwrap();
+        assert_eq!(mode(&copy), 0o600);
+
+        fs::set_permissions(&copy, Permissions::from_mode(0o644)).unwrap();
+        let observed = serde_json::to_value(scratch.observe(&FactRequests::default()).capabilities).unwrap();
+        assert_eq!(observed["kept_edits"], json!({ name(&copy): false }));
     });
 }
 

@@ -47,10 +47,5 @@ EditedFile)
 DeleteKept)
 	rm -f "$2".edited*
 	case $2 in *.service.d/*) rmdir --ignore-fail-on-non-empty "${2%/*}" 2>/dev/null || true ;; esac
-	if ! own_files | grep -qxF "$2" && [ -e "$2" ]; then
-		rm "$2"
-		[ ! -f "$state/originals$2" ] || cp -p "$state/originals$2" "$2"
-		systemctl daemon-reload
-	fi
 	;;
 esac

@@ -11,27 +11,26 @@ use crate::diagnosis::clock;
 use crate::facts::Facts;
 use crate::facts::certificate::{CertificateFacts, LIFETIME};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
-use crate::inventory::{EtcdTls, Inventory};
-use crate::language::{Text, choose, tr};
+use crate::inventory::{EtcdTls, Inventory, Service};
+use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::diff::FileWanted;
-use crate::plan::manual;
 use crate::plan::model::{Action, Finding, JobId, Reason, Risk, SecretChange, Severity, Step};
-use crate::plan::retire::removal;
 use crate::resource::{Content, HostName, Part, ResourceId, SecretForm};
 use crate::secret::SecretId;
 use crate::services::common::jobs::{AUTHORITY_JOB, FILES_JOB};
+use crate::services::common::owners::{MEMBER_CA, MEMBER_PEM, tls_ports_file};
+use crate::services::common::placement::Placement;
 use crate::shell::Procedure;
 
 /// The directory of the next two files.
 pub(crate) const DIRECTORY: &str = "/etc/etcd-tls";
 /// The key and the certificate of a member.
-pub(super) const MEMBER: &str = "/etc/etcd-tls/member.pem";
+pub(super) const MEMBER: &str = MEMBER_PEM;
 /// The certificate of the CA.
-pub(super) const TRUSTED: &str = "/etc/etcd-tls/ca.crt";
+pub(super) const TRUSTED: &str = MEMBER_CA;
 const WARNING_DAYS: u64 = 90;
-const LAST_THIRD: Text = Text("it is in the last third of its validity", "它已进入有效期的最后三分之一");
 const CERTIFICATE_JOB: &str = "etcd.certificate";
 
 pub(super) fn authority() -> SecretId {
@@ -40,11 +39,6 @@ pub(super) fn authority() -> SecretId {
 
 fn certificate() -> SecretId {
     SecretId::new(SecretId::ETCD_CERTIFICATE)
-}
-
-/// Lists the ports at which `ask` in `shell/steps.sh` tries TLS.
-fn ports_file(inventory: &Inventory) -> String {
-    format!("{}/etcd-tls-ports", manual::state(inventory))
 }
 
 pub(crate) fn etcdctl_options() -> String {
@@ -69,7 +63,7 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         requests.probes.push(super::authority::probe());
     }
     if is_member || is_client(inventory, host) {
-        requests.files.insert(ports_file(inventory), FileRequest::Hidden);
+        requests.files.insert(tls_ports_file(inventory), FileRequest::Hidden);
         let args = [("secret", SecretId::ETCD_CERTIFICATE.to_owned())];
         requests.probes.push(Probe {
             procedure: Procedure::new(CERTIFICATE_JOB, include_str!("probe.sh"), args),
@@ -124,13 +118,13 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
         store(&mut job, certificate(), SecretChange::Issue { from, host: host.clone(), address }, reason);
     }
     let ports = format!("{} {}\n", inventory.etcd.client_port, inventory.etcd.peer_port);
-    job.file(FileWanted::new(&ports_file(inventory), 0o600, Content::text(ports)));
+    job.file(FileWanted::new(&tls_ports_file(inventory), 0o600, Content::text(ports)));
     Some(job.done())
 }
 
 /// Reports the clocks for which a new certificate would not be valid. A renewal can wait, so it is left out and does not block.
 fn may_issue(builder: &mut PlanBuilder<'_>, host: &HostName, reason: &Reason) -> bool {
-    let is_renewal = matches!(reason, Reason::Differs(why) if why == LAST_THIRD.get());
+    let is_renewal = matches!(reason, Reason::Needed(_));
     let severity = if is_renewal { Severity::Warning } else { Severity::Blocked };
 
     let mut are_clocks_right = true;
@@ -176,6 +170,7 @@ pub(crate) fn of_host<'f>(facts: &'f Facts, host: &HostName) -> Option<&'f Certi
     if observed.secrets.contains_key(&certificate()) { observed.etcd_certificate.as_ref() } else { None }
 }
 
+/// A certificate that still works is no difference, so only its renewal is [`Reason::Needed`].
 fn reason_to_issue(
     facts: &Facts,
     host: &HostName,
@@ -190,7 +185,10 @@ fn reason_to_issue(
     } else if !present.is_valid() {
         choose("it has expired, or is not valid yet", "它已过期，或者尚未生效")
     } else if present.is_in_last_third() {
-        LAST_THIRD.get()
+        return Some(Reason::Needed(tr!(
+            "it is in the last third of its validity",
+            "它已进入有效期的最后三分之一"
+        )));
     } else {
         return None;
     };
@@ -199,7 +197,10 @@ fn reason_to_issue(
 
 /// Whether a step replaces a certificate that still works.
 pub(crate) fn is_renewal(step: &Step) -> bool {
-    matches!(&step.reason, Reason::Differs(why) if why == LAST_THIRD.get())
+    matches!(
+        (&step.action, &step.reason),
+        (Action::Secret { change: SecretChange::Issue { .. }, .. }, Reason::Needed(_))
+    )
 }
 
 fn expiry(facts: &Facts, host: &HostName) -> Option<Finding> {
@@ -220,40 +221,11 @@ fn expiry(facts: &Facts, host: &HostName) -> Option<Finding> {
     Some(Finding::on(host, Severity::Warning, ETCD_CERTIFICATE_EXPIRES, message).hint(hint))
 }
 
-/// Adds the jobs that remove keys and certificates from hosts that no longer need them, after all jobs so far.
-pub(crate) fn retire(builder: &mut PlanBuilder<'_>) {
-    let inventory = builder.inventory;
-    let are_needed = are_needed(inventory, &builder.facts);
-    let before = builder.job_ids();
-
-    for host in inventory.hosts.keys() {
-        let Some(predicted) = builder.predicted(host) else { continue };
-        let (mut files, mut secrets) = (Vec::new(), Vec::new());
-        if !are_needed || !inventory.etcd.hosts.contains(host) {
-            files.extend([MEMBER, TRUSTED].map(str::to_owned));
-            secrets.extend([authority(), authority().copy()]);
-            if !is_client(inventory, host) {
-                files.push(ports_file(inventory));
-                secrets.push(certificate());
-            }
-        }
-
-        files.retain(|path| predicted.has_written(path));
-        secrets.retain(|id| predicted.secrets.contains_key(id));
-        if files.is_empty() && secrets.is_empty() {
-            continue;
-        }
-
-        let title = tr!("remove the keys and certificates for etcd", "删除用于 etcd 的私钥和证书");
-        let procedure = removal(title, &[], &files, &secrets);
-
-        builder.stage("etcd", "etcd");
-        let mut job = builder.job("etcd.remove-certificates", "etcd", host);
-        job.after(&before);
-        let reason = Reason::Needed(tr!("nothing on this host uses them any more", "这台主机不再使用它们"));
-        job.call(ResourceId::new("secret", certificate()), procedure, reason, Risk::None, limits::QUICK);
-        job.done();
-    }
+/// The members that need their certificates, whatever the inventory says: until they have stopped, or all have turned TLS off.
+pub(crate) fn members_with_tls<'i>(inventory: &'i Inventory, facts: &Facts) -> Vec<&'i HostName> {
+    let leaving = Placement::of(inventory, facts).leaving(Service::Etcd);
+    let members = inventory.etcd.hosts.iter().chain(leaving);
+    if are_needed(inventory, facts) { members.collect() } else { Vec::new() }
 }
 
 /// Applies the effects of a step.

@@ -13,8 +13,8 @@ use crate::facts::shutdown::Shutdown;
 use crate::language::{choose, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::goal::DownExtent;
-use crate::plan::manual;
 use crate::plan::model::{Finding, Severity};
+use crate::plan::{hand_edits, manual};
 use crate::resource::HostName;
 use crate::services::{backup, etcd, kuboard};
 
@@ -130,7 +130,7 @@ impl DownPlanner<'_, '_> {
 
     fn about_host(&self, host: &HostName) -> Vec<Finding> {
         let Some(observed) = self.builder.observed.host(host) else { return Vec::new() };
-        let mut findings = Vec::new();
+        let mut findings = Vec::from_iter(hand_edits::left_secrets(host, observed));
         if self.extent >= DownExtent::Uninstall && kuboard::keeps_docker(observed) {
             let message = tr!(
                 "kuboard-ha installed Docker here, and leaves it for these containers: {}.",

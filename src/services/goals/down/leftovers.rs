@@ -1,5 +1,6 @@
 //! Lists what `down` observes in addition, on every host: the inventory may no longer list a role that the host had.
 
+use crate::facts::machine::Files;
 use crate::facts::model::HostFacts;
 use crate::facts::ownership::may_hold_secrets;
 use crate::facts::requests::{FactRequests, Probe};
@@ -24,7 +25,7 @@ pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 
 fn read(output: &str, facts: &mut HostFacts) {
     let leftovers = &mut facts.leftovers;
-    let ownership = &mut facts.capabilities.files.ownership;
+    let Files { ownership, kept_edits, .. } = &mut facts.capabilities.files;
     let mut applied = Vec::new();
     for line in output.lines() {
         match line.split_once(' ') {
@@ -39,6 +40,7 @@ fn read(output: &str, facts: &mut HostFacts) {
         }
     }
 
+    leftovers.foreign.retain(|path| !kept_edits.contains_key(path));
     leftovers.foreign.sort_by_cached_key(|path| (!may_hold_secrets(path), path.clone()));
     leftovers.foreign.dedup();
     let applied = load_without_files(&applied.join("\n"));

@@ -14,6 +14,7 @@ use crate::plan::goal::DownExtent;
 use crate::plan::model::{Reason, Risk, UnitChange};
 use crate::plan::retire;
 use crate::resource::{HostName, ResourceId};
+use crate::services::common::owners::is_taken;
 use crate::services::common::units::{self, Down, Unit};
 use crate::services::{Service, backup, etcd, kuboard, load_balancer};
 
@@ -132,10 +133,6 @@ pub(super) fn own_units(observed: &HostFacts) -> Vec<String> {
     units.extend(load_balancer::configured_units(observed).map(str::to_owned));
     units.sort_by_key(|unit| unit.ends_with(".service"));
     units
-}
-
-fn is_taken(observed: &HostFacts, path: &str) -> bool {
-    observed.may_be_taken(path) && units::ALL.iter().any(|unit| unit.file == path && !unit.is_used(observed))
 }
 
 /// Adds the step that stops and disables a unit. Units of a role that the inventory no longer lists are not observed, so `was_stopped`

@@ -13,6 +13,7 @@ use crate::plan::builder::JobBuilder;
 use crate::plan::manual;
 use crate::plan::model::{Action, Reason, Risk};
 use crate::resource::ResourceId;
+use crate::services::common::owners::{ETCD_ENV, QUESTDB_ENV, release};
 use crate::services::common::usage;
 use crate::services::{etcd, kuboard, questdb, recovery, system};
 use crate::shell::{Procedure, TITLE};
@@ -84,8 +85,13 @@ fn remove_files(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
     }
     questdb::remember_limits(job);
     etcd::remember_version(job);
-    let files: Vec<&str> = observed.written_files().collect();
-    for path in [files, inherited].concat().into_iter().filter(|path| !stays(inventory, observed, path)) {
+    let mut files: Vec<&str> = observed.written_files().chain(inherited).collect();
+    // While its configuration is there, a service counts as installed, and an edit of its unit as ours.
+    files.sort_by_key(|path| [ETCD_ENV, QUESTDB_ENV].contains(path));
+    for path in files {
+        if stays(inventory, observed, path) || release(job, path) {
+            continue;
+        }
         let remove = Action::Remove { path: path.to_owned() };
         job.step(ResourceId::new("file", path), remove, reason(), Risk::Replace, limits::READY);
     }

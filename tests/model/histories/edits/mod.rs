@@ -166,6 +166,24 @@ fn replica_is_replaced_during_each_outage() {
 }
 
 #[test]
+fn edited_files_block_nothing_after_an_uninstallation_or_a_lost_role() {
+    let (before, mut after) = (first(Layout::Together), first(Layout::Together));
+    for section in ["etcd", "kuboard", "load_balancer"] {
+        after[section]["hosts"] = json!(["node-2", "node-3", "node-4"]);
+    }
+    after["questdb"]["host"] = "node-2".into();
+    let running = built(&before);
+
+    for start in [Start::Running, Start::Uninstalled] {
+        let mut history = History::of(running.site.clone());
+        let mut there = Round::without_accident(before.clone(), after.clone(), start, Operation::Up);
+        there.drawn.part = 1;
+        let back = Round::without_accident(after.clone(), before.clone(), Start::Running, Operation::Up);
+        assert!(there.play(&mut history) && back.play(&mut history), "{start:?}");
+    }
+}
+
+#[test]
 fn members_leave_a_cluster_without_quorum_in_two_runs() {
     let (three, one) = (first(Layout::Together), with_one_member());
     let running = built(&three);

@@ -44,7 +44,6 @@ impl Round {
         let has_arrived = self.apply(history, &command);
 
         history.site.world.let_logins_recover();
-        history.site.world.delete_kept_edits();
         let tree = if has_arrived { &self.after } else { &self.before };
         assert_eq!(history.users(), users, "the users");
         write_inventory(history, tree, tree);
@@ -70,6 +69,13 @@ impl Round {
         let inventory = history.site.world.inventory.clone();
         let members = &inventory.etcd.hosts;
         apply_event(&mut history.site.world, &format!("lead {}", members[self.drawn.leader % members.len()]));
+
+        // The edits then meet an uninstallation, or the roles that this round takes away.
+        if matches!(self.drawn.start, Start::Running | Start::Uninstalled) && self.drawn.part % 2 == 1 {
+            let host = pick(&history.site, self.drawn.victim);
+            history.note(&format!("all files on {host} are edited"));
+            history.site.world.edit_all_files(&host);
+        }
 
         match self.drawn.start {
             Start::Running => {}
@@ -143,7 +149,6 @@ impl Round {
         history.boot();
 
         if accident == Accident::Undone {
-            history.site.world.delete_kept_edits();
             write_inventory(history, &self.before, &self.after);
         }
         succeeds(history, repeated);
