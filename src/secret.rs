@@ -1,12 +1,15 @@
 //! Secret values that cannot be printed: `Debug`, `Display` and `Serialize` give `***`.
 
+mod mask;
+
 use std::fmt;
-use std::ops::Range;
 
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::digest::Sha256Digest;
 use crate::language::choose;
+
+pub(crate) use mask::{has_secret_address, mask, mask_addresses, secrets_in_addresses, with_words};
 
 /// A name that contains one of these words has a secret as its value. All masking uses this list. Common misspellings are included.
 pub(crate) const SECRET_WORDS: [&str; 9] =
@@ -16,74 +19,6 @@ pub(crate) const SECRET_WORDS: [&str; 9] =
 pub(crate) fn names_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|word| name.contains(word))
-}
-
-/// The lines of an environment file, with `***` for each value whose name says that it is a secret, and for the login and the query
-/// of each URL in a value.
-pub(crate) fn mask_variables(text: &str) -> String {
-    text.split('\n').map(mask_variable).collect::<Vec<_>>().join("\n")
-}
-
-fn mask_variable(line: &str) -> String {
-    let Some((name, value)) = line.split_once('=') else { return line.to_owned() };
-    let is_variable = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-
-    if !is_variable || value.is_empty() {
-        line.to_owned()
-    } else if names_secret(name) {
-        format!("{name}=***")
-    } else {
-        mask_addresses(line)
-    }
-}
-
-/// The text with `***` for the login and the query of each URL.
-pub(crate) fn mask_addresses(text: &str) -> String {
-    let mut masked = String::new();
-    let mut copied = 0;
-    for span in secrets_in_addresses(text.as_bytes()).into_iter().filter(|span| !span.is_empty()) {
-        // A password with a question mark also looks like the start of a query.
-        if span.start >= copied {
-            masked.push_str(&text[copied..span.start]);
-            masked.push_str("***");
-        }
-        copied = span.end.max(copied);
-    }
-    masked + &text[copied..]
-}
-
-/// Whether a URL in the text has a login, or a query that names a secret.
-pub(crate) fn has_secret_address(text: &str) -> bool {
-    let spans = secrets_in_addresses(text.as_bytes());
-    spans.into_iter().any(|span| text[span.end..].starts_with('@') || names_secret(&text[span]))
-}
-
-/// The login and the query in `scheme://LOGIN@host/path?QUERY`.
-pub(crate) fn secrets_in_addresses(text: &[u8]) -> Vec<Range<usize>> {
-    let mut spans = Vec::new();
-    let mut at = 0;
-    while let Some(found) = text[at..].windows(3).position(|three| three == b"://") {
-        let start = at + found + 3;
-        let ends = |byte: &u8| byte.is_ascii_whitespace() || b"\"'`".contains(byte);
-        let end = text[start..].iter().position(ends).map_or(text.len(), |length| start + length);
-        let word = &text[start..end];
-        let slash = word.iter().position(|byte| *byte == b'/').unwrap_or(word.len());
-        let at_sign = |part: &[u8]| part.iter().rposition(|byte| *byte == b'@');
-        let port =
-            word[..slash].iter().position(|byte| *byte == b':').map_or(&b""[..], |at| &word[at + 1..slash]);
-        // In `user:pa/ss@host`, the text that looks like a port is half a password.
-        let is_partial_secret = !port.iter().all(u8::is_ascii_digit);
-        if let Some(length) =
-            at_sign(&word[..slash]).or_else(|| is_partial_secret.then(|| at_sign(word)).flatten())
-        {
-            spans.push(start..start + length);
-        }
-        if let Some(query) = word.iter().position(|byte| *byte == b'?') {
-            spans.push(start + query + 1..end);
-        }
-        at = end;
-    }
-    spans
 }
 
 /// A value that must not be shown; only [`Secret::reveal`] returns it.
@@ -321,19 +256,5 @@ mod tests {
         let print = Fingerprint::of("c", &SecretId::new("sso-secret"), &Secret::new("value".into()));
         assert_eq!(print.as_str(), "a41c41bb4ac4d69d");
         assert_ne!(print, Fingerprint::of("d", &SecretId::new("sso-secret"), &Secret::new("value".into())));
-    }
-
-    #[test]
-    fn secrets_inside_urls_are_masked() {
-        for (line, masked, is_secret) in [
-            ("HTTPS_PROXY=http://ops:hunter2@proxy:3128", "HTTPS_PROXY=http://***@proxy:3128", true),
-            ("HTTPS_PROXY=http://ops:hun/t?er2@proxy:3128", "HTTPS_PROXY=http://***", true),
-            ("HOOK=https://h/send?access_token=abc", "HOOK=https://h/send?***", true),
-            ("PAGE=https://h/start?lang=zh", "PAGE=https://h/start?***", false),
-            ("KUBOARD_ENDPOINT=https://h:8443/a@b", "KUBOARD_ENDPOINT=https://h:8443/a@b", false),
-            ("MY_TOKEN=abc", "MY_TOKEN=***", false),
-        ] {
-            assert_eq!((mask_variables(line).as_str(), has_secret_address(line)), (masked, is_secret));
-        }
     }
 }

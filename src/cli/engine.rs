@@ -12,7 +12,7 @@ use crate::plan::model::{Action, ImageSource, Planning};
 use crate::plan::script::script as job_script;
 use crate::plan::title::step_title;
 use crate::resource::HostName;
-use crate::secret::mask_variables;
+use crate::secret::mask;
 use crate::services::common::names::ENV_FILE;
 use crate::shell::{Procedure, RUNTIME, quote};
 
@@ -39,7 +39,7 @@ fn with_context<T>(folder: &Path, work: impl FnOnce(&Context<'_>) -> T) -> T {
 
 /// Masks the secrets that `kuboard.env` has as plain text. A line that ends with `='` precedes a stored secret.
 fn mask_written(script: &str) -> String {
-    script.split("='\n").map(mask_variables).collect::<Vec<_>>().join("='\n")
+    script.split("='\n").map(mask).collect::<Vec<_>>().join("='\n")
 }
 
 /// The script of a host's jobs: the shared functions, then its preconditions and steps.

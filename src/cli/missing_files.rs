@@ -35,8 +35,8 @@ pub(super) fn note(inventory: &Inventory) -> Option<Finding> {
 /// The hint of a command that needs them.
 pub(super) fn hint(inventory: &Inventory) -> String {
     tr!(
-        "if the cluster exists, this gets the inventory with all its files from the hosts:\n  {}",
-        "如果集群已经存在，这条命令会从主机取回清单及其全部文件：\n  {}",
+        "if the cluster exists, this gets the inventory with all its files from the hosts:\n  {}\nif the hosts are lost, create the missing file, or remove its key from the inventory",
+        "如果集群已经存在，这条命令会从主机取回清单及其全部文件：\n  {}\n如果主机已丢失，请补上缺少的文件，或者从清单中删除对应的键",
         fetch_command(inventory)
     )
 }
@@ -57,7 +57,7 @@ fn fetch_command(inventory: &Inventory) -> String {
         ("port", ssh.port.map(|port| port.to_string())),
         ("key", existing(&ssh.identity_file)),
         ("ssh-config", existing(&ssh.config_file)),
-        ("bastion", ssh.proxy_jump.clone()),
+        ("bastion", ssh.proxy_jump.as_deref().map(crate::secret::mask_addresses)),
         ("sudo-password", sudo_password),
     ];
     let options: String = options

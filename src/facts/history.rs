@@ -72,7 +72,9 @@ pub fn probe(inventory: &str) -> Probe {
 /// Skips damaged records.
 fn read(output: &str, facts: &mut HostFacts) {
     let is_current = output.lines().next() == Some("current");
-    let runs = output.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let mut runs: Vec<RunRecord> =
+        output.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    runs.iter_mut().flat_map(|run| &mut run.changes).for_each(InventoryChange::mask);
     facts.history = HistoryFacts { is_current, runs };
 }
 

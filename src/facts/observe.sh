@@ -308,8 +308,8 @@ read_texts() {
 					if (at && name in named) line = name "=***"
 				} else if (line != "" && line !~ /^#/ && !(at && name in named)) {
 					line = at ? name "=***" : "***"
-				} else if (at && line ~ /:\/\/([^ \/]*@|[^ \/]*:[0-9]*[^ \/0-9][^ ]*@|[^ ]*\?)/) {
-					# The inventory may have had a password in this URL when the file was written.
+				} else if (at && line ~ /:[^ ]*@|:\/\/[^ ]*\?/) {
+					# The inventory may have had a password in this address when the file was written.
 					line = name "=***"
 				}
 				print line

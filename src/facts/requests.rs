@@ -7,7 +7,7 @@ use crate::facts::manifest::file_entry;
 use crate::facts::model::HostFacts;
 use crate::limits;
 use crate::resource::Content;
-use crate::secret::mask_variables;
+use crate::secret::mask;
 use crate::shell::Procedure;
 
 /// Everything to observe on one host.
@@ -109,7 +109,7 @@ pub enum FileRequest {
 impl FileRequest {
     /// For a file with this content: only the values that are not secret.
     pub fn clear(content: &Content) -> Self {
-        let text = mask_variables(&content.masked());
+        let text = mask(&content.masked());
         let clear = text.lines().filter(|line| !line.starts_with('#') && !line.contains("***"));
         Self::Only(clear.filter_map(|line| Some(line.split_once('=')?.0.to_owned())).collect())
     }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::secret::mask_addresses;
+
 /// Why a host could not be used.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
@@ -61,13 +63,13 @@ const HALF: Duration = Duration::from_millis(500);
 impl HostError {
     /// Creates an error without a hint.
     pub fn new(kind: HostErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None }
+        Self { kind, message: mask_addresses(&message.into()), hint: None }
     }
 
     /// Adds a hint.
     #[must_use]
     pub fn hint(self, hint: impl Into<String>) -> Self {
-        Self { hint: Some(hint.into()), ..self }
+        Self { hint: Some(mask_addresses(&hint.into())), ..self }
     }
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::mask::masked;
 use super::tree::{Node, Shape, parse};
+use crate::language::tr;
 
 /// The most changes that are listed.
 const MOST: usize = 100;
@@ -25,6 +26,13 @@ pub struct InventoryChange {
 }
 
 impl InventoryChange {
+    /// Masks its values again, because earlier versions knew fewer forms of secrets.
+    pub(crate) fn mask(&mut self) {
+        for value in [&mut self.before, &mut self.after].into_iter().flatten() {
+            *value = shown(&self.key, value);
+        }
+    }
+
     /// Whether it changes more than where the machine of the user has its files and variables.
     pub(crate) fn concerns_cluster(&self) -> bool {
         let meaning = |value: &Option<String>| for_cluster(&self.key, value.as_deref()?);
@@ -53,7 +61,8 @@ fn for_cluster(key: &str, value: &str) -> Option<String> {
 
 /// Lists what differs for the hosts between earlier [`whole_values`] and an inventory.
 pub(crate) fn changes_since(before: &BTreeMap<String, String>, text: &str) -> Vec<InventoryChange> {
-    differences(before, &whole_values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
+    let before = before.iter().map(|(key, value)| (key.clone(), shown(key, value))).collect();
+    differences(&before, &whole_values(text)).into_iter().filter(InventoryChange::concerns_cluster).collect()
 }
 
 fn differences(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<InventoryChange> {
@@ -70,10 +79,12 @@ impl fmt::Display for InventoryChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = &self.key;
         match (&self.before, &self.after) {
-            (Some(before), Some(after)) if before == after => write!(f, "{key}: changed"),
+            (Some(before), Some(after)) if before == after => {
+                f.write_str(&tr!("{key}: changed", "{key}：有改动"))
+            }
             (Some(before), Some(after)) => write!(f, "{key}: {before} -> {after}"),
-            (None, Some(after)) => write!(f, "{key}: added {after}"),
-            (Some(before), None) => write!(f, "{key}: removed {before}"),
+            (None, Some(after)) => f.write_str(&tr!("{key}: added {after}", "{key}：新增 {after}")),
+            (Some(before), None) => f.write_str(&tr!("{key}: removed {before}", "{key}：删除 {before}")),
             (None, None) => f.write_str(key),
         }
     }

@@ -9,7 +9,7 @@ use crate::facts::model::FileFact;
 use crate::language::tr;
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Reason;
-use crate::secret::mask_variables;
+use crate::secret::mask;
 
 /// The reason to write our file again, if there is one.
 pub(super) fn difference(
@@ -62,8 +62,8 @@ fn changed_certificate(old: &str, new: &str) -> Option<String> {
 
 /// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
 fn changed_lines(old: &str, new: &str) -> String {
-    let old = &mask_variables(old);
-    let new = &mask_variables(new);
+    let old = &mask(old);
+    let new = &mask(new);
     let before = settings(old);
     let after = settings(new);
 

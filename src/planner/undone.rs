@@ -29,9 +29,11 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
         .filter(|change| change.concerns_cluster())
         .map(|change| &change.key)
         .collect();
-    let mut undone: BTreeMap<&str, (&RunRecord, Vec<&InventoryChange>)> = BTreeMap::new();
+    let mut undone: BTreeMap<&str, (&RunRecord, Vec<InventoryChange>)> = BTreeMap::new();
     for key in keys {
-        if let Some((run, change)) = undone_change(&runs, key, wanted.get(key), started_by) {
+        if let Some((run, change)) = undone_change(&runs, key, wanted.get(key), started_by)
+            && (change.after.is_some() || change.before.as_deref() != default_version(inventory, key))
+        {
             undone.entry(&run.started).or_insert((run, Vec::new())).1.push(change);
         }
     }
@@ -48,13 +50,24 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
     undone.into_values().rev().map(|(run, changes)| finding(run, &changes).hint(&hint)).collect()
 }
 
-/// The change of a key that the value `wanted` undoes. Of several, it is the newest one of another person.
+/// The version that a key means if the inventory leaves it out.
+fn default_version<'i>(inventory: &'i Inventory, key: &str) -> Option<&'i str> {
+    match key {
+        "kuboard.image" => Some(&inventory.kuboard.image),
+        "etcd.version" => Some(&inventory.etcd.version),
+        "questdb.version" => Some(&inventory.questdb.as_ref()?.version),
+        _ => None,
+    }
+}
+
+/// The run whose change of a key the value `wanted` undoes, and what this run does to the key. Of several runs, it is the newest one of
+/// another person.
 fn undone_change<'r>(
     runs: &[&'r RunRecord],
     key: &str,
     wanted: Option<&String>,
     started_by: &str,
-) -> Option<(&'r RunRecord, &'r InventoryChange)> {
+) -> Option<(&'r RunRecord, InventoryChange)> {
     let all = runs.iter().flat_map(|run| run.changes.iter().map(move |change| (*run, change)));
     let of_key: Vec<_> = all.filter(|(_, change)| change.key == key).collect();
     let (_, newest) = of_key.first()?;
@@ -63,22 +76,34 @@ fn undone_change<'r>(
     }
 
     let oldest = of_key.iter().position(|(_, change)| change.before.as_ref() == wanted)?;
-    of_key[..=oldest].iter().copied().min_by_key(|(run, _)| run.started_by == started_by)
+    let (run, _) = of_key[..=oldest].iter().min_by_key(|(run, _)| run.started_by == started_by)?;
+    Some((run, InventoryChange { key: key.to_owned(), before: newest.after.clone(), after: wanted.cloned() }))
 }
 
-fn finding(run: &RunRecord, changes: &[&InventoryChange]) -> Finding {
-    let listed: Vec<String> = changes.iter().take(LISTED).map(ToString::to_string).collect();
-    let mut message = tr!(
-        "This inventory undoes changes of {} ({}): {}",
-        "这份清单会撤销 {}（{}）所做的变更：{}",
-        run.started_by,
-        run.time(),
-        listed.join("; ")
-    );
+fn finding(run: &RunRecord, changes: &[InventoryChange]) -> Finding {
+    let mut listed: Vec<String> = changes.iter().take(LISTED).map(intention).collect();
     if changes.len() > LISTED {
-        message.push_str(&tr!("; and {} more", "；另有 {} 处", changes.len() - LISTED));
+        listed.push(tr!("and {} more", "另有 {} 处", changes.len() - LISTED));
     }
-    Finding::cluster(Severity::Warning, UNDOES_CHANGES, message + ".")
+
+    let message = tr!(
+        "This run {}. That undoes changes by {} ({}).",
+        "本次运行将{}。这会撤销 {}（{}）所做的变更。",
+        listed.join(choose("; ", "；")),
+        run.started_by,
+        run.time()
+    );
+    Finding::cluster(Severity::Warning, UNDOES_CHANGES, message)
+}
+
+fn intention(InventoryChange { key, before, after }: &InventoryChange) -> String {
+    match (before, after) {
+        (Some(before), Some(after)) => {
+            tr!("changes {key}: {before} -> {after}", "改回 {key}：{before} -> {after}")
+        }
+        (None, Some(after)) => tr!("adds {key}: {after}", "加回 {key}：{after}"),
+        (_, None) => tr!("removes {key}", "删除 {key}"),
+    }
 }
 
 #[cfg(test)]
@@ -104,7 +129,7 @@ mod tests {
         assert_eq!(
             warnings("3.5.6", BEN, &[&change]),
             [
-                "This inventory undoes changes of ana on laptop (2026-12-17 14:02 UTC): etcd.version: 3.5.6 -> 3.5.33."
+                "This run changes etcd.version: 3.5.33 -> 3.5.6. That undoes changes by ana on laptop (2026-12-17 14:02 UTC)."
             ]
         );
         assert_eq!(warnings("3.5.6", ANA, &[&change]).len(), 1, "a team may share one login");
@@ -127,7 +152,14 @@ mod tests {
     fn an_added_key_is_a_change() {
         let added = record(17, ANA, "hosts.etcd4", "", "10.99.16.14");
         let warnings = warnings("3.5.6", BEN, &[&added]);
-        assert!(warnings[0].ends_with("UTC): hosts.etcd4: added 10.99.16.14."), "{warnings:?}");
+        assert!(warnings[0].starts_with("This run removes hosts.etcd4. "), "{warnings:?}");
+    }
+
+    #[test]
+    fn key_that_had_its_default_can_be_left_out() {
+        let image = |tag: &str| record(17, ANA, "kuboard.image", "", tag);
+        assert!(warnings("3.5.6", BEN, &[&image(&manual().kuboard.image)]).is_empty());
+        assert_eq!(warnings("3.5.6", BEN, &[&image("eipwork/kuboard:v9")]).len(), 1);
     }
 
     #[test]

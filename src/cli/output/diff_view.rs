@@ -5,12 +5,14 @@ use std::fmt::Write as _;
 use similar::{ChangeTag, TextDiff};
 
 use crate::cli::output::text::{Canvas, Tone, clean, names};
+use crate::event::day;
 use crate::facts::Facts;
+use crate::facts::chain::chain_expiry;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::language::{choose, tr};
 use crate::plan::model::{Action, Job, Plan, Reason, Step};
-use crate::resource::{Content, HostName};
-use crate::secret::mask_variables;
+use crate::resource::{Content, HostName, Sha256Digest};
+use crate::secret::mask;
 
 /// Unified differences of all files that the jobs write. Hosts with the same difference share one.
 pub fn diff_view(facts: &Facts, plan: &Plan, jobs: &[&Job], canvas: &Canvas) -> String {
@@ -91,8 +93,8 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
         Some(content) => (clean(&content.masked()), choose(" (written again)", "（重新写入）")),
         None => before(fact),
     };
-    let before = mask_variables(&before);
-    let after = alike_masked(&before, &mask_variables(&clean(&content.masked())));
+    let before = mask(&folded_certificates(&before));
+    let after = alike_masked(&before, &mask(&folded_certificates(&clean(&content.masked()))));
 
     let mut text = String::new();
     let diff = TextDiff::from_lines(before.as_str(), after.as_str());
@@ -124,6 +126,23 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
         }
     }
     Some(FileDiff { title: format!("{path}{note}"), body: text })
+}
+
+/// The text with one line for each certificate, because nobody can review Base64.
+fn folded_certificates(text: &str) -> String {
+    let fold = |part: &str| {
+        let Some(start) = part.find("-----BEGIN CERTIFICATE-----") else { return part.to_owned() };
+        let Some(end) = chain_expiry(&part[start..]) else { return part.to_owned() };
+        let digest = Sha256Digest::of(part[start..].as_bytes());
+        tr!(
+            "{}(certificate {}, expires on {})",
+            "{}（证书 {}，{} 到期）",
+            &part[..start],
+            digest.short(),
+            day(end)
+        )
+    };
+    text.split_inclusive("-----END CERTIFICATE-----").map(fold).collect()
 }
 
 /// The content that an earlier step of the plan writes to this path.
@@ -187,6 +206,14 @@ fn before(fact: Option<&FileFact>) -> (String, &'static str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn certificate_takes_one_line() {
+        let folded =
+            folded_certificates(&format!("***\n{}", include_str!("../../../tests/certificates/chain.pem")));
+        assert!(folded.lines().skip(1).all(|line| line.starts_with("(certificate ")), "{folded}");
+        assert!(folded.contains("expires on 2027-01-01"), "{folded}");
+    }
 
     #[test]
     fn secrets_that_are_masked_in_two_ways_are_no_difference() {

@@ -14,7 +14,7 @@ use crate::plan::model::Planning;
 use crate::resource::HostName;
 use crate::run::operations::exec::CommandResult;
 use crate::secret::Secret;
-use crate::secret::mask_addresses;
+use crate::secret::mask;
 use crate::services::exec::{OUTPUT_BYTES, order};
 use crate::shell::quote;
 
@@ -25,7 +25,7 @@ pub(crate) fn command_line(site: &Site, request: &ExecRequest) -> String {
     let secrets: Vec<&String> = secrets.map(Secret::reveal).filter(|value| !value.is_empty()).collect();
     let masked =
         |word: &String| secrets.iter().fold(word.clone(), |word, secret| word.replace(*secret, "***"));
-    let words: Vec<String> = request.words.iter().map(|word| typed(&mask_addresses(&masked(word)))).collect();
+    let words: Vec<String> = request.words.iter().map(|word| typed(&mask(&masked(word)))).collect();
     words.join(" ")
 }
 

@@ -121,6 +121,7 @@ pub(super) fn login<'a>(jump: &'a str, before: Option<&'a str>, host: &Login<'a>
 
 /// Adds the name of the bastion to an error.
 fn at_bastion(jump: &str, error: &HostError) -> HostError {
+    let jump = crate::secret::mask_addresses(jump);
     HostError { message: tr!("bastion {jump}: {}", "跳板机 {jump}：{}", error.message), ..error.clone() }
 }
 

@@ -306,7 +306,7 @@ impl Login<'_> {
         let port = self.port.map_or_else(String::new, |port| tr!(" port {port}", " 端口 {port}"));
         let message =
             tr!("ssh to {user}{}{port}: {}", "ssh 连接 {user}{}{port}: {}", self.host, failure.what);
-        HostError { hint: failure.hint, ..HostError::new(failure.kind, message) }
+        failure.hint.into_iter().fold(HostError::new(failure.kind, message), HostError::hint)
     }
 }
 

@@ -189,7 +189,7 @@ impl Transport for SshTransport {
                 }
                 if is_new && has_stalled {
                     let LoginFailure { kind, what, hint, .. } = LoginFailure::stalled();
-                    return Err(HostError { hint, ..HostError::new(kind, what) });
+                    return Err(hint.into_iter().fold(HostError::new(kind, what), HostError::hint));
                 }
 
                 // An old connection ended after its last use. Sessions that used it report that themselves. A new one ends unused if

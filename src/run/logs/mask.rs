@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use regex::{Regex, RegexBuilder};
 
 use crate::run::Secrets;
-use crate::secret::SECRET_WORDS;
+use crate::secret::{mask, with_words};
 
 /// Longer lines are cut, in bytes. Docker splits lines at 16 KiB, and puts a time between the parts.
 const MAX_LINE: usize = 8 * 1024;
@@ -19,24 +19,6 @@ const CONTROLS: &str = concat!(
     r"[\x00-\x08\x0a-\x1f\x7f-\x{9f}\x{61c}\x{200e}\x{200f}\x{2028}-\x{202e}\x{2066}-\x{2069}]",
 );
 
-/// Places of secrets whose values nobody knows any more, such as those before a rotation. The first group stays. WORDS stands for
-/// [`SECRET_WORDS`].
-const PLACES: [&str; 10] = [
-    // Kuboard's entrypoint prints the SSO secret, the first password of admin, and QuestDB's URI.
-    r#"((?i-u:WORDS)[A-Za-z0-9_-]*\\?"?[ \t]*[=:][ \t]*\\?")(?:[^"\\]|\\.)+"#,
-    r"((?i-u:WORDS)[A-Za-z0-9_-]*'?[ \t]*[=:][ \t]*')[^']+",
-    r#"((?i-u:WORDS)[A-Za-z0-9_-]*\\?"?[ \t]*[=:][ \t]*)[^\\"', \t}][^", }]*"#,
-    r#"((?i-u:authorization)\\?"?[ \t]*[=:][ \t\[\\"']*(?:[A-Za-z]+ +)?)[A-Za-z0-9+/=_.-]+"#,
-    r"(的默认密码[^ ]* ).+",
-    r"(://[^:/@ ]*:)[^/ ]+(@)",
-    // etcd prints its environment.
-    r#"((?i-u:WORDS)[A-Z_]*","variable-value":")[^"]+"#,
-    r"(Bearer )[A-Za-z0-9+/=_.-]{8,}",
-    r"(KuboardAccessKey=)[^; ]+",
-    // Keys and tokens of Kubernetes clusters.
-    r"()[A-Za-z0-9+/=_.-]{200,}",
-];
-
 /// The secrets in a kubeconfig, a configuration of rclone or a private key. Their other words occur in ordinary lines.
 const IN_FILES: &str =
     r#"(?im)(?:WORDS|pass|key)[a-z_-]*"? ?[=:] ?["']?([^\s"',]+)|^([A-Za-z0-9+/=]{16,})\r?$"#;
@@ -46,9 +28,6 @@ pub(super) struct LogMask {
     controls: Regex,
     /// The secrets of the inventory; `None` if it names none.
     values: Option<Regex>,
-    places: Vec<Regex>,
-    /// Matches if one of `places` does. Most lines need only this search.
-    any_place: Regex,
 }
 
 impl LogMask {
@@ -59,12 +38,7 @@ impl LogMask {
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
         let patterns: Vec<String> = values.into_iter().map(pattern).collect();
         let values = RegexBuilder::new(&patterns.join("|")).size_limit(usize::MAX).build()?;
-        Ok(Self {
-            controls: Regex::new(CONTROLS)?,
-            values: (!patterns.is_empty()).then_some(values),
-            places: PLACES.into_iter().map(with_words).collect::<Result<_, _>>()?,
-            any_place: with_words(&PLACES.join("|"))?,
-        })
+        Ok(Self { controls: Regex::new(CONTROLS)?, values: (!patterns.is_empty()).then_some(values) })
     }
 
     /// Masks before it cuts, so that no part of a secret remains.
@@ -73,20 +47,12 @@ impl LogMask {
         if let Some(values) = &self.values {
             replace(&mut text, values, "***");
         }
-        if self.any_place.is_match(&text) {
-            for place in &self.places {
-                replace(&mut text, place, "${1}***${2}");
-            }
-        }
+        let text = mask(&text);
         if text.len() > MAX_LINE {
             return format!("{} [cut]", &text[..text.floor_char_boundary(MAX_LINE)]);
         }
         text
     }
-}
-
-fn with_words(pattern: &str) -> Result<Regex, regex::Error> {
-    Regex::new(&pattern.replace("WORDS", &SECRET_WORDS.join("|")))
 }
 
 fn replace(text: &mut String, pattern: &Regex, replacement: &str) {
@@ -140,7 +106,7 @@ mod tests {
     use super::*;
     use crate::resource::HostName;
     use crate::run::LoginSecrets;
-    use crate::secret::{Secret, SecretId};
+    use crate::secret::{SECRET_WORDS, Secret, SecretId};
 
     fn masked(line: &str) -> String {
         let mut secrets = Secrets::default();
@@ -190,7 +156,7 @@ mod tests {
         expect_test::expect![[r#"
             使用环境变量中的 KUBOARD_SSO_CLIENT_SECRET: ***
             设置 KuboardAdmin 的默认密码（仅第一次启动时设置） ***
-            QuestDB连接参数: postgresql://admin:***@10.0.0.1:8812/qdb
+            QuestDB连接参数: postgresql://***@10.0.0.1:8812/qdb
             {"initial-cluster-token":"***","variable-name":"ETCD_TOKEN","variable-value":"***"}
             token expired at http://10.0.0.1:80/a@b"#]]
         .assert_eq(&lines.map(masked).join("\n"));

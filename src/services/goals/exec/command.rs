@@ -7,7 +7,7 @@ use crate::plan::builder::JobBuilder;
 use crate::plan::exec::ExecRequest;
 use crate::plan::model::{Reason, Risk};
 use crate::resource::ResourceId;
-use crate::secret::{mask_addresses, mask_variables};
+use crate::secret::mask;
 use crate::shell::{Procedure, TITLE, words};
 
 /// How many bytes of output a host keeps: the last ones.
@@ -58,7 +58,7 @@ impl CommandState {
             status: head.lines().find_map(|line| line.strip_prefix("status ")?.parse().ok()),
             has_rebooted: has("rebooted"),
             is_shutting_down: has("shutting-down"),
-            output: mask_addresses(&mask_variables(kept)),
+            output: mask(kept),
             is_truncated,
         })
     }
