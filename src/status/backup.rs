@@ -233,7 +233,7 @@ fn service_failure(
         (None, "" | "success") => None,
         (Some(failure @ BackupFailure { seconds, reason }), "" | "success" | "exit-code") => {
             let needs_attention = !failure.is_temporary() || *seconds > grace;
-            Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
+            Some(Failure { text: format!("{name}: {reason:.300}"), seconds: *seconds, needs_attention })
         }
         _ => Some(Failure {
             text: tr!(
@@ -257,7 +257,7 @@ fn off_site(inventory: &Inventory, facts: &Facts) -> Option<FurtherBackups> {
         let BackupFailure { seconds, reason } = host.backups.copy_failure.as_ref()?;
         // The hosts take turns, so a newer copy from any of them is enough.
         let needs_attention = newest.is_none_or(|copy| copy.age > *seconds);
-        Some(Failure { text: format!("{name}: {reason}"), seconds: *seconds, needs_attention })
+        Some(Failure { text: format!("{name}: {reason:.300}"), seconds: *seconds, needs_attention })
     }));
     Some(further(title, newest.map(|copy| (copy.name.clone(), copy.age)), failure, interval(inventory)))
 }

@@ -50,6 +50,8 @@ pub(super) fn of_storage(error: &str, system: &System) -> Option<Cause> {
         wrong_clock()
     } else if says(&["nosuchbucket"]) {
         no_bucket()
+    } else if says(&["secondleveldomainforbidden", "pathstyledomainforbidden"]) {
+        wrong_style()
     } else if says(&DENIED) {
         denied()
     } else if says(&UNREACHABLE) {
@@ -122,12 +124,27 @@ fn no_bucket() -> Cause {
     )
 }
 
+/// Alibaba's OSS and Tencent's COS: <https://rclone.org/s3/#s3-force-path-style>.
+fn wrong_style() -> Cause {
+    Cause::new(
+        "backup.storage",
+        choose(
+            "The storage needs the bucket in the host name, not in the path.",
+            "存储要求 bucket 写在域名中，而不是路径中。",
+        ),
+        choose(
+            "set `force_path_style = false` in backup.copy_to.config. Then run `kuboard-ha up` and `kuboard-ha backup`",
+            "请在 backup.copy_to.config 中设置 `force_path_style = false`，然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
+        ),
+    )
+}
+
 fn denied() -> Cause {
     Cause::new(
         "backup.storage-denied",
         choose(
-            "The storage refuses the credentials, or they may not list and write the folder.",
-            "存储拒绝了凭据，或者凭据无权列出和写入该目录。",
+            "The storage refuses the credentials, or they may not list, read and write the folder.",
+            "存储拒绝了凭据，或者凭据无权列出、读取和写入该目录。",
         ),
         choose(
             "correct them in backup.copy_to.config, or give them these rights. Then run `kuboard-ha up` and `kuboard-ha backup`",
@@ -171,6 +188,8 @@ mod tests {
             ("ssh: handshake failed: ssh: unable to authenticate", "backup.storage-denied"),
             ("dial tcp 10.0.0.1:9000: connect: connection refused", "backup.storage-unreachable"),
             ("NoSuchBucket: The specified bucket does not exist", "backup.storage"),
+            ("SecondLevelDomainForbidden: Please use virtual hosted style", "backup.storage"),
+            ("PathStyleDomainForbidden: The bucket you are attempting", "backup.storage"),
             ("something new", "backup.storage"),
         ];
         for (error, code) in cases {

@@ -98,7 +98,8 @@ fn number(lines: &Lines<'_>, key: &str) -> Option<u64> {
 
 /// `since 1797486910`, `reason etcd on this host is not healthy`
 fn failure(lines: &Lines<'_>, now: u64) -> Option<BackupFailure> {
-    let reason = lines.get("reason")?.chars().take(300).collect();
+    // rclone names the cause at the end of a long message.
+    let reason = lines.get("reason")?.chars().take(2000).collect();
     Some(BackupFailure { seconds: age(lines, "since", now)?, reason })
 }
 

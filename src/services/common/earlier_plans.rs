@@ -2,7 +2,7 @@
 //!
 //! Nobody has reviewed the files that changed since. So they stay as they are, and the next `up` without a saved plan writes them.
 
-use super::owners::{CONTAINER_HOSTS, ETCD_ENV, PROXY_CFG};
+use super::owners::{CONTAINER_HOSTS, COPY_SCRIPT, ETCD_ENV, PROXY_CFG};
 use super::units;
 use crate::catalog::FORMAT_3_DOCKER;
 use crate::facts::model::HostFacts;
@@ -82,6 +82,7 @@ const REVISIONS: [&[&str]; 6] = [
     &[
         RELEASE_1_5,
         EXISTING_DIRECTORIES,
+        COPY_SCRIPT,
         ETCD_ENV,
         OUTGOING_SCRIPT,
         PROXY_CFG,
