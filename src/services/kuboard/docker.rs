@@ -79,7 +79,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
             without_answer(host, observed, is_ours).or_else(|| missing_module(host, observed))
         }
         Observed::Known(Some(Docker { version: Some(text), .. })) => {
-            outdated(host, &observed.system, text).or_else(|| missing_parser(host, observed))
+            outdated(host, &observed.system, text).or_else(|| missing_parser(host, observed, text))
         }
     };
     let Some(finding) = finding else { return true };
@@ -177,8 +177,10 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
 }
 
 /// A replica that runs has its profile in the kernel until the next boot.
-fn missing_parser(host: &HostName, observed: &HostFacts) -> Option<Finding> {
-    if observed.capabilities.kuboard.missing_parser != Some(MissingParser::Needed) {
+fn missing_parser(host: &HostName, observed: &HostFacts, version: &str) -> Option<Finding> {
+    // Only Debian's 20.10 uses AppArmor without looking for the parser first.
+    let always_uses_it = version.starts_with("20.10.") && version.contains("dfsg");
+    if !always_uses_it || observed.capabilities.kuboard.missing_parser != Some(MissingParser::Needed) {
         return None;
     }
 
