@@ -80,7 +80,8 @@ pub fn check_certificate(
     };
     let Some(server) = chain.first() else { return Vec::new() };
     let deployed = is_deployed(Wanted { inventory, balancer, observed: None }, facts);
-    let incomplete = missing_issuer(&chain, file).map(|finding| refuse_if_worse(finding, inventory, facts));
+    let incomplete =
+        missing_issuer(&chain, file).map(|finding| refuse_if_worse(finding, server, inventory, facts));
 
     [
         wrong_key(server, key, file),
@@ -110,9 +111,17 @@ pub(crate) fn check_served(
 }
 
 /// Makes the warning about an incomplete chain block, if that would replace a complete one.
-fn refuse_if_worse(warning: Finding, inventory: &Inventory, facts: &Facts) -> Finding {
-    let served = served_chain(inventory, facts).and_then(|pem| read_chain(pem).ok());
-    if served.is_none_or(|chain| missing_issuer(&chain, Path::new(CERTIFICATE)).is_some()) {
+fn refuse_if_worse(warning: Finding, server: &Certificate, inventory: &Inventory, facts: &Facts) -> Finding {
+    let Some(served) = served_chain(inventory, facts).and_then(|pem| read_chain(pem).ok()) else {
+        return warning;
+    };
+    let is_complete = missing_issuer(&served, Path::new(CERTIFICATE))
+        .is_none_or(|finding| finding.severity == Severity::Note);
+    // The served chain proves that the issuer is an intermediate.
+    let is_intermediate = |served: &Certificate| {
+        !is_self_signed(served) && served.tbs_certificate().subject() == server.tbs_certificate().issuer()
+    };
+    if !is_complete || (warning.severity == Severity::Note && !served.iter().any(is_intermediate)) {
         return warning;
     }
 
@@ -282,9 +291,8 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
     let lacks_issuer = |(index, certificate): &(usize, &Certificate)| match chain.get(index + 1) {
         _ if is_self_signed(certificate) => false,
         Some(next) => next.tbs_certificate().subject() != certificate.tbs_certificate().issuer(),
-        // Clients have the root, so the file may end before it. But a public authority signs servers' certificates with an
-        // intermediate one, never with its root.
-        None => *index == 0 && is_from_public_authority(certificate),
+        // Clients have the root, so the file may end before it.
+        None => *index == 0,
     };
     let (index, certificate) = chain.iter().enumerate().find(lacks_issuer)?;
     let message = tr!(
@@ -301,7 +309,10 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
         "把服务器证书放在最前面，后面依次是各级签发者的证书。许多 CA 以 fullchain.pem 提供这个文件。查看顺序：\n  {}",
         list(file)
     );
-    Some(Finding::cluster(Severity::Warning, CHAIN, message).hint(hint))
+    // A company's root may have signed it, but a public authority always uses an intermediate certificate.
+    let may_be_complete = chain.len() == 1 && !is_from_public_authority(certificate);
+    let severity = if may_be_complete { Severity::Note } else { Severity::Warning };
+    Some(Finding::cluster(severity, CHAIN, message).hint(hint))
 }
 
 /// Whether the certificate contains the download address of its issuer. Public authorities add it, private ones rarely do.

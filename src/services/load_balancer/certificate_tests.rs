@@ -174,3 +174,19 @@ fn incomplete_chain_does_not_replace_a_complete_one() {
     let findings = check_certificate(&wanted, &serving(CHAIN_PEM), &key, now);
     assert_eq!(codes(&findings), [(Severity::Warning, "inventory.lifted-block")]);
 }
+
+#[test]
+fn single_certificate_of_a_company_gets_a_note_unless_its_issuer_is_known_to_be_missing() {
+    // The issuing CA stands for a server whose certificate names no address of its issuer.
+    let single = read_chain(&chain(&[1])).unwrap();
+    let note = missing_issuer(&single, Path::new("chain.pem")).unwrap();
+    assert_eq!(note.severity, Severity::Note);
+
+    let severity = |server: &Certificate, served: &str| {
+        refuse_if_worse(note.clone(), server, &inventory(CHAIN_PEM, URL), &serving(served)).severity
+    };
+    assert_eq!(severity(&single[0], CHAIN_PEM), Severity::Note, "the root has signed it");
+    let server = &read_chain(CHAIN_PEM).unwrap()[0];
+    assert_eq!(severity(server, SELF_SIGNED), Severity::Note);
+    assert_eq!(severity(server, CHAIN_PEM), Severity::Blocked);
+}
