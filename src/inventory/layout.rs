@@ -3,6 +3,7 @@
 
 use super::mask;
 use super::problem::{Position, ValueError};
+use crate::language::{counted, tr};
 
 /// Longer lines are shortened in the hint. Characters.
 const LONGEST: usize = 80;
@@ -34,6 +35,7 @@ struct LayoutState {
 pub(super) fn mistake(text: &str, error_line: usize) -> Option<(Position, ValueError)> {
     let mut state = LayoutState::default();
     let mut start = 0;
+    let (mut section, mut before) = ("", None);
     for (index, line) in text.split_inclusive('\n').enumerate().take(error_line + 1) {
         let content = line.trim_start_matches([' ', '\t']);
         let margin = &line[..line.len() - content.len()];
@@ -54,11 +56,28 @@ pub(super) fn mistake(text: &str, error_line: usize) -> Option<(Position, ValueE
         }
         let line = SourceLine { number: index + 1, start: line_start, margin, content };
         if let Some(found) = state.mistake(&line, error_line) {
-            return Some(found.describe(&line, text));
+            let indent = line.margin.len();
+            return Some(match &before {
+                Some(stray) if is_stray(stray, section) && matches!(found, Mistake::Indentation { .. }) => {
+                    Mistake::Indentation { indent }.describe(stray, text)
+                }
+                _ => found.describe(&line, text),
+            });
         }
+
         state.advance(&line);
+        if line.margin.is_empty() && state.expects_child {
+            section = entry(content).map_or("", |(colon, _)| &content[..colon]);
+        }
+        before = Some(line);
     }
     None
+}
+
+/// Whether a line at the margin has a key of the section above it. Then that line is wrong, and not the indented one that follows.
+fn is_stray(line: &SourceLine<'_>, section: &str) -> bool {
+    let key = entry(line.content).map_or("", |(colon, _)| &line.content[..colon]);
+    line.margin.is_empty() && !section.is_empty() && super::misplaced::belongs_to(section, key)
 }
 
 /// A mistake with what is needed to correct the line.
@@ -154,17 +173,24 @@ impl Mistake {
         let (from, message, written) = match self {
             Self::Tab { indent } => (
                 line.start,
-                "the line is indented with a tab; YAML allows only spaces".to_owned(),
+                tr!(
+                    "the line is indented with a tab; YAML allows only spaces",
+                    "这一行用了 Tab 缩进，而 YAML 只允许空格"
+                ),
                 " ".repeat(*indent) + shown,
             ),
             Self::NoSpace { colon } => (
                 content_start,
-                format!("a space is missing after `{}`", &shown[..=*colon]),
+                tr!("a space is missing after `{}`", "`{}` 后面缺少空格", &shown[..=*colon]),
                 format!("{} {}", &shown[..=*colon], &shown[colon + 1..]),
             ),
             Self::Indentation { indent } => (
                 content_start,
-                format!("wrong indentation: {} instead of {indent}", spaces(line.margin.len())),
+                tr!(
+                    "wrong indentation: {} instead of {indent}",
+                    "缩进有误：应为 {indent} 个空格，实际是 {}",
+                    counted(line.margin.len(), "space", "个")
+                ),
                 " ".repeat(*indent) + shown,
             ),
         };
@@ -176,12 +202,8 @@ impl Mistake {
             start: from,
             end: content_start + line.content.len(),
         };
-        (place, ValueError::new(message, format!("write `{written}`")))
+        (place, ValueError::new(message, tr!("write `{written}`", "请写成 `{written}`")))
     }
-}
-
-fn spaces(number: usize) -> String {
-    if number == 1 { "1 space".to_owned() } else { format!("{number} spaces") }
 }
 
 fn is_item(content: &str) -> bool {

@@ -33,6 +33,14 @@ pub(super) fn repeated(first: &MapEntry, again: &MapEntry) -> String {
     tr!("it is already on line {line}; remove one of them", "第 {line} 行已有这个键，请删除其中一个")
 }
 
+/// Whether a top-level section has this key. The keys of `hosts` and `clusters` are names, so any key that is not a top-level one fits.
+pub(super) fn belongs_to(section: &str, key: &str) -> bool {
+    match keys_at(section) {
+        Some(keys) => keys.get(key).is_some(),
+        None => keys_at("").is_some_and(|top| top.get(section).is_some() && top.get(key).is_none()),
+    }
+}
+
 /// Says where a key belongs that the mapping at `path` does not know.
 pub(super) fn place_of(key: &str, path: &str, report: &Report) -> Option<String> {
     let has = |section: &str, key: &str| keys_at(section).is_some_and(|keys| keys.get(key).is_some());
