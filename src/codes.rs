@@ -51,6 +51,7 @@ pub(crate) const HOST_UNREACHABLE: &str = "host.unreachable";
 pub(crate) const IMPORT_WAITS: &str = "kubernetes.import-waits";
 pub(crate) const KUBERNETES_AGENTS: &str = "kubernetes.agents";
 pub(crate) const KUBERNETES_CLIENT_CERTIFICATE: &str = "kubernetes.client-certificate";
+pub(crate) const KUBERNETES_TOKEN_REFUSED: &str = "kubernetes.token-refused";
 pub(crate) const KUBOARD_FOREIGN_AGENT_KEY: &str = "kuboard.foreign-agent-key";
 pub(crate) const KUBOARD_FOREIGN_CONTAINER: &str = "kuboard.foreign-container";
 pub(crate) const KUBOARD_LOST_SIGN: &str = "kuboard.lost-sign";

@@ -36,6 +36,9 @@ pub(crate) struct Kuboard {
     /// Kuboard's copies of the clusters of the inventory, as far as they can be read.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub stored_clusters: BTreeMap<String, StoredCluster>,
+    /// By cluster: whether an apiserver accepts the token that Kuboard has, as far as that could be tested.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub accepted_tokens: BTreeMap<String, bool>,
     /// The clusters that are not imported, and whose user in the inventory may not prepare that.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub clusters_without_rights: BTreeSet<String>,
@@ -56,7 +59,7 @@ pub(crate) struct StoredCluster {
 pub(crate) enum MissingParser {
     /// No Docker runs, or it does not use AppArmor.
     Unused,
-    /// The running Docker needs it to start a container.
+    /// The running Docker reports AppArmor, so it may need the parser to start a container.
     Needed,
 }
 

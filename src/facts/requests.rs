@@ -7,7 +7,7 @@ use crate::facts::manifest::file_entry;
 use crate::facts::model::HostFacts;
 use crate::limits;
 use crate::resource::Content;
-use crate::secret::mask;
+use crate::secret::{mask_addresses, names_secret};
 use crate::shell::Procedure;
 
 /// Everything to observe on one host.
@@ -109,9 +109,10 @@ pub enum FileRequest {
 impl FileRequest {
     /// For a file with this content: only the values that are not secret.
     pub fn clear(content: &Content) -> Self {
-        let text = mask(&content.masked());
+        let text = mask_addresses(&content.masked());
         let clear = text.lines().filter(|line| !line.starts_with('#') && !line.contains("***"));
-        Self::Only(clear.filter_map(|line| Some(line.split_once('=')?.0.to_owned())).collect())
+        let names = clear.filter_map(|line| Some(line.split_once('=')?.0));
+        Self::Only(names.filter(|name| !names_secret(name)).map(str::to_owned).collect())
     }
 }
 

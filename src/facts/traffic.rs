@@ -53,6 +53,9 @@ pub(crate) struct Balancer {
     /// Whether a replica behind the floating address has answered with something else than the version page.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_version_page: bool,
+    /// The status code, if HAProxy itself has answered at the floating address with an error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_status: Option<u16>,
     /// Observed only if the inventory has another address or port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_entrance: Option<PublicPort>,
@@ -86,4 +89,11 @@ pub(crate) struct LocalClient {
     pub to: SocketAddr,
     /// The first process of a container, or a user.
     pub who: String,
+}
+
+impl super::Facts {
+    /// The status code with which the floating address has refused a balancer.
+    pub(crate) fn error_at_address(&self) -> Option<u16> {
+        self.reached().find_map(|observed| observed.capabilities.balancer.error_status)
+    }
 }

@@ -12,7 +12,9 @@ use self::balancer::balancer;
 use self::etcd::{etcd, external_etcd};
 pub(crate) use self::evidence::Contact;
 use self::evidence::{Evidence, Reasons};
-use crate::codes::{BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED};
+use crate::codes::{
+    BACKUP_RESTORE, DISK_FULL, DISK_INODES, DISK_READ_ONLY, ETCD_EMPTIED, KUBERNETES_TOKEN_REFUSED,
+};
 use crate::facts::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::{Inventory, Service};
@@ -21,7 +23,7 @@ use crate::plan::availability::{Availability, Breakage, State};
 use crate::planner::preflight::EXPOSED;
 use crate::resource::HostName;
 use crate::services::backup::DATA_LOST;
-use crate::services::clusters::{DECODED_TOKENS, with_decoded_tokens};
+use crate::services::clusters::{DECODED_TOKENS, accepts_token, has_tested_stored, with_decoded_tokens};
 use crate::services::load_balancer::is_refused_by_clients;
 use crate::services::{health, network};
 use crate::status::{FurtherBackups, Status, Verdict};
@@ -89,13 +91,25 @@ fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
         let name = &cluster.name;
         let mut answers = facts.reached().filter_map(|observed| observed.apiservers.get(name)).flatten();
         let reason = if answers.any(|(_, answer)| *answer == ApiserverAnswer::Unauthorized) {
+            // A refused file says nothing about the credentials that Kuboard has.
+            if !has_tested_stored(facts, name) {
+                continue;
+            }
             tr!("{name} does not accept the credentials that Kuboard has", "{name} 不接受 Kuboard 持有的凭据")
         } else {
             tr!("no apiserver of {name} answers the replicas", "副本连接不到 {name} 的任何 apiserver")
         };
         reasons.add(Evidence::Defect, reason);
     }
-    // Only a user can see whether Kuboard opens such a cluster nevertheless.
+    // Only a user can see whether Kuboard opens the following clusters nevertheless.
+    if !inventory.accept.contains(KUBERNETES_TOKEN_REFUSED) {
+        for name in inventory.clusters.keys().filter(|name| accepts_token(facts, name) == Some(false)) {
+            reasons.add(
+                Evidence::Defect,
+                tr!("{name} refuses the token that Kuboard has", "{name} 拒绝了 Kuboard 持有的 token"),
+            );
+        }
+    }
     if !inventory.accept.contains(DECODED_TOKENS) {
         for name in with_decoded_tokens(inventory, facts) {
             reasons.add(

@@ -37,6 +37,7 @@ fn kubernetes_clusters_are_imported() {
     course.step("a user without rights is refused before any change", without_rights);
     course.step("a colleague gets the kubeconfig from the hosts, and from a backup", take_over);
     course.step("status and up name etcd's authentication", authentication);
+    course.step("status names a token that Kubernetes refuses, and the way out works", deleted_namespace);
     course.step("status names a cluster with decoded tokens, and the way out", decoded_tokens);
     let mut before_import = String::new();
     course.step("a killed import of this and a second cluster is finished by the next up", |lab| {
@@ -154,7 +155,12 @@ fn expired_in_kuboard(lab: &Lab) {
         );
     };
     let mut expired: Value = serde_json::from_str(&stored).unwrap();
-    expired["spec"]["kubeconfig"] = with_certificate(lab, "/O=system:masters/CN=admin", "-days -1").into();
+    let kubeconfig = with_certificate(lab, "/O=system:masters/CN=admin", "-days -1");
+    let certificate =
+        kubeconfig.lines().find_map(|line| line.trim().strip_prefix("client-certificate-data: "));
+    expired["spec"]["kubeconfigObj"]["user"]["client-certificate-data"] = certificate.into();
+    // Some clouds give their users numbers as names, which need quotes.
+    expired["spec"]["kubeconfig"] = kubeconfig.replace("name: admin\n", "name: \"1234\"\n").into();
 
     put(&expired.to_string());
     let status = lab.run(&["status", "--check"]);
@@ -187,18 +193,22 @@ fn take_over(lab: &Lab) {
     assert!(std::fs::read_to_string(colleague.path("new/prod.kubeconfig")).unwrap().contains(key));
 }
 
+/// From 3.5.28 on, etcd also refuses the request for a member's status, so this uses the newest release.
 fn authentication(lab: &Lab) {
+    lab.inventory.upgrade_etcd();
+    lab.run(&["up", "--yes"]).exits(0);
     lab.exec(
         "node-1",
         "etcdctl user add root:lab && etcdctl user grant-role root root && etcdctl auth enable",
     );
     let [status, up, backup] = ["status", "up", "backup"].map(|command| lab.run(&[command]));
-    lab.exec("node-1", "etcdctl --user root:lab auth disable");
+    let disable = "/opt/kuboard-ha/etcd/current/etcdctl --endpoints=127.0.0.1:2379 --user root auth disable";
+    lab.exec("node-1", &disable.replace("--user root", "--user root:lab"));
 
     status.says("etcd's authentication is turned on");
-    up.says("etcdctl --user root auth disable");
+    up.says(disable);
     assert!(!up.has_said("hardening"), "{}", up.transcript());
-    backup.exits(6).says("etcdctl --user root auth disable");
+    backup.exits(6).says(disable);
     lab.run(&["backup"]).exits(0);
     crate::checks::healthy(lab);
 }
@@ -268,11 +278,43 @@ fn decoded_tokens(lab: &Lab) {
     assert!(status["reasons"].to_string().contains("prod has decoded tokens"), "{status}");
     let facts = std::fs::read_to_string(path).unwrap();
     assert!(!facts.contains("eyJ"), "{facts}");
+    follow_hint(lab, &status, "kubernetes.decoded-tokens");
+}
+
+fn follow_hint(lab: &Lab, status: &Value, code: &str) {
     let findings = status["findings"].as_array().unwrap();
-    let finding = findings.iter().find(|finding| finding["code"] == "kubernetes.decoded-tokens").unwrap();
+    let finding = findings.iter().find(|finding| finding["code"] == code).unwrap();
     for command in finding["hint"].as_str().unwrap().lines().filter(|line| line.starts_with("  ")) {
-        lab.exec("node-1", command);
+        let hosts = if command.contains("etcdctl") { &REPLICAS[..1] } else { &REPLICAS };
+        for host in hosts {
+            lab.exec(host, command);
+        }
     }
+}
+
+/// The uninstallation of a Kuboard inside the cluster does this. The lab has no controller that empties and removes a namespace.
+fn deleted_namespace(lab: &Lab) {
+    let script = format!(
+        r#"cd /srv/kubernetes
+        api() {{ method=$1 path=$2; shift 2; curl -fsS --cacert ca.crt --cert admin.crt --key admin.key -X "$method" \
+            -H 'Content-Type: application/json' "$@" "https://{}:6443/api/v1/namespaces/kuboard$path"; }}
+        api DELETE '' && api DELETE /serviceaccounts && api DELETE /secrets &&
+            api PUT /finalize -d '{{"kind":"Namespace","apiVersion":"v1","metadata":{{"name":"kuboard"}},"spec":{{"finalizers":[]}}}}' &&
+            {{ api DELETE '' || :; }} && ! api GET ''"#,
+        lab.address(MASTER)
+    );
+    lab.exec(MASTER, &script);
+
+    let is_refused =
+        |status: &Value| status["reasons"].to_string().contains("prod refuses the token that Kuboard has");
+    let status = lab.until_status("a refused token", is_refused);
+    lab.run(&["status", "--check"]).exits(10).says("refuses Kuboard's token");
+
+    lab.run(&["backup"]).exits(0);
+    follow_hint(lab, &status, "kubernetes.token-refused");
+    lab.run(&["up", "--yes"]).exits(0);
+    opens(lab, "prod");
+    converged(lab);
 }
 
 /// A cluster with an agent first reaches one replica, then both.

@@ -92,7 +92,7 @@ impl InventoryFile {
 
     pub fn set_etcd(&self, version: &str, digest: &str) {
         let text = self.text();
-        let etcd = text.split_once("\netcd:\n").unwrap().1.split_once("\nquestdb:\n").unwrap().0;
+        let etcd = text.split_once("\netcd:\n").unwrap().1;
         let field = |name: &str| etcd.lines().find(|line| line.trim().starts_with(name)).unwrap();
         let (arch, _) = field("sha256: ").rsplit_once(": ").unwrap();
         self.edit(field("version: "), &format!("  version: {version}"));

@@ -150,7 +150,7 @@ fn print(
     let status = status_with(&site.inventory, facts, planning, contact);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let certificate = CertificateStatus::of(&site.inventory, facts, now);
-    let document = StatusDocument { status: &status, certificate };
+    let document = StatusDocument { status: &status, certificate, facts: Some(facts) };
 
     if console.is_json() {
         console.document_with_findings(&document, &site.inventory)?;

@@ -74,7 +74,7 @@ fn sentence(logins: Logins, planning: &Planning) -> String {
         }
         Logins::Fail => {
             tr!(
-                "Users cannot log in now, and not before this run has repaired that.",
+                "Users cannot log in until this run has finished the repair.",
                 "用户现在无法登录，要等本次运行修复之后才可以。"
             )
         }

@@ -18,6 +18,7 @@ use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
 use crate::diagnosis::disk::size;
+use crate::facts::Facts;
 use crate::inventory::EtcdTls;
 use crate::status::{
     CertificateStatus, ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict,
@@ -45,7 +46,7 @@ enum Omit {
 
 /// The status as text, ending with a line end. On a terminal, details are left out until it fits on one screen.
 pub fn status_view(status: &Status, notices: &Notices, canvas: &Canvas) -> String {
-    fitted_status_view(&StatusDocument { status, certificate: None }, notices, canvas)
+    fitted_status_view(&StatusDocument { status, certificate: None, facts: None }, notices, canvas)
 }
 
 /// The status with the parts that its released type has no fields for.
@@ -55,6 +56,9 @@ pub(crate) struct StatusDocument<'a> {
     pub status: &'a Status,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate: Option<CertificateStatus>,
+    /// For the details that only the text has.
+    #[serde(skip)]
+    pub facts: Option<&'a Facts>,
 }
 
 pub(crate) fn fitted_status_view(
@@ -62,21 +66,21 @@ pub(crate) fn fitted_status_view(
     notices: &Notices,
     canvas: &Canvas,
 ) -> String {
-    let StatusDocument { status, certificate } = *document;
+    let StatusDocument { status, certificate, facts } = *document;
 
     let mut text = full_status_view(document, notices, canvas);
     for omit in [Omit::Differences, Omit::Warnings, Omit::HealthyRows, Omit::AllRows, Omit::Blockers] {
         let rows: usize = text.lines().map(|line| columns(line).div_ceil(canvas.width).max(1)).sum();
         if canvas.terminal && rows > ROWS {
-            text = render(&View { status, certificate, notices, canvas, omit });
+            text = render(&View { status, certificate, facts, notices, canvas, omit });
         }
     }
     text
 }
 
 pub(crate) fn full_status_view(document: &StatusDocument<'_>, notices: &Notices, canvas: &Canvas) -> String {
-    let StatusDocument { status, certificate } = *document;
-    render(&View { status, certificate, notices, canvas, omit: Omit::Nothing })
+    let StatusDocument { status, certificate, facts } = *document;
+    render(&View { status, certificate, facts, notices, canvas, omit: Omit::Nothing })
 }
 
 fn render(view: &View<'_>) -> String {
@@ -107,6 +111,7 @@ fn render(view: &View<'_>) -> String {
 struct View<'a> {
     status: &'a Status,
     certificate: Option<CertificateStatus>,
+    facts: Option<&'a Facts>,
     notices: &'a Notices,
     canvas: &'a Canvas,
     omit: Omit,

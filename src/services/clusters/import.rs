@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-use super::{PENDING, apiservers_entry, credentials, decoded_tokens, entry, findings, has_clusters, restart};
+use super::{PENDING, apiservers_entry, credentials, entry, findings, has_clusters, restart, tokens};
 use crate::facts::model::Facts;
 use crate::facts::service::ApiserverAnswer;
 use crate::inventory::Inventory;
@@ -56,7 +56,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         }
     }
     findings::report(builder, &imported);
-    decoded_tokens::report(builder);
+    tokens::report(builder);
     if missing.keys().any(|host| turn::is_last(builder, host)) {
         builder.find_obstacle(findings::import_waits());
         return;

@@ -2,18 +2,18 @@
 //!
 //! Everything runs on the replicas' hosts, because Kuboard needs the same connections.
 
-mod decoded_tokens;
 mod findings;
 mod import;
 mod probe;
 mod restart;
+mod tokens;
 
-pub(crate) use decoded_tokens::{DECODED_TOKENS, with_decoded_tokens};
 pub use findings::expired_certificates;
 pub(crate) use findings::expiring_logins;
 pub use import::{effects, plan};
 pub use probe::requests;
-pub(crate) use probe::{answers_to_replica, login_expiry};
+pub(crate) use probe::{accepts_token, answers_to_replica, has_tested_stored, login_expiry};
+pub(crate) use tokens::{DECODED_TOKENS, with_decoded_tokens};
 
 use crate::facts::manifest::IMPORTED;
 use crate::inventory::Inventory;

@@ -31,7 +31,8 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     let mut clusters = String::new();
     for (name, cluster) in &inventory.clusters {
         let key = STANDARD.encode(object_key(name));
-        let _ = writeln!(clusters, "{name} {key} {}", cluster.apiservers.join(" "));
+        let token_key = STANDARD.encode(format!("/kind/KubernetesClusterToken/cluster/{name}/kuboard-admin"));
+        let _ = writeln!(clusters, "{name} {key} {token_key} {}", cluster.apiservers.join(" "));
     }
 
     let has_tls = inventory.etcd.tls == EtcdTls::All;
@@ -57,6 +58,9 @@ fn read(output: &str, facts: &mut HostFacts) {
         let kuboard = &mut facts.capabilities.kuboard;
         match line.splitn(5, ' ').collect::<Vec<_>>()[..] {
             [cluster, "no-rights"] => drop(kuboard.clusters_without_rights.insert(cluster.to_owned())),
+            [cluster, "token", status @ ("200" | "401")] => {
+                *kuboard.accepted_tokens.entry(cluster.to_owned()).or_default() |= status == "200";
+            }
             [cluster, "stored", likeness, certificate] => {
                 let pem = STANDARD.decode(certificate).unwrap_or_default();
                 let expires = chain_expiry(&String::from_utf8_lossy(&pem)).map(|time| time.as_secs());
@@ -75,6 +79,20 @@ fn read(output: &str, facts: &mut HostFacts) {
 /// Kuboard's copy of a cluster, if a host could read it.
 pub(super) fn stored<'f>(facts: &'f Facts, name: &str) -> Option<&'f StoredCluster> {
     facts.reached().find_map(|observed| observed.capabilities.kuboard.stored_clusters.get(name))
+}
+
+/// Whether any apiserver accepts the token that Kuboard has; `None` if it could not be tested.
+pub(crate) fn accepts_token(facts: &Facts, name: &str) -> Option<bool> {
+    facts
+        .reached()
+        .filter_map(|observed| observed.capabilities.kuboard.accepted_tokens.get(name))
+        .copied()
+        .max()
+}
+
+/// Whether the answers of the apiservers are those to Kuboard's own kubeconfig, and not to the file of the inventory.
+pub(crate) fn has_tested_stored(facts: &Facts, name: &str) -> bool {
+    stored(facts, name).is_some()
 }
 
 /// When the client certificate of a cluster expires, as the time since 1970. Kuboard's copy decides, and before the import the file.

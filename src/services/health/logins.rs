@@ -1,6 +1,6 @@
 //! Whether users can log in while a plan runs.
 
-use super::availability;
+use super::{availability, installed};
 use crate::codes::BACKUP_RESTORE;
 use crate::facts::Facts;
 use crate::inventory::model::Audit;
@@ -45,7 +45,10 @@ pub(crate) fn logins(
     }
 
     let mut services = availability(inventory, facts);
-    if is_down(&services, Service::Kuboard) || is_down(&services, Service::Etcd) {
+    if is_down(&services, Service::Kuboard)
+        || is_down(&services, Service::Etcd)
+        || fails_at_address(inventory, facts)
+    {
         return Some(Logins::Fail);
     }
 
@@ -75,6 +78,15 @@ pub(crate) fn logins(
 /// Whether the service has hosts, and serves on none of them.
 fn is_down(services: &Availability, service: Service) -> bool {
     services.hosts(service).map(|(_, state)| state.serves()).max().is_some_and(|best| !best.takes_users())
+}
+
+/// Whether the address that users have now has failed the request of each balancer.
+fn fails_at_address(inventory: &Inventory, facts: &Facts) -> bool {
+    let installed = installed(inventory, facts);
+    let balancers = installed.facts.reached().filter(|observed| Service::LoadBalancer.is_installed(observed));
+    let answers = balancers.filter_map(|observed| observed.balancer.as_ref()?.answers.known());
+
+    installed.inventory.kuboard.is_present() && answers.max() == Some(&false)
 }
 
 /// Whether the present replicas become unusable before one works in their place.

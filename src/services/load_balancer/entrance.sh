@@ -1,5 +1,6 @@
 # answer_at KIND ADDRESS PORT : sets $result to `yes` if the floating address answers, to `refuses` while the audit log is down, else to `no`. It is
 # `replica` if a replica answers with something else than the version page. HAProxy adds its cookie to each answer of a replica.
+# For an error of HAProxy itself, it is the status code.
 answer_at() {
 	result=no
 	if [ "$1" != kuboard ]; then
@@ -7,7 +8,10 @@ answer_at() {
 		return
 	fi
 	http_capture "$2" "$3" /kuboard-resources/version.json
-	case $captured in *'KUBOARD_REPLICA='*) result=replica ;; esac
+	case $captured in
+	*'KUBOARD_REPLICA='*) result=replica ;;
+	'HTTP/1.'[01]' '[45][0-9][0-9]*) result=${captured#* } && result=${result%%[!0-9]*} ;;
+	esac
 	case $captured in
 	'HTTP/1.'[01]' 200'*text/html*) ;;
 	'HTTP/1.'[01]' 200'*) result=yes ;;

@@ -136,6 +136,7 @@ fn read(output: &str, facts: &mut HostFacts) {
             Some(("answers", value)) => {
                 (observed.answers, observed.refuses) = (Observed::Known(is_answer(value)), value == REFUSES);
                 facts.capabilities.balancer.lacks_version_page = value == REPLICA;
+                facts.capabilities.balancer.error_status = value.parse().ok();
             }
             Some(("installed", value)) => facts.capabilities.balancer.installed_entrance = public_port(value),
             Some(("verdict", value)) => facts.health.balancer = verdict(value),

@@ -6,6 +6,7 @@ use crate::inventory::Inventory;
 use crate::inventory::model::LoadBalancer;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
+use crate::services::common::owners::HAPROXY_CFG;
 use crate::status::BalancerStatus;
 use crate::status::{PortStatus, Status};
 
@@ -35,6 +36,18 @@ fn haproxies(wanted: &LoadBalancer, facts: &Facts, reasons: &mut Reasons) {
             let haproxy = tr!("HAProxy on {host}", "{host} 上的 HAProxy ");
             reasons.add(Evidence::Defect, not_healthy(&haproxy, healthy.is_some(), None));
         }
+    }
+
+    // An edit may refuse users, and still admit the hosts that test the address.
+    let is_edited =
+        |host: &&HostName| facts.host(host).is_some_and(|observed| observed.is_edited(HAPROXY_CFG));
+    let edited: Vec<&str> = wanted.hosts.iter().filter(is_edited).map(HostName::as_str).collect();
+    if !edited.is_empty() {
+        let hosts = edited.join(choose(", ", "、"));
+        reasons.add(
+            Evidence::Defect,
+            tr!("haproxy.cfg was edited by hand on {hosts}", "{hosts} 上的 haproxy.cfg 被手工修改过"),
+        );
     }
 }
 
@@ -94,6 +107,12 @@ fn floating_address(
         }
 
         ([holder], Some(true)) if !is_hidden(&wanted.hosts, holder, facts) => {}
+        ([_], Some(false)) if let Some(code) = facts.error_at_address() => {
+            reasons.add(
+                Evidence::FailedRequest,
+                tr!("{address} answers with status {code}", "{address} 返回状态码 {code}"),
+            );
+        }
         ([holder], Some(_)) => {
             reasons.add(
                 Evidence::FailedRequest,

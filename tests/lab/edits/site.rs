@@ -86,7 +86,8 @@ impl<'l> Site<'l> {
         let Some(logins) = user.map(User::finish) else { return outcome };
 
         // A restore stops the replicas, and may ask about the edits after that.
-        let claims_outage = outcome.has_said("cannot log in now") && !options.contains(&"--restore");
+        let claims_outage =
+            outcome.has_said("until this run has finished the repair") && !options.contains(&"--restore");
         assert!(!claims_outage, "users could log in\n{}", story(&outcome));
 
         let is_promised = !outcome.has_said("Users cannot log in");

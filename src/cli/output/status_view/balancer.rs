@@ -8,6 +8,7 @@ use crate::cli::output::status_view::View;
 use crate::cli::output::text::clean_line;
 use crate::cli::output::text::{Tone, names};
 use crate::event::day;
+use crate::facts::Facts;
 use crate::language::choose;
 use crate::status::PortStatus;
 
@@ -46,6 +47,9 @@ impl View<'_> {
             Some(true) => tr!("answers", "有响应"),
             Some(false) if balancer.refuses => {
                 tr!("refuses requests: the audit log is down", "拒绝请求：审计日志不可用")
+            }
+            Some(false) if let Some(code) = self.facts.and_then(Facts::error_at_address) => {
+                tr!("answers with status {code}", "返回状态码 {code}")
             }
             Some(false) => tr!("does not answer", "没有响应"),
             None => tr!("unknown whether it answers", "无法确定是否有响应"),

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use crate::cli::language::{counted, tr};
 use crate::cli::output::status_view::View;
 use crate::cli::output::text::{Tone, clean_line, columns};
+use crate::services::clusters::{accepts_token, has_tested_stored};
 use crate::services::kuboard::MISSING_AGENTS;
 use crate::status::{ReplicaStatus, Status};
 
@@ -28,11 +29,27 @@ impl View<'_> {
                 (_, None) => tr!("state unknown", "状态未知"),
             };
             let mut row = format!("{}  {state}", self.canvas.cell(None, &cluster.name, wide));
+            if cluster.imported == Some(true) && !cluster.apiservers.is_empty() {
+                row.extend(self.test_remark(&cluster.name).map(|remark| tr!(", {remark}", "，{remark}")));
+            }
             if !failing.is_empty() {
                 let _ = write!(row, "; {}", self.canvas.paint(Tone::Warn, failing.join(", ")));
             }
             let label = if index == 0 { tr!("clusters", "集群") } else { String::new() };
             self.line(text, &label, &row);
+        }
+    }
+
+    /// Says so if Kuboard's own credentials were refused, or could not be tested.
+    fn test_remark(&self, name: &str) -> Option<String> {
+        let facts = self.facts?;
+        match (has_tested_stored(facts, name), accepts_token(facts, name)) {
+            (_, Some(false)) => {
+                Some(self.canvas.paint(Tone::Warn, tr!("refuses Kuboard's token", "拒绝 Kuboard 的 token")))
+            }
+            (true, Some(true)) => None,
+            (true, None) => Some(tr!("tested without Kuboard's token", "未能测试 Kuboard 的 token")),
+            (false, _) => Some(tr!("tested with the inventory's kubeconfig", "用清单中的 kubeconfig 测试")),
         }
     }
 

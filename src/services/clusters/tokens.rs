@@ -1,8 +1,9 @@
-//! Clusters that an earlier version imported with decoded tokens. Kuboard's own installer stores them in Base64.
+//! Clusters with tokens that Kuboard cannot use: Kubernetes refuses them, or an earlier version stored them without Base64.
 
 use std::collections::BTreeSet;
 
-use super::entry;
+use super::{accepts_token, entry};
+use crate::codes::KUBERNETES_TOKEN_REFUSED;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::{choose, tr};
@@ -41,6 +42,18 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
         );
         let hint = import_again(builder.inventory, builder.observed, name);
         builder.find(Finding::cluster(Severity::Warning, DECODED_TOKENS, message).hint(hint));
+    }
+
+    for name in
+        builder.inventory.clusters.keys().filter(|name| accepts_token(builder.observed, name) == Some(false))
+    {
+        let message = tr!(
+            "Kubernetes refuses the token that Kuboard has for {name}, so users cannot open this cluster. The namespace kuboard or its \
+             Secrets were probably deleted there.",
+            "Kubernetes 拒绝了 Kuboard 持有的 {name} 的 token，用户无法打开这个集群。可能是其中的命名空间 kuboard 或它的 Secret 被删除了。"
+        );
+        let hint = import_again(builder.inventory, builder.observed, name);
+        builder.find(Finding::cluster(Severity::Warning, KUBERNETES_TOKEN_REFUSED, message).hint(hint));
     }
 }
 
