@@ -90,6 +90,12 @@ pub struct RestoreRequest {
 pub(crate) struct AuditLogArchive {
     pub artifact: Artifact,
     pub backup: AuditLogBackup,
+    /// The id of the installation that took it.
+    pub installation: Option<String>,
+    /// The size of the file.
+    pub bytes: u64,
+    /// The bytes that its database takes on a disk.
+    pub unpacked: u64,
 }
 
 /// Where the data of a restore comes from.

@@ -120,6 +120,28 @@ fn damaged_and_other_files_are_refused() {
 }
 
 #[test]
+fn backup_of_the_audit_log_and_missing_temporary_folder_are_named() {
+    let folder = Folder::new();
+    let mut tar = tar::Builder::new(Vec::new());
+    for name in ["info", "questdb.tar.gz"] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(0);
+        tar.append_data(&mut header, format!("{NAME}/{name}"), std::io::empty()).unwrap();
+    }
+    folder.write("audit.tar", &tar.into_inner().unwrap());
+    let (_, error) = folder.run(&["init", "audit.tar", "--to", "new"], 2);
+    assert!(error.contains("only the audit log") && !folder.path("new").exists(), "{error}");
+
+    let output = Command::new(env!("CARGO_BIN_EXE_kuboard-ha"))
+        .args(["backup", "--inventory", "backup.tar.age", "--identity", "key.txt"])
+        .env("TMPDIR", folder.path("missing"))
+        .current_dir(folder.path(""))
+        .output()
+        .unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("set TMPDIR"), "{output:?}");
+}
+
+#[test]
 fn endless_header_and_compression_are_named() {
     let folder = Folder::new();
     folder.write("cut.tar.age", &[&encrypted(b"backup")[..60], &vec![0; 1 << 20]].concat());

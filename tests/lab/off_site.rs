@@ -3,10 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
 use crate::checks::{built, converged, login_works, private_files};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::pgwire;
+use crate::poll::until;
 use crate::s3::{PASSWORD, S3};
 use crate::tool::Running;
 use crate::{cold, take_over};
@@ -34,6 +38,8 @@ fn all_machines_are_lost() {
     course.must("up builds a cluster with TLS", built);
     course.step("a backup is copied to this machine, encrypted", copy);
     course.step("the audit log comes back from a backup", audit_log);
+    course.step("a restore of the audit log without enough space changes nothing", audit_log_without_space);
+    course.step("a failed restore of the audit log prints a way back that works", unreadable_audit_log);
     course.step("backups are copied to another host over SFTP", copy_to_sftp);
     course.must("backups are copied to S3, after the password was corrected", |lab| copy_to_s3(lab, &s3));
     course.step("a colleague takes over from the hosts alone", take_over);
@@ -167,9 +173,9 @@ fn audit_log(lab: &Lab) {
     let text = lab.inventory.text();
     lab.inventory.write(&format!("{text}  audit_log: true\n"));
     lab.run(&["up", "--yes"]).exits(0);
-    query(lab, "create table saved (x int)").unwrap();
-    let list = lab.run(&["backup", "-o", "json"]).exits(0).document();
-    let name = format!("audit-log/{}", list["audit_log"][0]["name"].as_str().unwrap());
+    query(lab, "create table saved as (select x from long_sequence(700))").unwrap();
+    let (name, rows) = back_up_audit_log(lab);
+    assert!(rows >= 700, "{rows}");
     query(lab, "drop table saved").unwrap();
     query(lab, "create table later (x int)").unwrap();
 
@@ -181,13 +187,71 @@ fn audit_log(lab: &Lab) {
         }
     }
     assert_eq!(run.finish().code, None, "the restore must be killed");
-    lab.run(&["up", "--restore", &name, "--yes", "--wait", "1m"]).exits(0);
+    lab.run(&["up", "--restore", &name, "--yes", "--wait", "1m"])
+        .exits(0)
+        .says(&format!("QuestDB found {rows} records"));
 
     query(lab, "select * from saved").unwrap();
     query(lab, "select * from later").unwrap_err();
     lab.exec("store", "ls -d /var/lib/questdb/aside-*/db/later");
     lab.run(&["up", "--restore", &name]).exits(0).says("add --again");
     converged(lab);
+}
+
+/// Returns the backup's name and its number of records.
+fn back_up_audit_log(lab: &Lab) -> (String, u64) {
+    let list = lab.run(&["backup", "-o", "json"]).exits(0).document();
+    let newest = &list["audit_log"][0];
+    (format!("audit-log/{}", newest["name"].as_str().unwrap()), newest["rows"].as_u64().unwrap())
+}
+
+/// Writes a copy of a new backup to this machine. The script changes its unpacked database.
+fn changed_audit_log(lab: &Lab, script: &str) -> String {
+    let (name, _) = back_up_audit_log(lab);
+    let folder = name.trim_start_matches("audit-log/");
+    let pack = format!(
+        "set -e; cd $(mktemp -d); cp -r /var/lib/kuboard-ha/kuboard/backups/{name} .; mkdir data
+        (cd data; tar -xzf ../{folder}/questdb.tar.gz; {script}; tar -czf ../{folder}/questdb.tar.gz conf db)
+        tar -c {folder} | base64 -w 0; rm -r \"$PWD\""
+    );
+    let path = lab.file("changed.tar");
+    std::fs::write(&path, STANDARD.decode(lab.exec("store", &pack).trim()).unwrap()).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+fn audit_log_without_space(lab: &Lab) {
+    let file = changed_audit_log(lab, "truncate -s 900M db/large");
+    let swap = |script: &str| {
+        lab.exec(
+            "store",
+            &format!("set -e; cd /var/lib; systemctl stop questdb; {script}; systemctl start questdb"),
+        )
+    };
+    swap(
+        "cp -a questdb questdb.real; mount -t tmpfs -o size=900M small questdb; cp -a --sparse=always questdb.real/. questdb; rm -r questdb.real",
+    );
+    let refused = lab.run(&["up", "--yes", "--restore", &file]);
+    let unpacked = lab.exec("store", "find /var/lib/questdb -name large");
+    swap("umount questdb");
+
+    refused.exits(5).says("The restore of the audit log needs");
+    assert_eq!(unpacked, "");
+    converged(lab);
+}
+
+/// QuestDB skips a table that it cannot read. Without Kuboard's own table, the run fails.
+fn unreadable_audit_log(lab: &Lab) {
+    for (table, code) in [("saved", 0), ("audit_events", 6)] {
+        let select = format!("select * from {table}");
+        let file = changed_audit_log(lab, &format!("echo damaged >db/{table}/_meta"));
+        let restore = lab.run(&["up", "--yes", "--restore", &file]).exits(code);
+        query(lab, &select).unwrap_err();
+
+        let start = restore.stdout.find("cd /var/lib/questdb &&");
+        lab.exec("store", &restore.stdout[start.unwrap_or_else(|| panic!("{}", restore.transcript()))..]);
+        until("the earlier records are back", || query(lab, &select));
+        built(lab);
+    }
 }
 
 fn audit_log_from_copy(lab: &Lab) {

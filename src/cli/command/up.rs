@@ -22,7 +22,7 @@ use crate::cli::output::outcome_view::{Login, summary};
 use crate::cli::output::text::elapsed;
 use crate::cli::output::timings::Timings;
 use crate::cli::output::timings_view::{timings_view, trace};
-use crate::cli::output::undo_view::undo_upgrade;
+use crate::cli::output::undo_view::undo_view;
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
 use crate::language::tr;
@@ -228,7 +228,7 @@ pub(super) fn report(
         console.document_with_findings(&JsonLine::new(event, SystemTime::now()), &site.inventory)
     } else {
         let text = summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas());
-        console.result(&(text + &undo_upgrade(site, outcome, start.elapsed(), console.canvas())))
+        console.result(&(text + &undo_view(site, outcome, start.elapsed(), console.canvas())))
     };
     Ok(exit(outcome))
 }

@@ -5,12 +5,12 @@ use std::io::{self, BufReader, Read, Seek as _};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use flate2::read::GzDecoder;
+use flate2::read::MultiGzDecoder;
 
 use super::backup_file::{LIMITS, corrupt, keep_open, text, unusable};
 use super::restore::RestoreOptions;
 use super::{OperationError, Phase, Platform, RefusalKind};
-use crate::artifact::{ArchiveProblem, read_tar};
+use crate::artifact::{ArchiveProblem, Limits, read_tar};
 use crate::facts::backup::AuditLogBackup;
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
@@ -21,13 +21,20 @@ use crate::run::random_name;
 use crate::services::backup::{self, AUDIT_LOG, NEWEST};
 
 const DATABASE: &str = "questdb.tar.gz";
+/// QuestDB has a file for each column of each partition, so the database has far more members than the archive around it.
+const DATABASE_LIMITS: Limits = Limits { entries: 500_000, ..LIMITS };
+/// A file takes whole blocks of this many bytes.
+const BLOCK: u64 = 4096;
 
 /// Whether a tar archive has a backup of the audit log.
 pub(super) fn is_in(file: &File) -> bool {
-    let mut archive = tar::Archive::new(file);
-    let mut members =
-        archive.entries_with_seek().into_iter().flatten().map_while(Result::ok).take(LIMITS.entries);
-    members.any(|member| member.path().is_ok_and(|path| path.ends_with(DATABASE)))
+    let mut is_audit_log = false;
+    // The first member with data decides, so the error only ends the reading.
+    let _ = read_tar(BufReader::new(file), LIMITS, |member, _| {
+        is_audit_log = member.ends_with(DATABASE);
+        if is_audit_log || member.ends_with("/etcd.db") { Err(ArchiveProblem::Truncated) } else { Ok(()) }
+    });
+    is_audit_log
 }
 
 /// The phase that restores the backup in this tar archive. `origin` names it in errors.
@@ -47,12 +54,14 @@ pub(super) fn of_file(
             .hint(choose("add this section first", "请先加上这一部分")));
     }
     file.rewind().map_err(|error| unusable(origin, &error))?;
-    let backup = check(BufReader::new(&file)).map_err(|problem| unusable(origin, &problem))?;
+    let content = check(BufReader::new(&file)).map_err(|problem| unusable(origin, &problem))?;
+    let AuditLogContent { backup, installation, unpacked } = content;
+    let bytes = file.metadata().map_err(|error| unusable(origin, &error))?.len();
 
     let mut phase = Phase::new(inventory, Goal::Converge);
     let artifact = keep_open(file, &backup.name, &mut phase.files)?;
     let source = RestoreSource::Backup(format!("{AUDIT_LOG}{}", backup.name));
-    let audit_log = Some(AuditLogArchive { artifact, backup });
+    let audit_log = Some(AuditLogArchive { artifact, backup, installation, bytes, unpacked });
     phase.goal = Goal::ReplaceData(Box::new(RestoreRequest {
         id: random_name(),
         source,
@@ -108,41 +117,51 @@ fn not_found(name: &str) -> OperationError {
     ))
 }
 
+struct AuditLogContent {
+    backup: AuditLogBackup,
+    installation: Option<String>,
+    /// The bytes that its database takes on a disk.
+    unpacked: u64,
+}
+
 /// Reads a backup to its end.
-fn check(input: impl Read) -> Result<AuditLogBackup, ArchiveProblem> {
-    let (mut info, mut has_database) = (String::new(), false);
+fn check(input: impl Read) -> Result<AuditLogContent, ArchiveProblem> {
+    let (mut info, mut unpacked) = (String::new(), 0);
     let listing = read_tar(input, LIMITS, |member, content| {
         match member.split_once('/').map_or("", |(_, name)| name) {
             "info" => info = text(content)?,
-            DATABASE => has_database = check_database(content).map_err(|error| corrupt(&error))?,
+            DATABASE => unpacked = unpacked_size(content)?,
             _ => {}
         }
         Ok(())
     })?;
 
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let installation = info.lines().find_map(|line| line.strip_prefix("installation ")).map(str::to_owned);
     match backup::described_audit_log(&listing.top.unwrap_or_default(), &info, now) {
-        Some(backup) if has_database => Ok(backup),
+        Some(backup) if unpacked > 0 => Ok(AuditLogContent { backup, installation, unpacked }),
         _ => Err(ArchiveProblem::Missing { members: ["info", "db"].map(str::to_owned).into() }),
     }
 }
 
-/// Whether the archive has a database. It fails if the checksum of gzip is wrong, which comes last.
-fn check_database(content: &mut dyn Read) -> io::Result<bool> {
-    let mut archive = tar::Archive::new(GzDecoder::new(content));
-    let mut has_database = false;
-    for member in archive.entries()? {
-        has_database |= member?.path()?.starts_with("db");
-    }
-
-    io::copy(&mut archive.into_inner(), &mut io::sink())?;
-    Ok(has_database)
+/// Checks the archive of the database, including the checksum of gzip.
+fn unpacked_size(content: &mut dyn Read) -> Result<u64, ArchiveProblem> {
+    let mut size = 0;
+    read_tar(MultiGzDecoder::new(content), DATABASE_LIMITS, |member, content| {
+        if member.starts_with("db/") {
+            size +=
+                io::copy(content, &mut io::sink()).map_err(|error| corrupt(&error))?.next_multiple_of(BLOCK);
+        }
+        Ok(())
+    })?;
+    Ok(size)
 }
 
 #[cfg(test)]
 mod tests {
     use flate2::Compression;
     use flate2::write::GzEncoder;
+    use tar::EntryType;
 
     use super::*;
 
@@ -168,7 +187,8 @@ mod tests {
     #[test]
     fn only_a_whole_database_passes() {
         let whole = database("db/audit_events/_txn");
-        assert_eq!(check(&backup(&whole)[..]).unwrap().rows, 3);
+        let content = check(&backup(&whole)[..]).unwrap();
+        assert_eq!((content.backup.rows, content.unpacked), (3, BLOCK));
 
         for position in [0, 40, 530, whole.len() - 20, whole.len() - 6] {
             let mut damaged = whole.clone();
@@ -177,5 +197,27 @@ mod tests {
         }
         assert!(check(&backup(&whole[..whole.len() - 4])[..]).is_err());
         assert!(check(&backup(&database("conf/server.conf"))[..]).is_err());
+    }
+
+    #[test]
+    fn database_with_a_harmful_member_is_refused() {
+        for (name, kind, size) in [
+            ("db/../../etc/passwd", EntryType::Regular, 0),
+            ("db/disk", EntryType::Block, 0),
+            ("db/large", EntryType::Regular, 65 << 30),
+            ("././@LongLink", EntryType::GNULongName, 3 << 30),
+        ] {
+            let mut header = tar::Header::new_gnu();
+            header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+            header.set_entry_type(kind);
+            header.set_size(size);
+            header.set_cksum();
+            let mut archive = tar(Vec::new(), &[("db/audit_events/_txn", b"records")]);
+            archive.splice(..0, header.as_bytes().iter().copied());
+
+            let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+            io::Write::write_all(&mut packed, &archive).unwrap();
+            assert!(check(&backup(&packed.finish().unwrap())[..]).is_err(), "{name}");
+        }
     }
 }

@@ -61,7 +61,16 @@ pub(crate) struct BackupContent {
 impl BackupFile {
     /// Reads and checks a whole file. `identity` is the file with the private key for an encrypted one.
     pub fn open(path: &Path, identity: Option<&Path>) -> Result<Self, OperationError> {
-        Self::checked(open_tar(path, identity)?, path)
+        let file = open_tar(path, identity)?;
+        if super::audit_log::is_in(&file) {
+            let error = io::Error::other(choose("it contains only the audit log", "其中只有审计日志"));
+            let hint = choose(
+                "choose a backup without `audit-log` in its name",
+                "请选择名称中不带 `audit-log` 的备份",
+            );
+            return Err(unusable(path, &error).hint(hint));
+        }
+        Self::checked(file, path)
     }
 
     /// Reads and checks the result of [`open_tar`].
@@ -161,17 +170,28 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
             choose("pass the file with your private key: --identity FILE", "请指定私钥文件：--identity FILE");
         return Err(OperationError::new(RefusalKind::Usage, message).hint(hint));
     };
-    decrypted(input, &identities(identity)?).map_err(|error| unusable(path, &*error))
+    let identities = identities(identity)?;
+    let output = tempfile::tempfile().map_err(|error| {
+        let message = tr!(
+            "cannot create a temporary file in {}",
+            "无法在 {} 中创建临时文件",
+            std::env::temp_dir().display()
+        );
+        let hint =
+            choose("set TMPDIR to a directory that you can write to", "请把 TMPDIR 设为一个可写的目录");
+        OperationError::new(RefusalKind::Usage, message).because(&error).hint(hint)
+    })?;
+    decrypted(input, output, &identities).map_err(|error| unusable(path, &*error))
 }
 
 fn decrypted(
     input: File,
+    mut file: File,
     identities: &[Box<dyn age::Identity + Send + Sync>],
 ) -> Result<File, Box<dyn Error>> {
     let decryptor = Decryptor::new_buffered(BufReader::new(input))?;
     let mut plain = decryptor.decrypt(identities.iter().map(|identity| &**identity as _))?;
 
-    let mut file = tempfile::tempfile()?;
     io::copy(&mut plain, &mut file)?;
     file.rewind()?;
     Ok(file)

@@ -65,6 +65,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     before.extend(load_balancer::users_of_health_page(builder));
     let started = start(builder, questdb, ServiceFiles { unit, env }, starts_empty, &before);
     builder.provide(Milestone::AuditReady, started);
+    super::restore::count(builder, questdb);
 }
 
 /// Adds the jobs that put the password on QuestDB's host and on the Kuboard hosts. QuestDB reads it at each start and does not store it.

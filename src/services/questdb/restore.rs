@@ -2,22 +2,28 @@
 
 use super::names::{CLAIMED, OWNER, UNIT};
 use super::plan::{STAGE, prepare};
-use super::requests::ready;
+use super::requests::{probe, ready};
 use crate::codes::{BACKUP_RESTORED_BEFORE, QUESTDB_RESTORE};
-use crate::facts::backup::{AuditLogBackup, age};
-use crate::facts::model::HostFacts;
+use crate::facts::backup::age;
+use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::model::Questdb;
 use crate::language::{choose, counted, tr};
 use crate::limits;
-use crate::plan::builder::{JobBuilder, PlanBuilder, Rest};
-use crate::plan::goal::AuditLogArchive;
+use crate::plan::builder::{JobBuilder, Milestone, PlanBuilder, Rest};
+use crate::plan::goal::{AuditLogArchive, Goal};
 use crate::plan::model::{Action, Finding, Reason, Risk, Severity, Step};
 use crate::resource::ResourceId;
-use crate::shell::{Procedure, TITLE};
+use crate::services::common::{MIB, state_folder};
+use crate::shell::{Procedure, TITLE, word};
 
 /// Manifest entry: the id of the last restore, and the name of its backup.
 const RESTORED: &str = "questdb restored";
-const EXCHANGE: &str = "questdb.exchange";
+/// Manifest entry: the id of that restore, and the number of records that QuestDB had afterwards.
+const COUNTED: &str = "questdb restored-records";
+pub(crate) const EXCHANGE: &str = "questdb.exchange";
+const COUNT: &str = "questdb.count";
+/// What must stay free after unpacking: two segments of etcd's log, which may be on the same disk.
+const RESERVE: u64 = 128 * MIB;
 
 /// Adds the job of a requested restore. The rest is planned afterwards, because it depends on the restored records.
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
@@ -37,7 +43,10 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         }
         // QuestDB's own jobs refuse a database of somebody else.
         _ if has_data && !observed.manifest.contains_key(CLAIMED) => return,
-        _ => builder.find(announcement(questdb, &archive.backup, has_data)),
+        _ => builder.find(announcement(builder, questdb, archive, has_data)),
+    }
+    if let Some(finding) = lack_of_space(questdb, archive, observed) {
+        return builder.find(finding);
     }
 
     builder.stage(STAGE, "QuestDB");
@@ -46,7 +55,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let mut job = builder.job("questdb.restore", STAGE, &questdb.host);
     job.after([&prepared]);
     unpack(&mut job, questdb, archive);
-    exchange(&mut job, questdb, &format!("{} {name}", request.id), has_data);
+    exchange(&mut job, questdb, &request.id, name, has_data);
     if let Some(answers) = answers
         && observed.runs(UNIT)
     {
@@ -73,13 +82,14 @@ fn unpack(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, archive: &AuditLogArc
     job.call(ResourceId::new("questdb", "data"), procedure, reason, Risk::None, limits::COPY);
 }
 
-fn exchange(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, value: &str, has_data: bool) {
+fn exchange(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, id: &str, name: &str, has_data: bool) {
     let args = [
         ("data_dir", questdb.data_dir.clone()),
         ("unit", UNIT.to_owned()),
         ("claimed", CLAIMED.to_owned()),
         ("restored", RESTORED.to_owned()),
-        ("value", value.to_owned()),
+        ("value", format!("{id} {name}")),
+        ("aside", format!("aside-{id}")),
         (TITLE, tr!("give QuestDB the records of the backup", "让 QuestDB 使用备份中的记录")),
     ];
     let procedure = Procedure::new(EXCHANGE, include_str!("exchange.sh"), args);
@@ -98,7 +108,79 @@ fn exchange(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, value: &str, has_da
     );
 }
 
+fn lack_of_space(questdb: &Questdb, archive: &AuditLogArchive, observed: &HostFacts) -> Option<Finding> {
+    let disk = observed.mounts.get(&questdb.data_dir)?;
+    let has_upload =
+        observed.mounts.get(&state_folder(0).path).is_none_or(|state| state.device == disk.device);
+    let needed = archive.unpacked + RESERVE + if has_upload { archive.bytes } else { 0 };
+
+    let message = tr!(
+        "The restore of the audit log needs {} MiB in {}, but only {} MiB are free.",
+        "恢复审计日志需要 {1} 中有 {0} MiB 空间，但只剩 {2} MiB。",
+        needed.div_ceil(MIB),
+        questdb.data_dir,
+        disk.free / MIB
+    );
+    let hint = choose(
+        "free some space or enlarge the disk, then run the same command again",
+        "请清理或扩容磁盘，再次执行同一条命令",
+    );
+    (disk.free < needed)
+        .then(|| Finding::on(&questdb.host, Severity::Blocked, QUESTDB_RESTORE, message).hint(hint))
+}
+
+/// Adds the job that counts the restored records, once QuestDB has started with them.
+pub(super) fn count(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
+    let Some(id) = restore_id(builder.goal, builder.observed) else { return };
+    let Some(observed) = builder.observed.host(&questdb.host) else { return };
+    let Some(mut procedure) = probe(builder.inventory, COUNT, include_str!("count.sh")) else { return };
+    if of_restore(observed, RESTORED, id).is_none() || of_restore(observed, COUNTED, id).is_some() {
+        return;
+    }
+
+    let title = tr!("count the restored records", "统计恢复的记录");
+    procedure.args.extend([("entry", COUNTED.to_owned()), ("id", id.to_owned()), (TITLE, title)]);
+    let reason = Reason::Needed(tr!("QuestDB must be able to read them", "QuestDB 必须能读取它们"));
+
+    let mut job = builder.job(COUNT, STAGE, &questdb.host);
+    job.after_milestone(Milestone::AuditReady);
+    job.call(ResourceId::new("questdb", "data"), procedure, reason, Risk::None, limits::DATA);
+    job.done();
+}
+
+/// The id of the requested restore. A command that is repeated after an interruption continues the restore of the first one.
+pub(crate) fn restore_id<'a>(goal: &'a Goal, facts: &'a Facts) -> Option<&'a str> {
+    let (request, archive) = goal.audit_log_restore()?;
+    let mut earlier = facts.reached().filter_map(|observed| observed.manifest.get(RESTORED)?.split_once(' '));
+    let same = earlier.find(|(_, name)| *name == archive.backup.name && !request.again);
+    Some(same.map_or(&request.id, |(id, _)| id))
+}
+
+/// The value of an entry, if this restore has recorded it.
+fn of_restore<'f>(observed: &'f HostFacts, entry: &str, id: &str) -> Option<&'f str> {
+    observed.manifest.get(entry)?.strip_prefix(id)?.strip_prefix(' ')
+}
+
+/// How many records QuestDB had after this restore.
+pub(crate) fn restored_records(facts: &Facts, id: &str) -> Option<u64> {
+    facts.reached().find_map(|observed| of_restore(observed, COUNTED, id)?.parse().ok())
+}
+
+/// The commands that put back the records that this restore has set aside. They do nothing if there are none.
+pub(crate) fn undo_commands(questdb: &Questdb, id: &str) -> String {
+    tr!(
+        "  # nothing is recorded while QuestDB is stopped\n  cd {} && [ -d aside-{id}/db ] && systemctl stop questdb &&\n    \
+         mv -T db aside-{id}/restored && mv -T aside-{id}/db db && systemctl start questdb",
+        "  # QuestDB 停止期间不会记录审计日志\n  cd {} && [ -d aside-{id}/db ] && systemctl stop questdb &&\n    \
+         mv -T db aside-{id}/restored && mv -T aside-{id}/db db && systemctl start questdb",
+        word(&questdb.data_dir)
+    )
+}
+
 pub(super) fn effects(step: &Step, observed: &mut HostFacts) {
+    if let Action::Call(Procedure { name: COUNT, args, .. }) = &step.action {
+        observed.manifest.insert(COUNTED.to_owned(), format!("{} unknown", args["id"]));
+    }
     let Action::Call(Procedure { name: EXCHANGE, args, .. }) = &step.action else { return };
     observed.manifest.insert(CLAIMED.to_owned(), args["data_dir"].clone());
     observed.manifest.insert(RESTORED.to_owned(), args["value"].clone());
@@ -108,13 +190,26 @@ pub(super) fn effects(step: &Step, observed: &mut HostFacts) {
     questdb.data_owner = Some(OWNER.to_owned());
 }
 
-fn announcement(questdb: &Questdb, backup: &AuditLogBackup, has_data: bool) -> Finding {
+fn announcement(
+    builder: &PlanBuilder<'_>,
+    questdb: &Questdb,
+    archive: &AuditLogArchive,
+    has_data: bool,
+) -> Finding {
+    let backup = &archive.backup;
     let (name, records) = (&backup.name, counted(backup.rows, "record", "条记录"));
     let mut message = tr!(
-        "The audit log gets the backup {name}, which is {} old and has {records}.",
-        "审计日志将恢复为备份 {name}，它是 {}前的，有 {records}。",
+        "The audit log is restored from {name}, which is {} old and lists {records}.",
+        "审计日志将恢复为备份 {name}，它是 {}前的，标明有 {records}。",
         age(backup.age)
     );
+    if builder
+        .observed
+        .reached()
+        .any(|observed| observed.is_other_installation(archive.installation.as_deref()))
+    {
+        message += choose(" This backup comes from another installation.", "这份备份来自另一套安装。");
+    }
     if has_data {
         message += &tr!(
             " The present records move to {}/aside-…, so Kuboard no longer shows the later ones.",
@@ -127,7 +222,7 @@ fn announcement(questdb: &Questdb, backup: &AuditLogBackup, has_data: bool) -> F
 
 fn restored_before(name: &str) -> Finding {
     let message = tr!(
-        "Nothing is restored: the audit log has got {name} before. A second restore would remove the later records.",
+        "Nothing is restored: {name} was already restored. A second restore would remove the later records.",
         "没有恢复任何内容：审计日志之前已恢复过 {name}。再次恢复会移走之后的记录。"
     );
     let hint = choose("to restore it anyway, add --again", "如果仍要恢复，请加上 --again");

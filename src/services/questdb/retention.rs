@@ -27,7 +27,7 @@ use crate::shell::{PGWIRE, Procedure, TITLE};
 use crate::template;
 
 /// The name of the job, the procedure and the finding.
-const NAME: &str = "questdb.retention";
+pub(crate) const NAME: &str = "questdb.retention";
 /// The argument with the number of records that the user confirms.
 const RECORDS: &str = "records";
 /// One hour.
