@@ -25,6 +25,7 @@ use std::sync::{Arc, LazyLock};
 
 use expect_test::expect_file;
 use kuboard_ha::cli::output::findings_view::{Detail, Notices};
+use kuboard_ha::cli::output::plan_summary::plan_summary;
 use kuboard_ha::cli::output::plan_view::PlanView;
 use kuboard_ha::cli::output::question::question;
 use kuboard_ha::cli::output::status_view::status_view;
@@ -74,6 +75,7 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     breaches.extend(in_chinese(|| wide_rows(&chinese, facts)));
     breaches.extend(incomplete_question(goal, inventory, facts, planning, &chinese));
     breaches.extend(false_reassurances(goal, inventory, facts, planning));
+    breaches.extend(hidden_losses(goal, inventory, facts, planning));
     breaches.extend(
         planning
             .findings
@@ -265,6 +267,41 @@ fn false_reassurances(goal: &Goal, inventory: &Inventory, facts: &Facts, plannin
     ];
     let wrong = claims.into_iter().filter(|(claim, is_contrary)| *is_contrary && screens.contains(claim));
     wrong.map(|(claim, _)| format!("the screens say `{claim}` beside a contrary fact")).collect()
+}
+
+/// The steps that delete or replace something, but that the summary of their host does not show as such.
+fn hidden_losses(goal: &Goal, inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<String> {
+    let mut hidden = Vec::new();
+    for (job, step) in planning.plan.steps().filter(|(_, step)| step.risk == Risk::Replace) {
+        let mut plan = planning.plan.clone();
+        plan.jobs.retain(|other| other.host == job.host);
+        let summary = plan_summary(inventory, goal, facts, &plan, &Canvas { width: 1000, ..SCREEN });
+
+        let title = step_title(step);
+        let deletes_data =
+            title.starts_with("delete") && ["data", "records"].iter().any(|word| title.contains(word));
+        if summary.contains("only steps") || deletes_data && !summary.contains("delete") {
+            hidden.push(format!("the summary hides `{title}`: {summary}"));
+        }
+    }
+    hidden
+}
+
+/// All that `up` prints in two emergencies, up to its question.
+fn emergencies(path: &Path) -> datatest_stable::Result<()> {
+    let mut found = String::new();
+    for name in ["emergency-host-replaced", "emergency-two-hosts-lost"] {
+        let (inventory, facts, goal, planning) = &*planned(&path.with_file_name(name).join("case.json"));
+        let notices = Notices::new(inventory, facts, planning, Detail::Normal).render(&SCREEN);
+        let summary = plan_summary(inventory, goal, facts, &planning.plan, &SCREEN);
+        let _ = writeln!(
+            found,
+            "# {name}\n{notices}\n{summary}{}\n",
+            question(inventory, goal, facts, planning, &SCREEN).trim_end()
+        );
+    }
+    expect_file![std::path::absolute(path)?].assert_eq(&found);
+    Ok(())
 }
 
 /// What the last screen before a confirmation lacks, in both languages.
@@ -476,5 +513,6 @@ fn findings_on_bare_hosts(inventory: &Inventory) -> Vec<Finding> {
 datatest_stable::harness! {
     { test = case, root = "tests/plan_cases", pattern = r"case\.json$" },
     { test = messages, root = "tests/plan_cases", pattern = r"messages\.txt$" },
+    { test = emergencies, root = "tests/plan_cases", pattern = r"emergencies\.txt$" },
     { test = questions, root = "tests/plan_cases", pattern = r"questions\.txt$" },
 }

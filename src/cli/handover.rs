@@ -1,6 +1,6 @@
 //! The new folder with an inventory and its files, for somebody who takes over a cluster.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -10,6 +10,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::text::{Canvas, Tone, clean_line, names};
+use crate::host::HostErrorKind;
 use crate::inventory::relocate::Relocated;
 use crate::inventory::whole_values;
 use crate::language::{choose, tr};
@@ -20,7 +21,7 @@ use crate::shell::path_word;
 pub(super) struct Handover<'a> {
     pub relocated: Relocated,
     pub stored: StoredFiles,
-    pub unreachable: BTreeSet<HostName>,
+    pub unreachable: BTreeMap<HostName, HostErrorKind>,
     /// The backup that it comes from, with the file of its key.
     pub backup: Option<(&'a Path, Option<&'a Path>)>,
 }
@@ -71,12 +72,19 @@ impl Handover<'_> {
             (tr!("changed", "已改写"), self.relocated.changed.join(", ")),
             (tr!("missing", "缺少"), missing.join(", ")),
         ];
-        if !self.unreachable.is_empty() {
-            let hosts = names(&self.unreachable);
-            rows.push((
-                tr!("unread", "未读取"),
-                tr!("{hosts}: unreachable, and may have newer files", "{hosts}：无法连接，可能有更新的文件"),
-            ));
+        rows.extend(self.unread().map(|text| (tr!("unread", "未读取"), text)));
+        if self.backup.is_some() {
+            let mut edit = tr!(
+                "correct the addresses in {INVENTORY} if the hosts are new",
+                "如果换了主机，请更正 {INVENTORY} 中的地址"
+            );
+            if !absent.is_empty() {
+                edit += &tr!(
+                    ". Add the missing files, or remove their keys",
+                    "。补上缺少的文件，或者删除对应的键"
+                );
+            }
+            rows.push((tr!("first", "请先"), edit));
         }
 
         let mut text = tr!("wrote {}\n", "已写入 {}\n", folder.display());
@@ -92,6 +100,22 @@ impl Handover<'_> {
         // A wrapped command cannot be pasted.
         let label = canvas.cell(Some(Tone::Strong), &tr!("next", "下一步"), 7);
         format!("{text}  {label}  {}\n", self.next_command(folder))
+    }
+
+    fn unread(&self) -> impl Iterator<Item = String> {
+        let mut by_cause: BTreeMap<&str, Vec<&HostName>> = BTreeMap::new();
+        for (host, kind) in &self.unreachable {
+            let cause = match kind {
+                HostErrorKind::HostKeyUnknown => choose("unknown host key", "主机密钥未知"),
+                HostErrorKind::HostKeyChanged => choose("changed host key", "主机密钥已改变"),
+                _ if kind.may_be_up() => choose("the login failed", "登录失败"),
+                _ => choose("unreachable", "无法连接"),
+            };
+            by_cause.entry(cause).or_default().push(host);
+        }
+        by_cause.into_iter().map(|(cause, hosts)| {
+            tr!("{} ({cause}) may have newer files", "{}（{cause}）上可能有更新的文件", names(hosts))
+        })
     }
 
     /// The archives that the inventory takes from the other machine. The hosts delete them after the installation.

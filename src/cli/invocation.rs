@@ -139,6 +139,8 @@ pub(super) fn meant_option(argument: &str) -> Option<String> {
         return Some(format!("--{argument}"));
     }
     if argument == "restore" {
+        // Hints repeat the inventory, and this word is none.
+        CURRENT.with_borrow_mut(|invocation| invocation.inventory.clear());
         return Some("kuboard-ha up --restore newest".to_owned());
     }
     (has("on") && !argument.contains(['/', '.'])).then(|| format!("--on {}", word(argument)))

@@ -85,13 +85,14 @@ impl Relocated {
         let Some(written) = value.text() else { return };
 
         let variable = source.filter(|source| source.key == "env");
-        let is_taken = self
-            .files
-            .iter()
-            .any(|file| Path::new(&file.path) == Path::new(written.trim_start_matches("./")));
-        let stays = variable.is_none() && is_inside(written) && !is_taken;
-        let path =
-            if stays { written.trim_start_matches("./").to_owned() } else { format!("secrets/{name}") };
+        let mut path = written.trim_start_matches("./").to_owned();
+        let stays = variable.is_none() && is_inside(written) && !self.is_taken(&path);
+        if !stays {
+            path = format!("secrets/{name}");
+            while self.is_taken(&path) {
+                path.push('_');
+            }
+        }
 
         if !stays {
             self.edits.extend(
@@ -100,6 +101,12 @@ impl Relocated {
             self.set(key, value, &quoted(&path));
         }
         self.files.push(LocalFile { key: key.to_owned(), name: name.to_owned(), path });
+    }
+
+    /// Whether an earlier file has this path, or one of the two would be a directory of the other.
+    fn is_taken(&self, path: &str) -> bool {
+        let mut taken = self.files.iter().map(|file| file.path.as_str()).chain(["inventory.yaml"]);
+        taken.any(|other| Path::new(other).starts_with(path) || Path::new(path).starts_with(other))
     }
 
     fn logins(&mut self, tree: &Node, login: &[(&str, String)]) {
@@ -190,6 +197,23 @@ fn is_inside(path: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_file_is_the_directory_of_another() {
+        let paths =
+            ["sec", "sec/ldap", "secrets/admin-password", "secrets/admin-password/a", "inventory.yaml/a"];
+        for (first, second) in paths.iter().flat_map(|first| paths.map(|second| (first, second))) {
+            let text = format!(
+                "questdb: {{ password: {{ file: {first} }} }}\nkuboard: {{ admin_password: {{ file: {second} }} }}"
+            );
+            let files = relocate(&text, &[]).unwrap().files;
+            let [one, other] = [0, 1].map(|index| Path::new(&files[index].path));
+            assert!(
+                !one.starts_with(other) && !other.starts_with(one) && !one.starts_with("inventory.yaml"),
+                "{files:?}"
+            );
+        }
+    }
 
     fn text(text: &str, login: &[(&str, &str)]) -> String {
         let login: Vec<_> = login.iter().map(|(key, value)| (*key, (*value).to_owned())).collect();

@@ -46,17 +46,24 @@ pub(super) fn find(
 
 /// The advice from ssh, if it has any. For a host that does not answer at all, also the command that leaves it out.
 fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Option<&str>) -> String {
-    let command = if answered { None } else { leave_out(inventory, facts) };
-    match (advice, command) {
-        (Some(advice), None) => advice.to_owned(),
-        (None, None) => tr!("{CHECK}. Then run up again", "{CHECK}，然后再次执行 `up`"),
-        (advice, Some(command)) => {
+    if answered {
+        return advice
+            .map_or_else(|| tr!("{CHECK}. Then run up again", "{CHECK}，然后再次执行 `up`"), str::to_owned);
+    }
+
+    let advice = advice.unwrap_or(CHECK.get());
+    match leave_out(inventory, facts) {
+        Some(command) => {
             tr!(
-                "{}\nif it stays down, continue without it:\n  {command}",
-                "{}\n如果它一直宕机，可以跳过它：\n  {command}",
-                advice.unwrap_or(CHECK.get())
+                "{advice}\nif it stays down, continue without it:\n  {command}",
+                "{advice}\n如果它一直宕机，可以跳过它：\n  {command}"
             )
         }
+        None if facts.reached().any(|observed| !observed.manifest.is_empty()) => tr!(
+            "{advice}\nif it is lost for good, put an empty machine with any address in its place in the inventory, and run `kuboard-ha up`",
+            "{advice}\n如果它已永久丢失，请在清单中换成一台空机器（地址可以不同），再执行 `kuboard-ha up`"
+        ),
+        None => advice.to_owned(),
     }
 }
 
@@ -92,8 +99,9 @@ mod tests {
         let two = without("kuboard-1");
         let command = "  kuboard-ha up --without etcd1 --without kuboard-1";
         assert!(next_step(&inventory, &two, false, None).ends_with(command));
-        let no_quorum = without("etcd2");
-        assert_eq!(next_step(&inventory, &no_quorum, false, None), format!("{CHECK}. Then run up again"));
+        let mut no_quorum = crate::status::sample::well(&inventory);
+        no_quorum.hosts.extend(without("etcd2").hosts);
+        assert!(next_step(&inventory, &no_quorum, false, None).contains("an empty machine with any address"));
         // If the host answers, its login can be repaired.
         let advice = "ssh-add ~/.ssh/KEY";
         assert_eq!(next_step(&inventory, &etcd, true, Some(advice)), advice);

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::Treatment;
+use crate::codes::{BACKUP_RESTORE, ETCD_LOST_QUORUM, Treatment};
 use crate::facts::Facts;
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{
@@ -38,7 +39,12 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         return;
     }
 
-    let known = known_codes(&planning.findings, facts);
+    let mut known = known_codes(&planning.findings, facts);
+    if is_emergency(planning) {
+        known.extend(
+            planning.findings.iter().filter(|finding| can_wait(finding)).map(|finding| finding.code.clone()),
+        );
+    }
     let entries: BTreeMap<String, String> = digests(&planning.findings)
         .into_iter()
         .filter(|(code, _)| !known.contains(*code) && !accepted.contains(*code))
@@ -91,6 +97,27 @@ pub(crate) fn is_pressing(finding: &Finding) -> bool {
 pub fn is_always_shown(finding: &Finding) -> bool {
     let treatments = [Treatment::AlwaysShown, Treatment::Measurement];
     is_pressing(finding) || treatments.iter().any(|treatment| treatment.applies_to(&finding.code))
+}
+
+/// Whether the plan restores or repairs etcd, replaces one of its members, or is blocked by the state of etcd's data.
+pub(crate) fn is_emergency(planning: &Planning) -> bool {
+    let replaces_member = planning
+        .plan
+        .steps()
+        .any(|(job, step)| Service::of(job) == Some(Service::Etcd) && step.risk == Risk::Replace);
+    let has_lost_data = planning
+        .findings
+        .iter()
+        .any(|finding| [BACKUP_RESTORE, ETCD_LOST_QUORUM].contains(&finding.code.as_str()));
+
+    replaces_member || has_lost_data || planning.only_repairs()
+}
+
+/// Whether a finding has nothing to do with an emergency. A later run shows it.
+pub(crate) fn can_wait(finding: &Finding) -> bool {
+    let is_decisive = Treatment::Decisive.applies_to(&finding.code);
+    finding.severity == Severity::Note && !is_decisive && !is_always_shown(finding)
+        || Treatment::Standing.applies_to(&finding.code)
 }
 
 /// The warnings that the inventory may be an old copy. On a terminal, `up` asks because of them, also if it restarts nothing.

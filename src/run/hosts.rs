@@ -262,6 +262,7 @@ impl Cluster for Hosts<'_> {
             facts.hosts.insert(name, observation.state);
         }
         keep_unread(self.target.inventory, &mut facts);
+        self.target.secrets.ignore_last_newlines(&self.target.inventory.cluster, &mut facts);
         self.disk_speed.complete(&mut facts);
         self.remember_kept(&mut facts);
 

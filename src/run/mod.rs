@@ -97,6 +97,21 @@ impl Secrets {
         let print = |(id, value): (&SecretId, _)| (id.clone(), Fingerprint::of(cluster, id, value));
         self.supplied.iter().map(print).collect()
     }
+
+    /// A variable of a CI drops the last newline of a key. If all hosts have the other form of a file, it counts as the supplied one.
+    fn ignore_last_newlines(&self, cluster: &str, facts: &mut Facts) {
+        for (id, value) in self.supplied.iter().filter(|(id, _)| id.is_file()) {
+            let text = value.reveal();
+            let other = text.strip_suffix('\n').map_or_else(|| format!("{text}\n"), str::to_owned);
+            let other = Fingerprint::of(cluster, id, &Secret::new(other));
+
+            let present: Vec<&Fingerprint> =
+                facts.reached().filter_map(|observed| observed.secrets.get(id)).collect();
+            if !present.is_empty() && present.iter().all(|print| **print == other) {
+                facts.supplied.insert(id.clone(), other);
+            }
+        }
+    }
 }
 
 impl Target<'_> {

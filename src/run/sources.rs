@@ -1,6 +1,7 @@
 //! Tests that the sources of a deployment answer, each from the machine that will use it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use futures::future::join_all;
 use url::Url;
@@ -15,6 +16,7 @@ use crate::facts::Facts;
 use crate::host::session::Session;
 use crate::inventory::Inventory;
 use crate::inventory::model::Transfer;
+use crate::inventory::release::{IMAGE, image_artifact};
 use crate::inventory::sources::{fetches_on_demand, other_sources, second_source};
 use crate::language::{choose, tr};
 use crate::limits;
@@ -60,8 +62,32 @@ pub(crate) async fn test(hosts: &mut Hosts<'_>, inventory: &Inventory, facts: &F
     let (mut findings, on_hosts) = tokio::join!(from_this_machine(here), join_all(on_hosts));
 
     findings.extend(on_hosts.into_iter().flatten());
+    findings.extend(wrong_image(inventory, facts, &plan).await);
     findings.extend(packages::note(inventory, facts, &plan));
     findings
+}
+
+/// Compares `kuboard.image` with its archive, if this machine has that. The hosts may still have the image, so that only a new one would fail.
+async fn wrong_image(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<Finding> {
+    let kuboard = &inventory.kuboard;
+    let arch = kuboard.hosts.iter().find_map(|host| facts.host(host)?.system.arch)?;
+    let archive = image_artifact(kuboard, arch)?.ok()?;
+    let path = if archive.is_file() {
+        PathBuf::from(&archive.source)
+    } else {
+        Archives::here().ok()?.cache_for(&archive).path(&archive.sha256)
+    };
+    if inventory.bundle.is_some() || kuboard.image.contains('@') || !path.is_file() {
+        return None;
+    }
+
+    let error = super::bundle::check_name(&path, &kuboard.image).await.err()?;
+    let is_needed = staged(plan).any(|(_, artifact)| artifact.product == IMAGE);
+    let severity = if is_needed { Severity::Blocked } else { Severity::Warning };
+    Some(
+        Finding::cluster(severity, "docker.image-missing", error.message + choose(".", "。"))
+            .hint(error.hint),
+    )
 }
 
 /// The archives that this machine downloads for a plan, and the sources that each host asks.
@@ -234,6 +260,35 @@ mod tests {
     use super::*;
     use crate::inventory::sample::manual;
     use crate::resource::Sha256Digest;
+
+    #[tokio::test]
+    async fn image_is_compared_with_a_local_archive() {
+        let manifest = br#"[{"Config":"c","RepoTags":["eipwork/kuboard:v3.5.2.10"],"Layers":[]}]"#;
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let (mut archive, mut header) = (tar::Builder::new(file.as_file()), tar::Header::new_gnu());
+        header.set_size(manifest.len() as u64);
+        archive.append_data(&mut header, "manifest.json", &manifest[..]).unwrap();
+        archive.finish().unwrap();
+
+        let mut inventory = manual();
+        let arch = crate::resource::Arch::Amd64;
+        let mut observed = crate::facts::HostFacts::default();
+        observed.system.arch = Some(arch);
+        let host = (inventory.kuboard.hosts[0].clone(), crate::facts::HostState::Reached(Box::new(observed)));
+        let facts = Facts { hosts: [host].into(), ..Facts::default() };
+        inventory.kuboard.image_archive = Some(crate::inventory::model::Download {
+            url: Some(file.path().display().to_string()),
+            sha256: [(arch, Sha256Digest::of(b""))].into(),
+        });
+
+        inventory.kuboard.image = "eipwork/kuboard:v3.5.2.9".to_owned();
+        let finding = wrong_image(&inventory, &facts, &Plan::default()).await.unwrap();
+        assert_eq!(finding.severity, Severity::Warning, "no host needs the archive now");
+        assert!(finding.message.contains("v3.5.2.9, but eipwork/kuboard:v3.5.2.10"), "{finding:?}");
+
+        inventory.kuboard.image = "docker.io/eipwork/kuboard:v3.5.2.10".to_owned();
+        assert_eq!(wrong_image(&inventory, &facts, &Plan::default()).await, None);
+    }
 
     fn verdict(source: HostSource<'_>, output: &str) -> Option<(Severity, String)> {
         source.read(&manual(), &HostName::new("a"), output).map(|finding| (finding.severity, finding.code))

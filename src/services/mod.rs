@@ -46,7 +46,7 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 pub use crate::inventory::Service;
 use crate::plan::builder::PlanBuilder;
-use crate::plan::model::Step;
+use crate::plan::model::{Action, Risk, Step};
 use crate::profile::Profile;
 use crate::resource::HostName;
 use common::owners::{self, Belongings, Component};
@@ -150,6 +150,29 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     down::effects(step, host, facts);
 }
 
+/// What a step deletes, or takes away from its service.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DataLoss {
+    Data,
+    Backups,
+    AuditRecords,
+    SetAside,
+}
+
+pub(crate) fn data_loss(step: &Step) -> Option<DataLoss> {
+    match &step.action {
+        Action::SetAside { .. } => Some(DataLoss::SetAside),
+        Action::Call(call) if step.risk == Risk::Replace => match call.name {
+            down::DELETE_DATA => Some(DataLoss::Data),
+            down::DELETE_STATE => Some(DataLoss::Backups),
+            questdb::RETENTION => Some(DataLoss::AuditRecords),
+            questdb::EXCHANGE => Some(DataLoss::SetAside),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
 /// Why a service does not start, if known: first lasting causes of this service, then causes common to all services, then
 /// temporary ones such as an unreachable host.
 pub fn explain(service: Option<Service>, inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
@@ -159,7 +182,7 @@ pub fn explain(service: Option<Service>, inventory: &Inventory, evidence: &Evide
         other => (None, other),
     };
     // It also explains a replica that crashes, and a failed backup.
-    etcd::authentication::cause(evidence)
+    etcd::authentication::cause(inventory, evidence)
         .or_else(|| backup::cause(evidence))
         .or_else(|| etcd_proxy::missing_bridge(evidence))
         .or(permanent)

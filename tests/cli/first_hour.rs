@@ -155,6 +155,7 @@ fn words_of_other_tools_get_a_tip_that_overwrites_nothing() {
         ("up -f x", 2, "without an option"),
         ("logs etcd", 3, "--on etcd"),
         ("backup list", 3, "--list"),
+        ("backup restore", 3, "kuboard-ha up --restore newest"),
         ("up other.yaml", 3, "check the path"),
         ("init .", 2, "init ./inventory.yaml"),
     ] {

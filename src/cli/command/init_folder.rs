@@ -44,7 +44,7 @@ impl TakeOver<'_> {
         let stored = backup.stored_files(&clusters).map_err(|problem| unreadable.because(&problem))?;
 
         let handover =
-            Handover { relocated, stored, unreachable: BTreeSet::new(), backup: Some((path, identity)) };
+            Handover { relocated, stored, unreachable: BTreeMap::new(), backup: Some((path, identity)) };
         self.write(BTreeMap::from([(inventory.cluster, handover)]))
     }
 
@@ -96,8 +96,10 @@ impl TakeOver<'_> {
             let names: Vec<&str> = relocated.files.iter().map(|file| file.name.as_str()).collect();
             let of_named = quiet_hosts(named, self.global).stored_files(&all.inventory, &names).await;
             let of_all = quiet_hosts(&all, self.global).stored_files(&all.inventory, &names).await;
-            let unreachable =
-                of_all.iter().filter(|(_, answer)| answer.is_err()).map(|(host, _)| host.clone()).collect();
+            let unreachable = of_all
+                .iter()
+                .filter_map(|(host, answer)| Some((host.clone(), answer.as_ref().err()?.kind)))
+                .collect();
             stored = StoredFiles::newest(of_named.into_values().chain(of_all.into_values()).flatten());
 
             attempts -= 1;

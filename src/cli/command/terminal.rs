@@ -7,7 +7,7 @@ use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::outcome_view::Login;
-use crate::cli::output::plan_summary::PlanSummary;
+use crate::cli::output::plan_summary::plan_summary;
 use crate::cli::output::plan_view::PlanView;
 use crate::cli::output::question::question;
 use crate::cli::site::Site;
@@ -112,8 +112,7 @@ impl Terminal<'_> {
 
         let mut steps = view.render_with(console.waits(), canvas);
         if steps.lines().count() > LONGEST_PLAN && !console.is_verbose() {
-            let summary = PlanSummary { inventory, goal, facts, plan: &shown.plan };
-            steps = view.summed_up(&summary.render(canvas), canvas);
+            steps = view.summed_up(&plan_summary(inventory, goal, facts, &shown.plan, canvas), canvas);
         }
 
         console.say(&steps);

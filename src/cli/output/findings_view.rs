@@ -14,7 +14,7 @@ use crate::facts::Facts;
 use crate::inventory::Inventory;
 use crate::language::Text;
 use crate::plan::model::{Finding, Planning, Risk, Severity};
-use crate::planner::shown::{is_always_shown, is_pressing, known_codes};
+use crate::planner::shown::{can_wait, is_always_shown, is_emergency, is_pressing, known_codes};
 use crate::resource::HostName;
 
 const INDENT: usize = 9;
@@ -59,11 +59,14 @@ impl Notices {
         // An urgent repair has the findings that block as warnings.
         let hides_accepted = !planning.only_repairs();
 
+        let is_emergency = detail != Detail::Verbose && is_emergency(planning);
+
         let mut notices = Self::default();
         for finding in &observed_only(&planning.findings, facts) {
             let is_accepted = hides_accepted && inventory.accept.contains(&finding.code);
             let is_silenced = detail == Detail::Quiet && !is_pressing(finding);
-            if !finding.blocks() && (is_accepted || is_silenced) {
+            let can_wait = is_emergency && (can_wait(finding) || known.contains(&finding.code));
+            if !finding.blocks() && (is_accepted || is_silenced || can_wait) {
                 continue;
             }
             if !finding.blocks() && known.contains(&finding.code) && document(finding).is_none() {
@@ -223,12 +226,13 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
         let is_equal = |other: &Finding| (&other.message, &other.hint) == (&finding.message, &finding.hint);
+        let is_measured = Treatment::Measurement.applies_to(&finding.code);
         let same = all.iter_mut().find(|shared| {
             let other = shared.first;
             other.host.is_some()
                 && finding.host.is_some()
                 && (other.severity, &other.code) == (finding.severity, &finding.code)
-                && (is_equal(other) || for_any_host(other) == for_any_host(finding))
+                && (is_equal(other) || is_measured || for_any_host(other) == for_any_host(finding))
         });
 
         let Some(shared) = same else {
@@ -241,9 +245,14 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
         };
 
         shared.hosts.extend(&finding.host);
-        if !is_equal(shared.first)
-            && let Some(general) = for_any_host(finding)
-        {
+        if is_equal(shared.first) {
+            continue;
+        }
+        if is_measured {
+            let Finding { message, host, .. } = shared.first;
+            shared.finding.message =
+                tr!("{message} The figures are from {}.", "{message}以上是 {} 的数据。", names(host));
+        } else if let Some(general) = for_any_host(finding) {
             shared.finding = general;
         }
     }
@@ -346,7 +355,7 @@ mod tests {
         assert_eq!(notices(&facts, &planning, Detail::Quiet), "");
 
         let replacement = Planning { findings: planning.findings, ..replacing("etcd2") };
-        assert_eq!(notices(&facts, &replacement, Detail::Normal), known, "they do not decide a replacement");
+        assert_eq!(notices(&facts, &replacement, Detail::Normal), "", "they do not decide a replacement");
     }
 
     #[test]

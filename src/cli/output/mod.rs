@@ -21,7 +21,7 @@ pub mod next_installer;
 pub mod outcome_event;
 pub mod outcome_view;
 pub mod plain;
-pub(crate) mod plan_summary;
+pub mod plan_summary;
 pub mod plan_view;
 pub mod progress;
 pub mod question;

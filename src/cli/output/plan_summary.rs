@@ -1,6 +1,6 @@
 //! A long plan in a few lines: what happens to the services of each host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::plan_view::service_title;
@@ -11,6 +11,7 @@ use crate::language::{choose, tr};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Job, Plan, Risk, Step};
 use crate::resource::HostName;
+use crate::services::{DataLoss, data_loss};
 
 /// What happens to a service on a host. Of several, the first one is named.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,16 +36,35 @@ impl Change {
     }
 }
 
-pub(crate) struct PlanSummary<'a> {
-    pub inventory: &'a Inventory,
-    pub goal: &'a Goal,
-    pub facts: &'a Facts,
-    pub plan: &'a Plan,
+fn describe_loss(loss: DataLoss) -> String {
+    match loss {
+        DataLoss::Data => tr!("delete the data", "删除数据"),
+        DataLoss::Backups => tr!("delete the secrets and backups", "删除敏感信息和备份"),
+        DataLoss::AuditRecords => tr!("delete old audit records", "删除旧的审计记录"),
+        DataLoss::SetAside => tr!("set the present data aside", "把现有数据移到一边"),
+    }
+}
+
+/// One paragraph for each host. Hosts with the same changes share one.
+pub fn plan_summary(
+    inventory: &Inventory,
+    goal: &Goal,
+    facts: &Facts,
+    plan: &Plan,
+    canvas: &Canvas,
+) -> String {
+    PlanSummary { inventory, goal, facts, plan }.render(canvas)
+}
+
+struct PlanSummary<'a> {
+    inventory: &'a Inventory,
+    goal: &'a Goal,
+    facts: &'a Facts,
+    plan: &'a Plan,
 }
 
 impl PlanSummary<'_> {
-    /// One paragraph for each host. Hosts with the same changes share one.
-    pub fn render(&self, canvas: &Canvas) -> String {
+    fn render(&self, canvas: &Canvas) -> String {
         let mut rows: Vec<(Vec<&HostName>, String)> = Vec::new();
         for host in self.facts.hosts.keys() {
             let Some(changes) = self.of_host(host) else { continue };
@@ -81,9 +101,13 @@ impl PlanSummary<'_> {
 
         let mut parts: Vec<String> =
             subjects.iter().map(|(change, subjects)| change.describe(subjects)).collect();
-        if parts.is_empty() && !jobs.is_empty() {
-            parts
-                .push(tr!("only steps around the services, such as backups", "只有服务之外的步骤，例如备份"));
+        let steps = || jobs.iter().flat_map(|job| &job.steps);
+        let losses: BTreeSet<DataLoss> = steps().filter_map(data_loss).collect();
+        parts.extend(losses.into_iter().map(describe_loss));
+        if parts.is_empty() && steps().any(|step| step.risk == Risk::Replace) {
+            parts.push(tr!("remove or replace files and settings", "删除或替换文件和设置"));
+        } else if parts.is_empty() && !jobs.is_empty() {
+            parts.push(tr!("only steps that leave the services as they are", "只有不影响服务的步骤"));
         }
         (!parts.is_empty()).then(|| parts.join(choose("; ", "；")))
     }

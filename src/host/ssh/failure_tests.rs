@@ -131,7 +131,7 @@ fn host_key_errors_show_the_key_and_its_file() {
     );
     assert_eq!(unknown.what, "the host key is unknown: ssh-ed25519 SHA256:abc");
     expect_test::expect![[r#"
-        to accept all new host keys, set `host_keys: accept-new` under `ssh`. Or read the key on the host:
+        if you have an inventory, `host_keys: accept-new` under `ssh` accepts all new keys. Otherwise, read the key on the host:
           ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub
         then compare and accept it:
           ssh -o StrictHostKeyChecking=ask -i '/home/a b/key' -p 2222 ops@10.0.0.1 true"#]]

@@ -29,9 +29,9 @@ impl LoginHints<'_> {
             HostErrorKind::HostKeyUnknown => {
                 // ssh itself knows which file it reads the keys from.
                 tr!(
-                    "to accept all new host keys, set `host_keys: accept-new` under `ssh`. Or read the key on the host:\n  ssh-keygen -lf \
-                     /etc/ssh/ssh_host_ed25519_key.pub\nthen compare and accept it:{}",
-                    "要接受所有新的主机密钥，请在 `ssh` 下设置 `host_keys: accept-new`。或者先在主机上查看密钥：\n  ssh-keygen -lf \
+                    "if you have an inventory, `host_keys: accept-new` under `ssh` accepts all new keys. Otherwise, read the key on the \
+                     host:\n  ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub\nthen compare and accept it:{}",
+                    "如果已有清单，在 `ssh` 下设置 `host_keys: accept-new` 可接受所有新密钥。否则先在主机上查看密钥：\n  ssh-keygen -lf \
                      /etc/ssh/ssh_host_ed25519_key.pub\n再核对并接受：{}",
                     command("-o StrictHostKeyChecking=ask")
                 )

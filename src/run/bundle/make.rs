@@ -137,7 +137,7 @@ fn unavailable(error: &artifact::Error) -> BundleError {
 }
 
 /// Otherwise only `up` would notice a wrong archive, far from its source.
-async fn check_name(archive: &Path, image: &str) -> Result<(), BundleError> {
+pub(in crate::run) async fn check_name(archive: &Path, image: &str) -> Result<(), BundleError> {
     let path = archive.to_owned();
     let names = match tokio::task::spawn_blocking(move || image_names(path)).await {
         Ok(names) => names.map_err(|error| unavailable(&error))?,
@@ -156,8 +156,8 @@ async fn check_name(archive: &Path, image: &str) -> Result<(), BundleError> {
         "kuboard.image_archive 中没有 {image}，其中只有：{found}"
     );
     let hint = tr!(
-        "correct kuboard.image, or save the image under this name:\n  docker save -o FILE {image}",
-        "请修正 kuboard.image，或者用这个名称保存镜像：\n  docker save -o FILE {image}"
+        "correct kuboard.image or kuboard.image_archive, or save the image under this name:\n  docker save -o FILE {image}",
+        "请修正 kuboard.image 或 kuboard.image_archive，或者用这个名称保存镜像：\n  docker save -o FILE {image}"
     );
     Err(BundleError::new(BundleErrorKind::Content, message, hint))
 }

@@ -3,6 +3,7 @@
 mod make;
 mod open;
 
+pub(super) use make::check_name;
 pub(crate) use make::{BundleFile, collect};
 pub(crate) use open::open;
 pub(super) use open::report_missing;

@@ -329,17 +329,11 @@ fn set_aside_note(dir: &str, view: &MemberView<'_>) -> Option<Finding> {
     let names: Vec<&String> = view.etcd?.aside.iter().filter(|name| is_set_aside_by_us(name)).collect();
     let paths: Vec<String> = names.iter().map(|name| word(&format!("{dir}/{name}"))).collect();
     let message = tr!(
-        "{} keeps the old data of its replaced member in {}.",
-        "{} 在 {} 中保留着被替换成员的旧数据。",
-        view.host,
+        "The data of a replaced member is still in {}.",
+        "被替换成员的旧数据仍在 {} 中。",
         paths.join(choose(" and ", "、"))
     );
-    let hint = tr!(
-        "delete it when you no longer need it:\n  # this cannot be undone\n  rm -r {}",
-        "不再需要时删除它：\n  # 此操作无法撤销\n  rm -r {}",
-        paths.join(" ")
-    );
-    let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message).hint(hint);
+    let finding = Finding::on(view.host, Severity::Note, "etcd.set-aside", message);
     (!names.is_empty()).then_some(finding)
 }
 

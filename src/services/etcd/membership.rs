@@ -46,9 +46,10 @@ impl EtcdPlanner<'_, '_> {
                 display_name(member)
             );
             let hint = tr!(
-                "delete its backups and secrets in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
-                "删除它在 {} 中的备份和密钥。如果做不到：\n  kuboard-ha explain etcd.ca-left",
-                manual::state(self.builder.inventory)
+                "on that host, delete {}, which has its backups and secrets, and its data in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
+                "请在那台主机上删除 {}（备份和密钥）以及 {} 中的数据。如果做不到：\n  kuboard-ha explain etcd.ca-left",
+                manual::state(self.builder.inventory),
+                self.builder.inventory.etcd.data_dir
             );
             self.builder.find(Finding::cluster(Severity::Warning, "etcd.ca-left", message).hint(hint));
         }

@@ -231,7 +231,7 @@ fn authentication(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         breaks: None,
         subject: Subject::Host,
         reason: tr!("etcd's authentication is turned on", "etcd 启用了用户认证"),
-        cause: etcd::authentication::is_on(),
+        cause: etcd::authentication::is_on(inventory),
         remedy: if accepts_logins || !inventory.kuboard.is_present() { Remedy::Warn } else { Remedy::Block },
     })
 }

@@ -15,8 +15,8 @@ use crate::services::{etcd, etcd_proxy, monitoring, questdb};
 use crate::shell::{Procedure, TITLE};
 
 const STAGE: &str = "delete";
-const DATA: &str = "down.delete-data";
-const STATE: &str = "down.delete-state";
+pub(crate) const DATA: &str = "down.delete-data";
+pub(crate) const STATE: &str = "down.delete-state";
 
 /// The data directory of a service on one host.
 struct DataDirectory {

@@ -19,6 +19,7 @@ use crate::plan::goal::{DownExtent, DownRequest};
 use crate::plan::model::{Action, JobId, Reason, Risk, Step};
 use crate::resource::{HostName, ResourceId};
 
+pub(crate) use delete::{DATA as DELETE_DATA, STATE as DELETE_STATE};
 pub(crate) use findings::{refuse_backup, refuse_rolling, report_start};
 pub(crate) use leftovers::requests;
 
