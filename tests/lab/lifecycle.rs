@@ -9,7 +9,7 @@ use crate::edits::site::Site;
 use crate::lab::{Image, Lab};
 use crate::load::{self, NODES};
 use crate::sequences::{self, MANAGED, replica_start};
-use crate::{down, edits, exec, failover, members, separate_hosts, turns, with_tls};
+use crate::{down, edits, exec, failover, hand_edits, members, separate_hosts, turns, with_tls};
 
 #[test]
 #[ignore = "needs root and Docker"]
@@ -42,6 +42,8 @@ fn cluster_is_built_changed_repaired_and_removed() {
     course.step("the history has the edit that brought the new host", |lab| {
         lab.run(&["status", "--history"]).exits(0).says(": added 10.99.21.14");
     });
+    course
+        .step("hand edits survive up, a lost role and an uninstallation", hand_edits::survive_every_command);
     course.must("down --delete-data removes the cluster", delete);
     course.end();
 }

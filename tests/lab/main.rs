@@ -39,6 +39,7 @@ mod first_hour;
 mod footprint;
 mod foreign;
 mod forward;
+mod hand_edits;
 mod hardened;
 mod health;
 mod hostile_values;

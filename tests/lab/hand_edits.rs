@@ -1,0 +1,84 @@
+//! Every text file that kuboard-ha has written is edited by hand: before `up`, before a host loses its roles, and before an uninstallation.
+
+use serde_json::json;
+
+use crate::checks::{converged, private_files};
+use crate::lab::Lab;
+use crate::load::NODES;
+use crate::sequences::MANAGED;
+use crate::tool::Outcome;
+
+const STATE: &str = "/var/lib/kuboard-ha/kuboard";
+const COPIES: &str = "find /etc /opt /usr/local /usr/libexec /var/lib/kuboard-ha -name '*.edited*'";
+/// This host loses its replica and its balancer.
+const LEAVING: &str = NODES[2];
+
+pub fn survive_every_command(lab: &Lab) {
+    let (inventory, users) = (lab.inventory.text(), MANAGED.users(lab));
+    let password = lab.exec(LEAVING, &format!("cat {STATE}/secrets/questdb-password")).trim().to_owned();
+    let with_password = |hosts: &[&str]| {
+        private_files(lab, &hosts.iter().map(|host| (*host).to_owned()).collect::<Vec<_>>(), &password)
+    };
+
+    let edited = NODES.map(|host| edit_all(lab, host));
+    lab.run(&["up", "--yes"]).exits(0);
+    for (host, files) in NODES.into_iter().zip(edited) {
+        let copies = closed_copies(lab, host);
+        assert!(files.len() > 15, "{host}: {files:?}");
+        for file in files {
+            assert!(copies.contains(&format!("{file}.edited")), "{host} has lost the edit of {file}");
+        }
+    }
+    assert!(with_password(&[LEAVING]).iter().any(|file| file.ends_with("/etc/kuboard.env.edited")));
+
+    // Release 1.4.0 kept the mode of the edited file.
+    lab.exec(NODES[0], "chmod 644 /etc/kuboard.env.edited");
+    edit_all(lab, LEAVING);
+    let staying = json!({ "hosts": &NODES[..2] });
+    lab.inventory.change(&json!({ "kuboard": staying, "load_balancer": staying }));
+    let up = lab.run(&["up", "--yes"]).exits(0);
+    closed_copies(lab, NODES[0]);
+    assert_are_named(&up, &with_password(&[LEAVING]));
+
+    for host in NODES {
+        edit_all(lab, host);
+    }
+    let down = lab.run(&["down", "--uninstall", "--yes"]).exits(0);
+    for host in NODES {
+        assert_are_named(&down, &closed_copies(lab, host));
+    }
+    assert_are_named(&down, &with_password(&NODES));
+
+    lab.inventory.write(&inventory);
+    lab.run(&["up", "--yes"]).exits(0);
+    assert_eq!(MANAGED.users(lab), users);
+    with_password(&NODES);
+    lab.exec_all(&NODES.map(str::to_owned), &format!("{COPIES} -delete"));
+    converged(lab);
+}
+
+/// Replaces each file with a longer one that everybody can read, as `… >new; mv new FILE` does. Returns the paths.
+fn edit_all(lab: &Lab, host: &str) -> Vec<String> {
+    let script = format!(
+        r#"awk '$1 == "file" {{ print $2 }}' {STATE}/manifest | while read -r file; do
+            [ ! -L "$file" ] && grep -qI . "$file" 2>/dev/null || continue
+            {{ cat "$file"; echo; }} >"$file.new" && chmod --reference="$file" "$file.new" && chmod a+r "$file.new" &&
+                mv "$file.new" "$file" && echo "$file" || exit
+        done"#
+    );
+    lab.exec(host, &script).lines().map(str::to_owned).collect()
+}
+
+/// The copies of hand edits on a host. Fails unless only root can read them.
+fn closed_copies(lab: &Lab, host: &str) -> Vec<String> {
+    assert_eq!(lab.exec(host, &format!("{COPIES} \\( ! -perm 600 -o ! -user root \\)")), "", "{host}");
+    lab.exec(host, COPIES).lines().map(str::to_owned).collect()
+}
+
+/// The stored secrets may stay without a word. Each line ends with a path.
+fn assert_are_named(outcome: &Outcome, files: &[String]) {
+    let paths = files.iter().filter_map(|line| line.split(' ').next_back());
+    for path in paths.filter(|path| !path.starts_with(STATE)) {
+        outcome.says(path);
+    }
+}
