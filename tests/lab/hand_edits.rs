@@ -1,6 +1,6 @@
-//! Every text file that kuboard-ha has written is edited by hand: before `up`, before a host loses its roles, and before an uninstallation.
+//! Files that kuboard-ha has written are edited by hand.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::checks::{converged, private_files};
 use crate::lab::Lab;
@@ -13,6 +13,21 @@ const COPIES: &str = "find /etc /opt /usr/local /usr/libexec /var/lib/kuboard-ha
 /// This host loses its replica and its balancer.
 const LEAVING: &str = NODES[2];
 
+pub fn refusal_of_all_users_is_named(lab: &Lab) {
+    let deny = "sed -i '/^frontend kuboard$/a http-request deny' /etc/haproxy/haproxy.cfg && systemctl reload haproxy";
+    lab.exec_all(&NODES.map(str::to_owned), deny);
+
+    let has_code = |status: &Value| status["reasons"].to_string().contains("answers with status 403");
+    let status = lab.until_status("the status code", has_code);
+    assert!(status["reasons"].to_string().contains("haproxy.cfg was edited by hand"), "{status:#}");
+
+    let up = lab.start_confirmed(&["up", "-o", "json"]).finish().exits(0);
+    up.says("Users cannot log in until this run has finished the repair.");
+    lab.exec_all(&NODES.map(str::to_owned), "rm /etc/haproxy/haproxy.cfg.edited");
+    converged(lab);
+}
+
+/// Edits every text file before `up`, before a host loses its roles, and before an uninstallation.
 pub fn survive_every_command(lab: &Lab) {
     let (inventory, users) = (lab.inventory.text(), MANAGED.users(lab));
     let password = lab.exec(LEAVING, &format!("cat {STATE}/secrets/questdb-password")).trim().to_owned();

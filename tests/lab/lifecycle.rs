@@ -42,6 +42,7 @@ fn cluster_is_built_changed_repaired_and_removed() {
     course.step("the history has the edit that brought the new host", |lab| {
         lab.run(&["status", "--history"]).exits(0).says(": added 10.99.21.14");
     });
+    course.step("status names an edit that refuses all users", hand_edits::refusal_of_all_users_is_named);
     course
         .step("hand edits survive up, a lost role and an uninstallation", hand_edits::survive_every_command);
     course.must("down --delete-data removes the cluster", delete);

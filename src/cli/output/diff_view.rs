@@ -133,7 +133,7 @@ fn folded_certificates(text: &str) -> String {
     let fold = |part: &str| {
         let Some(start) = part.find("-----BEGIN CERTIFICATE-----") else { return part.to_owned() };
         let Some(end) = chain_expiry(&part[start..]) else { return part.to_owned() };
-        let digest = Sha256Digest::of(part[start..].as_bytes());
+        let digest = Sha256Digest::of(&part.as_bytes()[start..]);
         tr!(
             "{}(certificate {}, expires on {})",
             "{}（证书 {}，{} 到期）",

@@ -39,10 +39,6 @@ pub fn replica_is_replaced(site: &Site) {
     let balancers = tree::hosts(first, "load_balancer");
     let deny = "sed -i '/^frontend kuboard$/a http-request deny' /etc/haproxy/haproxy.cfg && systemctl reload haproxy";
     lab.exec_all(&balancers, deny);
-    let reasons = lab.until_status("the status code", |status| {
-        status["reasons"].to_string().contains("answers with status 403")
-    });
-    assert!(reasons["reasons"].to_string().contains("haproxy.cfg was edited by hand"), "{reasons:#}");
     edit(site, &moved, first);
     await_login(first);
     lab.exec_all(
