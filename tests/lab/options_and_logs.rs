@@ -49,6 +49,12 @@ fn two_runs(lab: &Lab) {
             plan.transcript()
         );
     }
+    // The second run tests the firewall with a link that has the name of our bridge. This one stays until it has been in the way.
+    lab.exec(
+        "kuboard-2",
+        "ip link add br-kuboard type veth peer name probe && systemd-run -q sh -c \
+         'until journalctl -u docker | grep -q \"is not a bridge\"; do sleep 0.2; done; ip link del br-kuboard'",
+    );
     let mut first = lab.start(&["up", "-o", "json"]);
     let mut steps = 0;
     while steps < 3 {

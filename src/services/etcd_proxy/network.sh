@@ -13,8 +13,14 @@ if "$exists"; then
 	[ "$gateways" = "$gateway" ] ||
 		fail "the Docker network $network exists with the address $gateways instead of $gateway. Remove it: docker network rm $network"
 else
-	docker network create --subnet "$subnet" --gateway "$gateway" --opt "com.docker.network.bridge.name=$bridge" \
-		${mtu:+--opt "com.docker.network.driver.mtu=$mtu"} "$network" >/dev/null
+	tries=0
+	until said=$(docker network create --subnet "$subnet" --gateway "$gateway" --opt "com.docker.network.bridge.name=$bridge" \
+		${mtu:+--opt "com.docker.network.driver.mtu=$mtu"} "$network" 2>&1); do
+		# Another run may be testing the firewall with a temporary link of this name (facts/connections.sh).
+		case $said in *'is not a bridge'* | *'file exists'*) ;; *) fail "$said" ;; esac
+		[ $((tries += 1)) -le 20 ] || fail "$said"
+		sleep 1
+	done
 fi
 
 # Docker sets up the bridges of its networks only when it starts. A network manager may have flushed this one since.
