@@ -70,7 +70,7 @@ pub fn one_stream(lab: &Lab) {
         "{}",
         all.transcript()
     );
-    assert!(messages.contains(&"former postgresql://admin:***@db end"), "{}", all.transcript());
+    assert!(messages.contains(&"former postgresql://***@db end"), "{}", all.transcript());
     assert!(messages.iter().any(|text| text.ends_with("KUBOARD_SSO_CLIENT_SECRET: ***")));
     assert!(
         messages.iter().any(|text| text.starts_with("huge") && text.ends_with("[cut]") && text.len() < 9000)
