@@ -9,6 +9,7 @@ use crate::facts::probe::{immutable, paths, printable, sections};
 use crate::facts::requests::FactRequests;
 use crate::language::tr;
 use crate::resource::HostName;
+use crate::secret::mask_addresses;
 
 /// Everything that was collected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -221,7 +222,7 @@ fn matching<'l, L: Iterator<Item = &'l str>>(
 
 /// Parses the output of the script. `output` is what the failed step printed.
 pub fn read(profile: &Profile, text: &str, output: &str) -> Evidence {
-    let (text, output) = (printable(text), printable(output));
+    let (text, output) = (mask_addresses(&printable(text)), mask_addresses(&printable(output)));
     let (observed, _) = facts_of(&text);
     let mut evidence = Evidence {
         profile: profile.clone(),

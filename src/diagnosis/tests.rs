@@ -439,6 +439,12 @@ fn text_in_a_log_is_no_cause_if_the_host_contradicts_it() {
     assert_eq!(code(&ended(profile(), "exit-code", 1, late)).as_deref(), Some("host.address-missing"));
 }
 
+#[test]
+fn login_of_a_proxy_is_no_evidence() {
+    let evidence = super::read(&profile(), "", "cannot reach ops:poison@proxy:3128");
+    assert_eq!(evidence.output, ["cannot reach ops:***@proxy:3128"]);
+}
+
 /// Logs are masked before they leave the host, under dash and under bash.
 #[test]
 fn no_secret_leaves_the_host() {

@@ -8,6 +8,7 @@ use crate::host::session::Frame;
 use crate::language::{Text, tr};
 use crate::plan::model::Job;
 use crate::plan::title::step_title;
+use crate::secret::mask_addresses;
 
 /// How many lines of a failed step's output are shown.
 const OUTPUT_LINES: usize = 12;
@@ -102,6 +103,10 @@ pub(super) fn step_failed(
         // The first one is the error itself.
         evidence.extend(causes(error).into_iter().skip(1));
     }
+
+    // The host has masked the secrets that it stores. A program may also print the login of a proxy or a mirror.
+    let error = mask_addresses(&error);
+    let evidence: Vec<String> = evidence.iter().map(|line| mask_addresses(line)).collect();
 
     sink.emit(Event::StepFailed {
         job: job.id.to_string(),
