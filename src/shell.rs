@@ -38,6 +38,7 @@ use crate::secret::SecretId;
 /// The functions that every step, precondition and probe may call.
 pub const RUNTIME: &str = concat!(
     include_str!("shell/steps.sh"),
+    include_str!("shell/packages.sh"),
     include_str!("shell/ours.sh"),
     include_str!("shell/way_in.sh"),
     include_str!("shell/pgwire.sh")

@@ -1,9 +1,10 @@
-//! The file of `kuboard-ha bundle`: an uncompressed tar archive with an index, followed by the archives that it lists.
+//! The file of `kuboard-ha bundle`: an uncompressed tar archive with an index, followed by the files that it lists.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,14 +12,19 @@ use super::cache::{Cache, digest_reader, file_error, remove_unless_file};
 use super::counted::{ByteProgress, CountedStream};
 use super::error::{ArchiveProblem, Error};
 use super::layout::{PulledImage, has_pinned};
+use super::parcel::copy_part;
 use super::tar_writer::{append, append_bytes, finish, measured};
 use super::unpack::{Limits, read_tar, refused};
+use crate::inventory::bundled::{PackageFile, PackageSet};
+use crate::language::tr;
 use crate::resource::{Arch, Sha256Digest};
 
 /// The name of the first member.
 const INDEX: &str = "kuboard-ha-bundle.json";
 /// Changes if older versions cannot read a bundle.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
+/// Versions before 1.5 read only this one.
+const FORMAT_WITHOUT_PACKAGES: u32 = 1;
 const LARGEST_INDEX: u64 = 1 << 20;
 const LIMITS: Limits = Limits { entries: 64, bytes: 256 << 30, ratio: 1 };
 const BUFFER: usize = 128 << 10;
@@ -32,6 +38,8 @@ pub(crate) struct BundleIndex {
     /// `kuboard.image`, if it has the image.
     pub image: Option<String>,
     pub archives: Vec<BundleEntry>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub package_sets: Vec<PackageSet>,
 }
 
 /// One archive for one architecture. Entries with the same digest share a member.
@@ -48,6 +56,8 @@ pub(crate) struct BundleEntry {
 pub(crate) enum BundleContent {
     File(PathBuf),
     Image(PulledImage),
+    /// A part of this file.
+    Package(Arc<File>, PackageFile),
 }
 
 impl BundleContent {
@@ -57,6 +67,7 @@ impl BundleContent {
                 io::copy(&mut BufReader::with_capacity(BUFFER, File::open(path)?), out).map(drop)
             }
             Self::Image(image) => image.write(out),
+            Self::Package(archive, file) => copy_part(archive, file, out),
         }
     }
 
@@ -68,31 +79,47 @@ impl BundleContent {
 
 impl BundleIndex {
     pub(crate) fn new(architectures: Vec<Arch>, image: Option<String>, archives: Vec<BundleEntry>) -> Self {
-        Self { format: FORMAT, architectures, image, archives }
+        Self { format: FORMAT_WITHOUT_PACKAGES, architectures, image, archives, package_sets: Vec::new() }
     }
 
-    /// Writes the bundle to the disk; blocks. `contents` are in the order of the archives.
+    pub(crate) fn add_packages(&mut self, set: PackageSet) {
+        self.format = FORMAT;
+        self.package_sets.push(set);
+    }
+
+    /// The description, the digest and the size of each archive, and then of each file of the packages.
+    fn members(&self) -> impl Iterator<Item = (String, &Sha256Digest, u64)> {
+        let archives = self.archives.iter().map(|BundleEntry { product, arch, sha256, bytes, .. }| {
+            (format!("archive of {} for {arch}", product.escape_debug()), sha256, *bytes)
+        });
+        let files = self.package_sets.iter().flat_map(|set| &set.files);
+        archives.chain(files.map(|file| (format!("file {}", file.name), &file.sha256, file.bytes)))
+    }
+
+    /// Writes the bundle to the disk; blocks. `contents` are in the order of the index.
     pub(crate) fn write(
         &self,
         contents: &[BundleContent],
         file: &File,
         progress: ByteProgress<'_>,
     ) -> io::Result<()> {
-        let members: BTreeMap<_, _> = self
-            .archives
-            .iter()
-            .zip(contents)
-            .map(|(entry, content)| (&entry.sha256, (entry, content)))
-            .collect();
-        let total = members.values().map(|(entry, _)| entry.bytes).sum();
+        let index = serde_json::to_vec_pretty(self)?;
+        if index.len() as u64 > LARGEST_INDEX {
+            return Err(io::Error::other("its index would be larger than 1 MiB; use fewer --packages-from"));
+        }
+
+        let members = self.members().zip(contents);
+        let members: BTreeMap<_, _> =
+            members.map(|((what, digest, bytes), content)| (digest, (what, bytes, content))).collect();
+        let total = members.values().map(|(_, bytes, _)| bytes).sum();
         let mut out = BufWriter::with_capacity(BUFFER, CountedStream::new(file, Some(total), progress));
-        append_bytes(&mut out, INDEX, &serde_json::to_vec_pretty(self)?)?;
-        for (digest, (entry, content)) in members {
-            append(&mut out, digest.as_str(), entry.bytes, |out| {
+        append_bytes(&mut out, INDEX, &index)?;
+        for (digest, (what, bytes, content)) in members {
+            append(&mut out, digest.as_str(), bytes, |out| {
                 if measured(out, |out| content.write(out))?.0 == *digest {
                     return Ok(());
                 }
-                Err(io::Error::other(format!("the archive of {} has changed meanwhile", entry.product)))
+                Err(io::Error::other(format!("the {what} has changed meanwhile")))
             })?;
         }
         finish(&mut out)?;
@@ -106,40 +133,81 @@ impl BundleIndex {
         let first = archive.entries().ok().and_then(|entries| entries.raw(true).next()?.ok());
         let first =
             first.filter(|first| *first.path_bytes() == *INDEX.as_bytes()).ok_or(BundleFault::Foreign)?;
+        if first.size() > LARGEST_INDEX {
+            return Err(BundleFault::Damaged(tr!(
+                "its index is invalid: it is larger than 1 MiB",
+                "它的索引无效：超过了 1 MiB"
+            )));
+        }
+
         let invalid =
             |error: serde_json::Error| BundleFault::Damaged(format!("its index is invalid: {error}"));
-        let index: serde_json::Value =
-            serde_json::from_reader(BufReader::new(first.take(LARGEST_INDEX))).map_err(invalid)?;
-        match index["format"].as_u64() {
-            Some(format) if format > u64::from(FORMAT) => Err(BundleFault::Newer),
-            _ => serde_json::from_value(index).map_err(invalid),
+        let index: serde_json::Value = serde_json::from_reader(BufReader::new(first)).map_err(invalid)?;
+        if index["format"].as_u64().is_some_and(|format| format > u64::from(FORMAT)) {
+            return Err(BundleFault::Newer);
+        }
+
+        let index: Self = serde_json::from_value(index).map_err(invalid)?;
+        match index.package_sets.iter().find_map(PackageSet::fault) {
+            Some(why) => Err(BundleFault::Damaged(tr!("its index is invalid: {why}", "它的索引无效：{why}"))),
+            None => Ok(index),
         }
     }
 
-    /// Reads the whole bundle from its start, and compares each archive with its digest; blocks.
+    /// Reads the whole bundle from its start, and compares each file with its digest; blocks.
     pub(crate) fn verify(&self, file: &File, progress: ByteProgress<'_>) -> Result<(), BundleFault> {
         let file = CountedStream::new(file, file.metadata().ok().map(|meta| meta.len()), progress);
         let mut found = BTreeMap::new();
-        let read = read_tar(BufReader::with_capacity(BUFFER, file), LIMITS, |name, content| {
+        let limits = Limits { entries: LIMITS.entries + self.members().count(), ..LIMITS };
+        let read = read_tar(BufReader::with_capacity(BUFFER, file), limits, |name, content| {
             let digest =
                 digest_reader(content).map_err(|error| ArchiveProblem::Corrupt { why: error.to_string() })?;
             found.insert(name.to_owned(), digest);
             Ok(())
         });
         read.map_err(|problem| BundleFault::Damaged(problem.to_string()))?;
-        for BundleEntry { product, arch, sha256, .. } in &self.archives {
+        for (what, sha256, _) in self.members() {
             let why = match found.get(sha256.as_str()) {
                 Some(digest) if digest == sha256 => continue,
                 Some(digest) => format!("has the sha256 {digest}, expected {sha256}"),
                 None => "is missing".to_owned(),
             };
-            return Err(BundleFault::Damaged(format!(
-                "its archive of {} for {arch} {why}",
-                product.escape_debug()
-            )));
+            return Err(BundleFault::Damaged(format!("its {what} {why}")));
         }
         Ok(())
     }
+
+    /// The packages of a verified bundle, with the place of each file in it; blocks.
+    pub(crate) fn into_package_sets(mut self, file: &File) -> Result<Vec<PackageSet>, BundleFault> {
+        let places = places(file).map_err(|error| BundleFault::Damaged(error.to_string()))?;
+        for file in self.package_sets.iter_mut().flat_map(|set| &mut set.files) {
+            match places.get(file.sha256.as_str()) {
+                Some(&(offset, bytes)) if bytes == file.bytes => file.offset = offset,
+                _ => {
+                    return Err(BundleFault::Damaged(tr!(
+                        "its file {} has a wrong size",
+                        "其中的文件 {} 大小不符",
+                        file.name
+                    )));
+                }
+            }
+        }
+        Ok(self.package_sets)
+    }
+}
+
+/// The offset and the size of each file in a tar archive, by its name; blocks.
+pub(crate) fn places(mut file: &File) -> io::Result<BTreeMap<String, (u64, u64)>> {
+    io::Seek::rewind(&mut file)?;
+    let mut places = BTreeMap::new();
+    for entry in tar::Archive::new(file).entries_with_seek()? {
+        let entry = entry?;
+        if entry.header().entry_type().is_file() {
+            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+            places.insert(name, (entry.raw_file_position(), entry.size()));
+        }
+    }
+    Ok(places)
 }
 
 /// Why a file cannot be used as a bundle.

@@ -13,6 +13,7 @@ mod http;
 mod image;
 pub(crate) mod layout;
 mod listing;
+pub(crate) mod parcel;
 mod part;
 pub(crate) mod proxy;
 pub(crate) mod registry;

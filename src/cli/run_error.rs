@@ -29,6 +29,7 @@ impl From<BundleError> for CliError {
             BundleErrorKind::Usage => Exit::Usage,
             BundleErrorKind::Content => Exit::Download,
             BundleErrorKind::Local => Exit::Unexpected,
+            BundleErrorKind::Unreachable => Exit::Unreachable,
         };
         Self { causes: error.causes, ..Self::new(exit, error.message) }.hint(error.hint)
     }

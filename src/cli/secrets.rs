@@ -7,7 +7,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::files;
 use crate::inventory::encoding::{decode, decode_without_guess};
-use crate::inventory::model::SecretSource;
+use crate::inventory::model::{SecretSource, Ssh};
 use crate::inventory::{Inventory, check_secret_value, pem};
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
@@ -103,6 +103,18 @@ pub(super) fn read_except(
 pub fn registry_password(source: &SecretSource, vault: &dyn Vault) -> Result<Secret<String>, CliError> {
     let id = SecretId::new(SecretId::REGISTRY_PASSWORD);
     read(vault, source, SecretShape::of(&id)).map_err(|why| refusal(&[format!("{}: {why}", key(&id))]))
+}
+
+/// Reads only the passwords of one login.
+pub(super) fn login_secrets(ssh: &Ssh, vault: &dyn Vault) -> Result<LoginSecrets, CliError> {
+    let password = |key: &str, source: &Option<SecretSource>| {
+        let value = source.as_ref().map(|source| read(vault, source, SecretShape::Line)).transpose();
+        value.map_err(|why| refusal(&[format!("ssh.{key}: {why}")]))
+    };
+    Ok(LoginSecrets {
+        password: password("password", &ssh.password)?,
+        sudo_password: password("sudo_password", &ssh.sudo_password)?,
+    })
 }
 
 /// Fails if the configuration of rclone lacks the storage for backups.

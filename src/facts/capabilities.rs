@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::model::{HostFacts, System};
 use crate::facts::{databases, machine, replica, traffic};
+use crate::inventory::bundled::PACKAGES;
+use crate::resource::{Artifact, Sha256Digest};
 
 /// Facts that decide which form of a file a host gets. It also carries the private groups of facts, which can get new fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +64,39 @@ pub(crate) enum Offer {
     Unknown,
 }
 
+/// What the packages of a bundle can do for a host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Bundled {
+    /// They have all that the host lacks.
+    Used(ParcelFact),
+    /// They are only for these systems.
+    OtherSystems(Vec<String>),
+    /// Neither they nor the host's own sources can install these packages. Each has the package manager's reason.
+    Refused(BTreeMap<String, String>),
+}
+
+/// The files that a host gets from a bundle.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ParcelFact {
+    /// The title of their package set.
+    pub system: String,
+    pub files: Vec<String>,
+    pub sha256: Sha256Digest,
+}
+
+impl ParcelFact {
+    /// The parcel as an archive. Its source names the files.
+    pub(crate) fn artifact(&self) -> Artifact {
+        Artifact {
+            product: PACKAGES.to_owned(),
+            version: self.system.clone(),
+            source: self.files.join(" "),
+            sha256: self.sha256.clone(),
+        }
+    }
+}
+
 /// The first three numbers of a program's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ProgramVersion(pub u32, pub u32, pub u32);
@@ -82,7 +117,7 @@ impl fmt::Display for ProgramVersion {
     }
 }
 
-pub(super) fn without_epoch(version: &str) -> &str {
+pub(crate) fn without_epoch(version: &str) -> &str {
     version.split_once(':').map_or(version, |(_, rest)| rest)
 }
 

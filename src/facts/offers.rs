@@ -4,10 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::capabilities::{Offer, without_epoch};
 use crate::facts::probe::printable;
+use crate::language::tr;
 use crate::shell::{Procedure, without_comments};
 
 /// An upgrade of these packages restarts the containers of a Kubernetes node, or changes how they run.
 const RUNTIMES: [&str; 5] = ["containerd", "containerd.io", "runc", "crun", "cri-o"];
+/// dnf says this, and no "Error", before it reads any source.
+const NO_KEYS: &str = "do not have any GPG public keys";
 const NOT_FOUND: [&str; 7] = [
     "no package manager",
     "Unable to locate package",
@@ -18,10 +21,11 @@ const NOT_FOUND: [&str; 7] = [
     "There are no enabled repositories",
 ];
 
-/// The script that simulates the installation of these packages.
-pub(crate) fn script(packages: &BTreeSet<&str>) -> String {
+/// The script that simulates the installation of these packages. Unless `parcel` is empty, it has the lists of the only source, in Base64.
+pub(crate) fn script(packages: &BTreeSet<&str>, parcel: &str) -> String {
     let names: Vec<&str> = packages.iter().copied().collect();
-    let procedure = Procedure::new("offers", include_str!("offers.sh"), [("packages", names.join(" "))]);
+    let args = [("packages", names.join(" ")), ("parcel", parcel.to_owned())];
+    let procedure = Procedure::new("offers", include_str!("offers.sh"), args);
     without_comments(&procedure.script())
 }
 
@@ -50,6 +54,90 @@ pub(crate) fn read_asked(output: &str, asked: &BTreeSet<&str>, has_ended: bool) 
         offers.entry((*package).to_owned()).or_insert(Offer::Unanswered);
     }
     offers
+}
+
+/// What the package manager would do with the packages of a bundle.
+#[derive(Debug, Default)]
+pub(crate) struct BundledOffers {
+    pub offers: BTreeMap<String, Offer>,
+    /// For each package that it cannot install, the line that says why.
+    pub reasons: BTreeMap<String, String>,
+    /// The names of the files that it would install.
+    pub files: BTreeSet<String>,
+}
+
+/// Reads the answers about a bundle. Its lists are complete and local, so a simulation that fails or does not end means "missing".
+pub(crate) fn read_bundled(output: &str, asked: &BTreeSet<&str>) -> BundledOffers {
+    let output = printable(output);
+    let (singles, joint) = output.split_once("@@ * *\n").unwrap_or((&output, ""));
+    let mut offers = read(singles);
+    let can_be_joined = offers.values().all(|offer| matches!(offer, Offer::Version(_) | Offer::Unknown))
+        && !has_error(singles);
+
+    let mut reasons = BTreeMap::new();
+    for package in asked {
+        let answer = singles.split("@@ ").find_map(|answer| answer.strip_prefix(&format!("{package} ")));
+        let (name, alone) = answer.and_then(|answer| answer.split_once('\n')).unwrap_or((package, singles));
+        let found = offers.entry((*package).to_owned()).or_insert(Offer::Missing);
+        if can_be_joined {
+            *found = offer(name, joint, &[]);
+        }
+
+        // A package that an interrupted run has unpacked has no version in the answer, and no error either.
+        let text = if can_be_joined && !joint.is_empty() { joint } else { alone };
+        if *found == Offer::Unanswered || *found == Offer::Unknown && has_error(text) {
+            *found = Offer::Missing;
+        }
+        if !matches!(found, Offer::Version(_) | Offer::Unknown) {
+            reasons.insert((*package).to_owned(), reason(text));
+        }
+    }
+
+    // A plan in several parts may install the packages separately, and then get other alternatives.
+    BundledOffers { offers, reasons, files: files(&output) }
+}
+
+fn has_error(text: &str) -> bool {
+    text.contains(NO_KEYS) || text.lines().any(|line| line.starts_with("E: ") || line.starts_with("Error"))
+}
+
+/// The line of a failed simulation that says most.
+pub(crate) fn reason(text: &str) -> String {
+    if text.contains(NO_KEYS) {
+        return tr!(
+            "it has no key for the signatures; import it with `rpm --import`",
+            "它没有校验签名所需的公钥，请用 `rpm --import` 导入"
+        );
+    }
+
+    let marks = ["Depends: ", "nothing provides", " requires ", "Error: ", "E: "];
+    let line = marks.iter().find_map(|mark| text.lines().find(|line| line.contains(mark)));
+    let line = line.or_else(|| text.lines().rfind(|line| !line.trim().is_empty()));
+    line.unwrap_or("no answer").trim_matches([' ', '-', '.']).to_owned()
+}
+
+/// The name of a Debian package's file in a bundle.
+pub(crate) fn deb_file(name: &str, version: &str, arch: &str) -> String {
+    format!("{name}_{}_{arch}.deb", without_epoch(version))
+}
+
+fn files(text: &str) -> BTreeSet<String> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let rpms = words.windows(3).filter_map(|words| match *words {
+        [name, arch @ ("x86_64" | "aarch64" | "noarch"), version] => {
+            Some(format!("{name}-{}.{arch}.rpm", without_epoch(version)))
+        }
+        _ => None,
+    });
+    rpms.chain(text.lines().filter_map(deb_to_install)).collect()
+}
+
+/// Reads `Inst NAME [OLD] (VERSION SOURCE [ARCH])`.
+fn deb_to_install(line: &str) -> Option<String> {
+    let (name, rest) = line.strip_prefix("Inst ")?.split_once(' ')?;
+    let (version, rest) = rest.split_once('(')?.1.split_once(' ')?;
+    let (_, arch) = rest.split_once("])")?.0.rsplit_once('[')?;
+    Some(deb_file(name, version, arch))
 }
 
 /// The sources that the package manager could not read: URLs for apt, and ids for dnf.
@@ -179,6 +267,34 @@ mod tests {
             ("@@ p p\n\n", true, Offer::Unanswered),
         ] {
             assert_eq!(read_asked(output, &["p"].into(), has_ended)["p"], expected, "{output}");
+        }
+    }
+
+    #[test]
+    fn bundle_serves_only_if_all_packages_fit_together() {
+        let singles = "@@ a a\nInst libc6 [2.1] (2.2 localhost [amd64]) []\nInst a (1:1+b2 localhost [all])\n\
+            @@ b b-nft\nInstalling:\n b-nft\n  x86_64 2:1.8-5.el8 bundle 6 k\n";
+        let asked = ["a", "b"].into();
+
+        let joint = singles.replace("@@ ", "");
+        let answer = read_bundled(&format!("{singles}@@ * *\n{joint}"), &asked);
+        assert_eq!(answer.reasons, BTreeMap::new());
+        assert_eq!(
+            Vec::from_iter(answer.files),
+            ["a_1+b2_all.deb", "b-nft-1.8-5.el8.x86_64.rpm", "libc6_2.2_amd64.deb"]
+        );
+
+        let unmet = " a : Depends: libc6 (= 2.2) but 2.3 is to be installed\nE: Unable to correct problems";
+        let answer = read_bundled(&format!("{singles}@@ * *\n{unmet}"), &asked);
+        assert_eq!(answer.offers["a"], Offer::Missing);
+        assert_eq!(answer.reasons["a"], "a : Depends: libc6 (= 2.2) but 2.3 is to be installed");
+
+        let unpacked = "Conf a (1 localhost [all])\n";
+        let answer = read_bundled(&format!("@@ a a\n{unpacked}@@ * *\n{unpacked}"), &["a"].into());
+        assert_eq!(answer.reasons, BTreeMap::new());
+
+        for unfinished in ["", singles] {
+            assert_eq!(read_bundled(unfinished, &asked).reasons.len(), 2, "{unfinished}");
         }
     }
 

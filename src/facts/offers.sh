@@ -23,12 +23,39 @@ has_dead_source() {
 	[ -n "$others" ] && ! (cd "$folder" && apt_get download $others >/dev/null)
 }
 
+# simulate_bundled NAMES
+# shellcheck disable=SC2046,SC2086  # words
+simulate_bundled() {
+	if command -v apt-get >/dev/null 2>&1; then
+		apt-get $apt_options -q -s --fix-broken --no-install-recommends install $(apt_names $1) 2>&1
+		return 0
+	fi
+	output=$(rpm_simulate "$1")
+	printf '%s\n' "$output"
+	! breaks_sshd "$output" || echo 'breaks sshd'
+}
+
 runtimes=$(for runtime in containerd runc; do ! command -v "$runtime" >/dev/null 2>&1 || echo "$runtime"; done)
 # kubeasz keeps its runtime outside of the PATH.
 [ "$(systemctl show -p LoadState containerd.service 2>/dev/null)" != LoadState=loaded ] || runtimes="$runtimes containerd"
 printf '%s\n' "$runtimes"
 
-if command -v apt-get >/dev/null 2>&1; then
+if [ -n "$parcel" ]; then
+	# The lists of a bundle are the only source. The last answer is for all packages at once.
+	new_package_folder || exit 0
+	trap 'rm -rf "$package_folder"' EXIT
+	trap 'exit 1' TERM HUP INT
+	printf %s "$parcel" | base64 -d >"$package_folder/parcel" && use_parcel <"$package_folder/parcel" || exit
+	names=
+	for package in $packages; do
+		if command -v apt-get >/dev/null 2>&1; then name=$package; else name=$(rpm_name "$package"); fi
+		names="$names $name"
+		printf '@@ %s %s\n' "$package" "$name"
+		simulate_bundled "$name"
+	done
+	echo '@@ * *'
+	simulate_bundled "$names"
+elif command -v apt-get >/dev/null 2>&1; then
 	umask 022
 	lists='' errors=''
 	folder=$(mktemp -d /var/tmp/kuboard-ha.XXXXXX) || exit 0

@@ -22,6 +22,9 @@ pub(crate) struct Network {
     pub filters_outgoing: bool,
     /// Connections of containers and of users other than root. They are observed only before those rules change.
     pub local_clients: Vec<LocalClient>,
+    /// `None` without a bundle that has packages, or if the host needs none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bundled: Option<super::capabilities::Bundled>,
     /// The package sources that do not work. They are observed only if a package is needed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub broken_sources: BTreeSet<String>,

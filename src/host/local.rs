@@ -1,4 +1,4 @@
-//! This machine as a host, for tests only.
+//! This machine as a host, for `bundle --packages-from local` and for tests.
 
 use std::process::Stdio;
 

@@ -109,7 +109,7 @@ run_script() {
 }
 
 # The variables and functions of every script: the controller's quoted values and prelude.sh.
-prelude="CLUSTER='$CLUSTER' RUN='$RUN' STATE='$STATE' WORK='$WORK'
+prelude="CLUSTER='$CLUSTER' RUN='$RUN' STATE='$STATE' WORK='$WORK' RESIDENT=$$
 $prelude"
 eval "$prelude"
 

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod backup;
+pub(crate) mod bundled;
 mod changes;
 mod context;
 mod decode;

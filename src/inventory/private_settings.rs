@@ -1,8 +1,12 @@
 //! The place for new settings of any section. The released structs of the inventory cannot get fields, because outside code builds them.
 
+use std::sync::Arc;
+
 use serde::Serialize;
 
 use super::Inventory;
+use super::bundled::PackageSet;
+use super::model::Ssh;
 
 /// The settings that have no field in their section. The wrapper of the section `kuboard` carries them, because it is private.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -16,6 +20,14 @@ pub(super) struct PrivateSettings {
     pub failover: Failover,
     #[serde(rename = "kuboard.hardening")]
     pub hardening: Hardening,
+}
+
+/// What the same wrapper carries, although no output of the inventory lists it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Unlisted {
+    /// The section `ssh`, without a host.
+    pub ssh: Option<Ssh>,
+    pub package_sets: Arc<[PackageSet]>,
 }
 
 /// Whether a replica has fewer rights than in Kuboard's manual.
@@ -47,6 +59,13 @@ impl PrivateSettings {
 impl Inventory {
     pub(super) fn private(&self) -> &PrivateSettings {
         &self.kuboard.private
+    }
+
+    /// The login for a host of the inventory, by its name or address. Any other machine gets the section `ssh`.
+    pub(crate) fn ssh_for(&self, machine: &str) -> Option<Ssh> {
+        let own = self.hosts.iter().find(|(name, host)| name.as_str() == machine || host.ssh.host == machine);
+        let other = || Some(Ssh { host: machine.to_owned(), ..self.kuboard.unlisted.ssh.clone()? });
+        own.map(|(_, host)| host.ssh.clone()).or_else(other)
     }
 
     pub(crate) fn uses_plain_vrrp(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::catalog::DOCKER_VERSION;
 use crate::event::Cause;
-use crate::facts::capabilities::Offer;
+use crate::facts::capabilities::{Bundled, Offer};
 use crate::facts::model::{HostFacts, System};
 use crate::language::{choose, tr};
 use crate::limits;
@@ -47,6 +47,10 @@ impl JobBuilder<'_, '_> {
 
 /// Why `up` cannot install a package.
 fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
+    if let Some(cause) = obstacle_of_bundle(host, package) {
+        return Some(cause);
+    }
+
     let name = local_name(&host.system, package);
     let install = host.system.install_command(name);
     let broken = host.capabilities.network.broken_sources.iter().cloned().collect::<Vec<_>>().join(", ");
@@ -96,6 +100,62 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
             ),
             other_source(&host.system, name),
         )),
+    }
+}
+
+/// Why the packages of a bundle do not help a host whose own sources fail too.
+fn obstacle_of_bundle(host: &HostFacts, package: &str) -> Option<Cause> {
+    let system = &host.system;
+    let name = local_name(system, package);
+    let make = "kuboard-ha bundle --to FILE --packages-from HOST";
+
+    match host.capabilities.network.bundled.as_ref()? {
+        Bundled::OtherSystems(systems)
+            if matches!(host.offer(package), Offer::Missing | Offer::Unanswered) =>
+        {
+            let arch = system.arch.map_or_else(|| system.machine.clone(), |arch| arch.to_string());
+            let (own, systems) = (format!("{} {} {arch}", system.os, system.os_version), systems.join(", "));
+            Some(Cause::new(
+                "bundle.system",
+                tr!(
+                    "This host runs {own}, but the bundle has packages only for {systems}. The host's own package sources do not help either.",
+                    "这台主机的系统是 {own}，但离线包中只有 {systems} 的软件包。主机自己的软件源也无法提供。"
+                ),
+                tr!(
+                    "make the bundle again, and add a HOST that runs {own} and reaches its package sources:\n  {make}",
+                    "请重新制作离线包，并加上一台运行 {own} 且能访问软件源的 HOST：\n  {make}"
+                ),
+            ))
+        }
+        // Other ways to get these two are shorter.
+        Bundled::Refused(_) if matches!(name, "age" | "rclone") && host.offer(package) == Offer::Missing => {
+            None
+        }
+        Bundled::Refused(reasons) => {
+            let why = reasons.get(package)?;
+            let message = match host.offer(package) {
+                Offer::Conflicts(others) => tr!(
+                    "Installing {name} from the bundle would remove or replace {}. kuboard-ha never does that.",
+                    "从离线包安装 {name} 会删除或替换 {}。kuboard-ha 不会这样做。",
+                    others.join(", ")
+                ),
+                Offer::BreaksSshd => tr!(
+                    "Installing {name} from the bundle would upgrade OpenSSL, but not sshd, which may then refuse every login.",
+                    "从离线包安装 {name} 会升级 OpenSSL 而不升级 sshd，之后 sshd 可能拒绝所有登录。"
+                ),
+                _ => tr!(
+                    "This host cannot install {name} from the bundle: {why}.",
+                    "这台主机无法从离线包安装 {name}：{why}。"
+                ),
+            };
+            let hint = tr!(
+                "make the bundle again from this inventory, with a HOST whose package sources have the same updates as this host:\n  {make}\n\
+                 or give this host a package source that works",
+                "请用这份清单重新制作离线包，HOST 的软件源要与这台主机处于同一更新级别：\n  {make}\n或者为这台主机配置可用的软件源"
+            );
+            Some(Cause::new("bundle.packages", message, hint))
+        }
+        Bundled::Used(_) | Bundled::OtherSystems(_) => None,
     }
 }
 

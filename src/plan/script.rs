@@ -4,6 +4,7 @@
 use std::fmt::Write as _;
 
 use crate::catalog::{image_repository, local_image};
+use crate::inventory::bundled::PACKAGES;
 use crate::inventory::model::Transfer;
 use crate::inventory::sources::second_source;
 use crate::plan::adoption::ADOPTED;
@@ -36,12 +37,23 @@ pub fn script(job: &Job, transfer: Transfer) -> JobScript {
                         // The next step reloads the units if the unit needs that. Its new link is only read at boot.
                         format!("systemctl enable --quiet --no-reload {}", quote(unit))
                     }
+                    (Action::Package { names }, _) if let Some(parcel) = parcel_before(job, index) => {
+                        format!("add_bundled_packages {}{}", parcel.sha256, words(names))
+                    }
                     (step, _) => action(step, transfer),
                 } + &promised(&step.action),
                 limit: step.limit,
                 waits: matches!(step.action, Action::Await(_)),
             })
             .collect(),
+    }
+}
+
+/// The packages that the step before this one uploads.
+fn parcel_before(job: &Job, index: usize) -> Option<&Artifact> {
+    match &job.steps[..index].last()?.action {
+        Action::Stage { artifact } if artifact.product == PACKAGES => Some(artifact),
+        _ => None,
     }
 }
 

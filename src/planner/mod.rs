@@ -84,9 +84,12 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     planning
 }
 
-fn finish(builder: PlanBuilder<'_>) -> Planning {
+fn finish(mut builder: PlanBuilder<'_>) -> Planning {
     let (goal, is_first_part) = (builder.goal, builder.is_first_part);
-    let (stages, jobs, mut findings) = builder.into_parts();
+    let (inventory, observed) = (builder.inventory, builder.observed);
+    system::add_stage(&mut builder);
+    let (stages, mut jobs, mut findings) = builder.into_parts();
+    system::collect_packages(&mut jobs, inventory, observed);
     if let Goal::Prepare { beside: Some(host) } = goal {
         findings.retain(|finding| !is_conflict(finding, host));
     }

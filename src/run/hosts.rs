@@ -205,7 +205,7 @@ fn default_persist() -> Option<Duration> {
 }
 
 /// The environment variables that contain secrets.
-fn secret_variables(inventory: &Inventory) -> Vec<String> {
+pub(super) fn secret_variables(inventory: &Inventory) -> Vec<String> {
     let logins = inventory.hosts.values().flat_map(|host| [&host.ssh.password, &host.ssh.sudo_password]);
     let sources = inventory.supplied_secrets().into_values().chain(logins.flatten());
     let variables = sources.filter_map(|source| match source {
@@ -278,7 +278,8 @@ impl Cluster for Hosts<'_> {
 
         let is_partial = facts.reached().any(HostFacts::is_partial);
         if self.options.test_network && !is_partial {
-            offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
+            let may_use_bundle = self.reviewed.as_ref().is_none_or(SavedPlan::knows_bundled_packages);
+            offers::ask(&mut self.sessions, self.target.inventory, &mut facts, may_use_bundle).await;
             network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
         }
 

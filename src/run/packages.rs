@@ -1,9 +1,10 @@
-//! The packages that hosts get from their distribution, because no bundle has them.
+//! The packages that hosts get from their distribution.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::offers::uses_bundle;
 use super::sources::staged;
 use crate::facts::Facts;
 use crate::inventory::model::{Packages, QuestdbFlavour, Transfer};
@@ -66,11 +67,27 @@ pub(crate) fn possible(inventory: &Inventory) -> Vec<NeededPackage> {
     all.into_iter().filter_map(|(is_needed, package)| is_needed.then_some(package)).collect()
 }
 
-/// A note with the packages that this plan installs.
+/// The Debian names of the packages for a bundle. The state of a host can ask for some that [`possible`] does not list.
+pub(super) fn for_bundle(inventory: &Inventory, uses_apt: bool) -> BTreeSet<&'static str> {
+    let mut names: BTreeSet<_> = possible(inventory).iter().map(|package| package.name).collect();
+    names.extend(["tar", "gzip", "curl", "nftables"]);
+    names.extend(inventory.monitoring.as_ref().map(|_| "haproxy"));
+    if inventory.kuboard.docker == Packages::Present {
+        names.remove("docker.io");
+    }
+    if uses_apt && names.contains("docker.io") {
+        names.insert("apparmor");
+    }
+    names
+}
+
+/// A note with the packages that this plan installs from the hosts' own sources.
 pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<Finding> {
     let mut by_host: BTreeMap<&HostName, BTreeSet<&str>> = BTreeMap::new();
     for job in &plan.jobs {
-        let Some(observed) = facts.host(&job.host) else { continue };
+        let Some(observed) = facts.host(&job.host).filter(|observed| !uses_bundle(observed)) else {
+            continue;
+        };
         for step in &job.steps {
             if let Action::Package { names } = &step.action {
                 let names = names.iter().map(|name| local_name(&observed.system, name));
@@ -105,8 +122,8 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
         lists.join("; ")
     );
     let hint = choose(
-        "these hosts need a package mirror. Without one, install the packages and their dependencies first",
-        "这些主机需要可用的软件源。如果没有，请先自行安装这些软件包及其依赖",
+        "these hosts need a package mirror. Without one, put the packages into a bundle:\n  kuboard-ha bundle --to FILE --packages-from HOST",
+        "这些主机需要可用的软件源。如果没有，请把软件包放进离线包：\n  kuboard-ha bundle --to FILE --packages-from HOST",
     );
     (!lists.is_empty()).then(|| Finding::cluster(Severity::Note, "package.needed", message).hint(hint))
 }

@@ -19,10 +19,10 @@
 //!    take turns. A replica is ready when users can log in. If etcd is new or only adds empty members, as after
 //!    a restore, replicas wait at most for its quorum.
 //!
-//!    A host does one thing at a time. So if QuestDB's host needs both Java and Docker, another host gets the first replica, and the rest
-//!    install Docker while that replica starts (`services::kuboard::first_start`). So a slow download of etcd or QuestDB also delays Docker and the image.
-//! 6. **The load balancer.** HAProxy and Keepalived start without waiting until Kuboard works. In a new cluster, a host with a replica installs
-//!    them while the last replicas start. If they already serve users, one host is
+//!    A host does one thing at a time. So if QuestDB's host needs both Java and Docker, another host gets the first replica, and QuestDB's
+//!    host prepares its own while that one starts (`services::kuboard::first_start`). So a slow download of etcd or QuestDB also delays its image.
+//! 6. **The load balancer.** HAProxy and Keepalived start without waiting until Kuboard works. In a new cluster, a host that lacks only their
+//!    packages installs them while the last replicas start. If they already serve users, one host is
 //!    changed after another, and the holder of the floating address last. Then each balancer host waits until Kuboard answers at
 //!    this address.
 //! 7. **Kubernetes clusters.** One replica at a time restarts and imports the clusters of the inventory that Kuboard does not have.

@@ -398,11 +398,10 @@ add_packages() {
 	) 8>>"$STATE/packages.lock"
 }
 
-# apt_add NAME... : container runtimes keep their versions. Since Debian 13, docker.io only recommends the package with the
-# docker command.
+# apt_add NAME... : container runtimes keep their versions. Without lists, apt_names does not know that Docker needs a second package.
 apt_add() {
 	# shellcheck disable=SC2046  # words
-	apt_install "$@" $(dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' containerd containerd.io runc 2>/dev/null | sed -n 's/^installed //p')
+	apt_install $(apt_names "$@") $(dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' containerd containerd.io runc 2>/dev/null | sed -n 's/^installed //p')
 	case " $* " in *' docker.io '*) command -v docker >/dev/null 2>&1 || apt_install docker-cli ;; esac
 }
 
@@ -410,10 +409,15 @@ apt_add() {
 # configuration file stays. DEBIAN_FRONTEND does not answer the question of dpkg about it.
 apt_install() {
 	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-	set -- apt-get -q -y --no-remove --no-install-recommends -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 \
+	# shellcheck disable=SC2086  # words
+	set -- apt-get ${apt_options:-} -q -y --no-remove --no-install-recommends -o DPkg::Lock::Timeout=120 -o Acquire::Retries=3 \
 		-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install "$@"
 	"$@" && return
-	patiently dpkg --force-confdef --force-confold --configure -a
+	# After a power cut, a package may be unpacked without its dependencies.
+	if ! apt_said=$(patiently dpkg --force-confdef --force-confold --configure -a 2>&1); then
+		case $apt_said in *'dependency problems'* | *'very bad inconsistent state'*) set -- "$@" --fix-broken ;; *) fail "$apt_said" ;; esac
+	fi
+	if [ -n "${apt_options:-}" ]; then patiently "$@" && return; fi
 	apt_said=$(patiently apt-get -q -o Acquire::Retries=3 update 2>&1) || true
 	(patiently "$@") && return
 
@@ -434,7 +438,7 @@ patiently() {
 	until patient_output=$("$@" 2>&1); do
 		case $patient_output in
 		*"ould not get lock"* | *"nable to lock"* | *"nable to acquire the dpkg"* | *"locked by another"*) ;;
-		*) fail "$patient_output" ;;
+		*) package_failure "$patient_output" ;;
 		esac
 		patient_turns=$((patient_turns - 1))
 		[ "$patient_turns" -gt 0 ] || fail "$patient_output${newline}the package manager is locked by $(package_locker || echo 'another process')"
@@ -453,16 +457,17 @@ package_locker() {
 	return 1
 }
 
-# rpm_install NAME DNF_OPTION [ZYPPER_OPTION] : uses the package manager of RHEL, SUSE and compatible systems. dnf skips broken sources.
+# rpm_install NAMES DNF_OPTION [ZYPPER_OPTION] : uses the package manager of RHEL, SUSE and compatible systems. dnf skips broken sources.
+# shellcheck disable=SC2086  # words
 rpm_install() {
 	if rpm_manager=$(command -v dnf || command -v yum); then
-		"$rpm_manager" install "$2" --exclude=podman-docker --setopt=install_weak_deps=0 '--setopt=*.skip_if_unavailable=1' "$1"
+		"$rpm_manager" install "$2" ${rpm_options:-} --exclude=podman-docker --setopt=install_weak_deps=0 '--setopt=*.skip_if_unavailable=1' $1
 	else
-		zypper --non-interactive install ${3:+"$3"} "$1"
+		zypper --non-interactive install ${3:+"$3"} $1
 	fi
 }
 
-# rpm_simulate NAME : prints what the installation would do.
+# rpm_simulate NAMES : prints what the installation would do.
 rpm_simulate() { rpm_install "$1" --assumeno --dry-run 2>&1 || true; }
 
 # refuse_old_docker NAME SIMULATION : dnf breaks the row of a long name, so this reads words and not lines.
@@ -480,19 +485,21 @@ refuse_old_docker() {
 
 # rpm_add NAME... : rpm replaces obsoleted packages and has no option against that, so this simulates first.
 rpm_add() {
+	rpm_names='' rpm_docker=''
 	for package in "$@"; do
-		package_added=
-		for candidate in $(package_names "$package"); do
-			package_plan=$(rpm_simulate "$candidate")
-			! breaks_sshd "$package_plan" || fail "installing $candidate would upgrade OpenSSL without sshd. See: kuboard-ha explain package.breaks-sshd"
-			! printf '%s\n' "$package_plan" | sed '/^Upgrading/,/^[A-Z]/{/^ /d;}' | grep -E '^ +replacing |^Removing|^Downgrading|to be REMOVED' ||
-				fail "installing $candidate would remove or replace other packages"
-			[ "$package" != docker.io ] || refuse_old_docker "$candidate" "$package_plan"
-			keeping_sshd rpm_install "$candidate" -y && package_added=yes && break
-		done
-		[ -n "$package_added" ] ||
+		candidate=$(rpm_name "$package") ||
 			fail "could not install any of these packages: $(package_names "$package" | tr '\n' ' ')- install the right one yourself"
+		rpm_names="$rpm_names${rpm_names:+ }$candidate"
+		[ "$package" != docker.io ] || rpm_docker=$candidate
 	done
+
+	package_plan=$(rpm_simulate "$rpm_names")
+	! breaks_sshd "$package_plan" || fail "installing $rpm_names would upgrade OpenSSL without sshd. See: kuboard-ha explain package.breaks-sshd"
+	! printf '%s\n' "$package_plan" | sed '/^Upgrading/,/^[A-Z]/{/^ /d;}' | grep -E '^ +replacing |^Removing|^Downgrading|to be REMOVED' ||
+		fail "installing $rpm_names would remove or replace other packages"
+	[ -z "$rpm_docker" ] || refuse_old_docker "$rpm_docker" "$package_plan"
+	package_said=$(keeping_sshd rpm_install "$rpm_names" -y 2>&1) || package_failure "$package_said"
+	printf '%s\n' "$package_said"
 }
 
 # ---- results

@@ -362,10 +362,16 @@ fn plan_that_replaces_a_member_is_printed_with_yes() {
 
 #[test]
 fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
-    // With TLS, today's plan has steps that the earlier one lacks.
+    // With TLS, or with packages for several services, today's plan has steps that the earlier one lacks.
     let mut pipeline = Pipeline::new();
     let file = pipeline.path("inventory.yaml");
-    fs::write(&file, fs::read_to_string(&file).unwrap().replace("tls: all", "tls: none")).unwrap();
+    let change = json!({
+        "etcd": { "tls": "none" },
+        "questdb": null,
+        "kuboard": { "audit": "disabled" },
+        "load_balancer": { "packages": "present" },
+    });
+    fs::write(&file, world::changed_tree(&file, &change).to_string()).unwrap();
     pipeline.world = World::bare(&world::inventory(&file));
     pipeline.run(&SAVE, 0);
     let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();

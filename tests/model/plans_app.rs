@@ -5,7 +5,7 @@ use std::iter::repeat;
 use std::path::Path;
 
 use kuboard_ha::facts::model::{DirectoryFact, Docker, Facts, HostFacts, Observed};
-use kuboard_ha::inventory::model::{Audit, EnvValue, Packages, QuestdbFlavour};
+use kuboard_ha::inventory::model::{Audit, EnvValue, Packages, QuestdbFlavour, Transfer};
 use kuboard_ha::inventory::{EtcdTls, Inventory};
 use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Action, Job, Planning, Risk, SecretChange, Severity, Step};
@@ -107,11 +107,34 @@ fn no_installation_delays_the_first_replica_unless_it_is_needed() {
     assert_eq!(Vec::from_iter(engines), ["kuboard.docker@node-2"]);
     assert!(!earlier("kuboard.docker@node-2").contains("questdb.start@node-1"));
     assert!(earlier("kuboard.image@node-2").contains("etcd.form@node-2"), "a pull must not hold up etcd");
-    assert!(earlier("balancer.packages@node-2").contains("kuboard.keys@node-2"));
     for host in ["node-1", "node-3"] {
         assert!(earlier(&format!("kuboard.docker@{host}")).contains("questdb.start@node-1"), "{host}");
         assert!(earlier(&format!("access.outgoing@{host}")).contains(&format!("kuboard.docker@{host}")));
-        assert!(earlier(&format!("balancer.packages@{host}")).contains(&format!("kuboard.run@{host}")));
+    }
+}
+
+#[test]
+fn first_replica_with_tls_waits_only_for_its_own_proxy() {
+    let inventory = three_machines();
+    let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+    assert_eq!(first_replicas(&planning), ["node-2"]);
+
+    let mut earlier = before(&planning, job(&planning, "kuboard.run@node-2"));
+    earlier.retain(|id| id.starts_with("kuboard.docker@") || id.starts_with("etcd-proxy.start@"));
+    assert_eq!(Vec::from_iter(earlier), ["etcd-proxy.start@node-2", "kuboard.docker@node-2"]);
+}
+
+#[test]
+fn each_host_installs_its_packages_in_one_step() {
+    for mut inventory in [three_machines(), manual()] {
+        for transfer in [Transfer::Push, Transfer::Pull] {
+            inventory.transfer = transfer;
+            let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
+            let installing =
+                planning.plan.steps().filter(|(_, step)| matches!(step.action, Action::Package { .. }));
+            let hosts: Vec<_> = installing.map(|(job, _)| &job.host).collect();
+            assert!(!hosts.is_empty() && hosts.len() == BTreeSet::from_iter(&hosts).len(), "{hosts:?}");
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
@@ -10,39 +11,46 @@ use serde::Serialize;
 
 use crate::artifact::bundle::BundleEntry;
 use crate::artifact::registry::RegistryAccess;
+use crate::cli::command::init_host::{self, LoginArgs};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::language::{counted, tr};
 use crate::cli::output::console::Console;
+use crate::cli::output::feed::Feed;
 use crate::cli::output::text::{Canvas, Tone};
-use crate::cli::secrets::{ThisMachine, registry_password};
+use crate::cli::secrets::{ThisMachine, login_secrets, registry_password};
 use crate::cli::signals;
 use crate::cli::site::{InventoryArg, Site};
 use crate::diagnosis::disk::size;
 use crate::inventory::Inventory;
-use crate::inventory::model::BundleSource;
+use crate::inventory::bundled::PackageSet;
+use crate::inventory::model::{BundleSource, Ssh};
+use crate::language::choose;
 use crate::resource::{Arch, Sha256Digest};
-use crate::run::bundle::{self, BundleFile, collect};
+use crate::run::bundle::{self, BundleFile, GatheredPackages, PackageHost, collect};
+use crate::run::operations::NamedHost;
 use crate::run::packages::{self, NeededPackage};
-use crate::run::{Archives, RunError};
+use crate::run::{Archives, LoginSecrets, RunError};
 
-/// Write one file with everything that `up` would download. Connects to no host
+/// Write one file with everything that `up` would download
 ///
 /// The file has etcd, QuestDB, Docker and Kuboard's image, in the versions of the inventory. Make it on a machine with internet
-/// access, which needs no Docker. Then copy it to the machine that runs `kuboard-ha up --bundle FILE`. The hosts need only the
-/// packages of their distribution, which this command lists.
+/// access, which needs no Docker. Then copy it to the machine that runs `kuboard-ha up --bundle FILE`. The hosts also need
+/// packages of their distribution. This command lists them, or includes them with `--packages-from`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha bundle --to kuboard.tar
+  kuboard-ha bundle --to kuboard.tar --packages-from root@10.0.0.5
   kuboard-ha bundle production.yaml --to kuboard.tar --arch amd64,arm64
   kuboard-ha up --bundle kuboard.tar     later, without internet access
 
 If it is interrupted, the same command continues the downloads.
 
 Exit codes: 0 success, 2 the file cannot be created, 3 the inventory is invalid,
-8 a download failed, 130 interrupted.")]
+4 HOST is unreachable, 8 a download failed, 130 interrupted.")]
+#[command(mut_group("LoginArgs", |group| group.requires("packages_from")))]
 pub struct BundleArgs {
     #[command(flatten)]
     inventory: InventoryArg,
@@ -61,6 +69,12 @@ pub struct BundleArgs {
     /// Use HTTP without TLS for the registry of the image, also for the login
     #[arg(long)]
     plain_http: bool,
+    /// Include the distribution's packages from this machine: `[USER@]HOST` or `local`. It needs the system of the hosts, and package
+    /// sources that work. Repeat the option for each system
+    #[arg(long, value_name = "HOST")]
+    packages_from: Vec<String>,
+    #[command(flatten)]
+    login: LoginArgs,
 }
 
 fn architectures() -> [PossibleValue; 2] {
@@ -112,6 +126,25 @@ struct BundleDocument {
     archives: Vec<BundleEntry>,
     left_out: Vec<String>,
     packages: Vec<NeededPackage>,
+    package_sets: Vec<PackageSummary>,
+}
+
+/// The packages that a bundle has for one system.
+#[derive(Serialize)]
+struct PackageSummary {
+    os: String,
+    version: String,
+    arch: Arch,
+    packages: usize,
+    bytes: u64,
+}
+
+impl PackageSummary {
+    fn of(set: PackageSet) -> Self {
+        let packages = set.files.iter().filter(|file| file.is_package()).count();
+        let bytes = set.files.iter().map(|file| file.bytes).sum();
+        Self { os: set.os, version: set.version, arch: set.arch, packages, bytes }
+    }
 }
 
 pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, CliError> {
@@ -128,7 +161,10 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
     let work = async {
         // A wrong path must fail before the downloads, but a run that is killed during them must leave nothing.
         drop(BundleFile::create(&args.to)?);
-        let collected = collect(inventory, &architectures, &access, &archives, feed.as_ref()).await?;
+        let gathered = gather(args, inventory, console, &feed).await?;
+        let mut collected = collect(inventory, &architectures, &access, &archives, feed.as_ref()).await?;
+        collected.left_out.extend(gathered.iter().flat_map(|packages| packages.left_out.clone()));
+        collected.packages = gathered;
 
         feed.clear();
         announce(console, &tr!("writing", "正在写入"), &args.to);
@@ -145,6 +181,7 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
             archives: index.archives,
             left_out,
             packages: packages::possible(inventory),
+            package_sets: index.package_sets.into_iter().map(PackageSummary::of).collect(),
         })
     };
 
@@ -162,6 +199,89 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
         console.result(&document.render(&site.command("up"), console.canvas()))?;
     }
     Ok(Exit::Ok)
+}
+
+/// Gets the packages of each machine in `--packages-from`. All logins and systems are checked before the first download.
+async fn gather(
+    args: &BundleArgs,
+    inventory: &Inventory,
+    console: &Console,
+    feed: &Arc<Feed>,
+) -> Result<Vec<GatheredPackages>, CliError> {
+    let mut hosts: Vec<(&String, PackageHost)> = Vec::new();
+    for name in &args.packages_from {
+        let host = PackageHost::open(name, login(name, &args.login, inventory, console)?, inventory).await?;
+        let (system, arch) = (host.system.title(), host.system.arch);
+        if !args.arch.contains(&arch) {
+            let message = tr!(
+                "{name} runs {system}, but --arch lacks {arch}",
+                "{name} 的系统是 {system}，但 --arch 中没有 {arch}"
+            );
+            return Err(CliError::new(Exit::Usage, message)
+                .hint(tr!("add `--arch {arch}`", "请加上 `--arch {arch}`")));
+        }
+        if let Some((other, _)) = hosts.iter().find(|(_, other)| other.system.title() == system) {
+            let message =
+                tr!("{other} and {name} both run {system}", "{other} 和 {name} 的系统都是 {system}");
+            let hint = choose(
+                "give --packages-from one machine for each system",
+                "每种系统只需为 --packages-from 指定一台机器",
+            );
+            return Err(CliError::new(Exit::Usage, message).hint(hint));
+        }
+        hosts.push((name, host));
+    }
+
+    let directory =
+        args.to.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mut gathered = Vec::new();
+    for (name, host) in hosts {
+        let doing =
+            tr!("downloading the packages of {} on", "正在下载 {} 的软件包，所用机器：", host.system.title());
+        feed.clear();
+        announce(console, &doing, Path::new(name));
+        gathered.push(host.gather(inventory, directory, &mut feed.bundle_progress("copying")).await?);
+    }
+    Ok(gathered)
+}
+
+/// How to log in to a machine of `--packages-from`; `None` for this machine.
+fn login(
+    name: &str,
+    options: &LoginArgs,
+    inventory: &Inventory,
+    console: &Console,
+) -> Result<Option<(Ssh, LoginSecrets)>, CliError> {
+    if name == "local" {
+        return Ok(None);
+    }
+
+    let no_host = || {
+        let message = tr!("--packages-from: {name:?} is not a host", "--packages-from：{name:?} 不是主机");
+        let hint = choose(
+            "write [USER@]HOST, or `local` for this machine",
+            "请写 [USER@]HOST，或用 `local` 表示本机",
+        );
+        CliError::new(Exit::Usage, message).hint(hint)
+    };
+    let named = NamedHost::parse(name).ok_or_else(no_host)?;
+    let defaults = inventory.ssh_for(&named.host).ok_or_else(no_host)?;
+    let site = init_host::site(&[named], &options.settings(None), console)?;
+    let given = site.inventory.hosts.into_values().next().ok_or_else(no_host)?.ssh;
+
+    let user = given.user.or(defaults.user);
+    let needs_sudo = user.as_deref() != Some("root");
+    let ssh = Ssh {
+        user,
+        port: given.port.or(defaults.port),
+        identity_file: given.identity_file.or(defaults.identity_file),
+        proxy_jump: given.proxy_jump.or(defaults.proxy_jump),
+        config_file: given.config_file.or(defaults.config_file),
+        sudo_password: given.sudo_password.or(defaults.sudo_password).filter(|_| needs_sudo),
+        ..defaults
+    };
+    let secrets = login_secrets(&ssh, &ThisMachine)?;
+    Ok(Some((ssh, secrets)))
 }
 
 /// Reads no other secret. The login is for the registry in `kuboard.image`, so a mirror does not get it.
@@ -188,19 +308,27 @@ impl BundleDocument {
         for BundleEntry { product, version, arch, bytes, .. } in &self.archives {
             let _ = writeln!(text, "  {product:<13}  {version:<8}  {arch}  {:>10}", size(*bytes));
         }
+        for PackageSummary { os, version, arch, packages, bytes } in &self.package_sets {
+            let (number, bytes) = (counted(*packages, "package", "个软件包"), size(*bytes));
+            text += &tr!(
+                "  {os} {version} {arch}: {number}, {bytes}\n",
+                "  {os} {version} {arch}：{number}，{bytes}\n"
+            );
+        }
         for reason in &self.left_out {
             text.push_str(
                 &canvas.paint(Tone::Warn, canvas.wrapped(&tr!("left out: {reason}", "未包含：{reason}"))),
             );
         }
 
-        if !self.packages.is_empty() {
+        let missing = if self.package_sets.is_empty() { self.packages.as_slice() } else { &[] };
+        if !missing.is_empty() {
             text.push_str(&tr!(
-                "\nThe hosts also need these packages of their distribution:\n",
-                "\n主机还需要发行版的这些软件包：\n"
+                "\nThe hosts also need these packages of their distribution. To include them, add --packages-from HOST:\n",
+                "\n主机还需要发行版的这些软件包。加上 --packages-from HOST 可把它们放进离线包：\n"
             ));
         }
-        for NeededPackage { name, rpm_name, hosts } in &self.packages {
+        for NeededPackage { name, rpm_name, hosts } in missing {
             let _ = writeln!(text, "  {name:<20}  {hosts}");
             if name != rpm_name {
                 let _ = writeln!(text, "  {:<20}  (with dnf: {rpm_name})", "");

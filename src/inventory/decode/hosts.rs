@@ -204,7 +204,7 @@ fn filled_in(text: &str) -> Result<&str, ValueError> {
     Ok(text)
 }
 
-fn ssh(defaults: &SshKeys, own: &SshKeys, host: String) -> Ssh {
+pub(super) fn ssh(defaults: &SshKeys, own: &SshKeys, host: String) -> Ssh {
     let SshKeys {
         user,
         port,

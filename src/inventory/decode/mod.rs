@@ -62,6 +62,7 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let mut kuboard = Optional::new(kuboard, root.node("kuboard").is_some());
     kuboard.private =
         PrivateSettings { audit_days, failover, hardening, names_docker: kuboard.docker_archive.is_some() };
+    kuboard.unlisted.ssh = Some(hosts::ssh(&defaults, &defaults, String::new()));
 
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
     let backup = backup::backup(reading, root.section_or_empty("backup"));

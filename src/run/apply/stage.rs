@@ -3,13 +3,16 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use tokio::io::AsyncSeekExt as _;
+use tokio::io::{AsyncRead, AsyncSeekExt as _};
 
 use super::run::ApplyContext;
 use super::{ArtifactSource, FailureKind};
+use crate::artifact::parcel::Parcel;
 use crate::event::{Event, EventSink};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
+use crate::inventory::Inventory;
+use crate::inventory::bundled::PACKAGES;
 use crate::inventory::model::Transfer;
 use crate::language::tr;
 use crate::resource::{Artifact, HostName, Sha256Digest};
@@ -79,7 +82,12 @@ fn host_failure(error: HostError) -> StageFailure {
 async fn open(
     artifact: &Artifact,
     context: &ApplyContext<'_>,
-) -> Result<(tokio::fs::File, u64), StageFailure> {
+) -> Result<(Box<dyn AsyncRead + Send + Unpin>, u64), StageFailure> {
+    if let Some(parcel) = parcel(artifact, context.inventory) {
+        let size = parcel.size();
+        return Ok((Box::new(parcel.stream()), size));
+    }
+
     let (name, opened) = if let Some(file) = context.artifacts.file(artifact) {
         (artifact.title(), file.try_clone().map(tokio::fs::File::from_std))
     } else {
@@ -94,7 +102,14 @@ async fn open(
     let mut file = opened.map_err(unreadable)?;
     file.rewind().await.map_err(unreadable)?;
     let size = file.metadata().await.map_err(unreadable)?.len();
-    Ok((file, size))
+    Ok((Box::new(file), size))
+}
+
+/// The packages of the bundle that this archive stands for.
+fn parcel(artifact: &Artifact, inventory: &Inventory) -> Option<Parcel> {
+    let bundle = inventory.bundle.as_ref().filter(|_| artifact.product == PACKAGES)?;
+    let set = inventory.package_sets().iter().find(|set| set.title() == artifact.version)?;
+    Some(Parcel::new(bundle.path.clone(), set, |name| artifact.source.split(' ').any(|file| file == name)))
 }
 
 async fn pull(host: &HostName, script: &StepScript, context: &ApplyContext<'_>) -> Result<(), StageFailure> {

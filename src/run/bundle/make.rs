@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use super::{BundleError, BundleErrorKind, archives, pin};
+use super::{BundleError, BundleErrorKind, GatheredPackages, archives, pin};
 use crate::artifact::bundle::{BundleContent, BundleEntry, BundleFault, BundleIndex};
 use crate::artifact::counted::{ByteProgress, CountedStream};
 use crate::artifact::layout::full_name;
@@ -33,6 +33,7 @@ pub(crate) struct CollectedArchives {
     pub left_out: Vec<String>,
     /// The digest of the image in its registry.
     pub image_digest: Option<Sha256Digest>,
+    pub packages: Vec<GatheredPackages>,
 }
 
 /// Gets all archives. An architecture may lack one, because hosts with different services may have different processors.
@@ -125,7 +126,12 @@ impl CollectedArchives {
             entries.push(BundleEntry { product, version, arch, sha256, bytes });
             contents.push(content);
         }
-        let index = BundleIndex::new(self.architectures, self.image, entries);
+
+        let mut index = BundleIndex::new(self.architectures, self.image, entries);
+        for GatheredPackages { set, contents: files, .. } in self.packages {
+            index.add_packages(set);
+            contents.extend(files);
+        }
         index.write(&contents, file, progress)?;
         Ok(index)
     }

@@ -1,8 +1,11 @@
 //! Bundles: one file with all archives of an inventory, for networks without access to their sources.
 
+mod gather;
 mod make;
+pub(super) mod offers;
 mod open;
 
+pub(crate) use gather::{GatheredPackages, PackageHost};
 pub(super) use make::check_name;
 pub(crate) use make::{BundleFile, collect};
 pub(crate) use open::open;
@@ -34,6 +37,8 @@ pub(crate) enum BundleErrorKind {
     Content,
     /// This machine.
     Local,
+    /// The login to a machine.
+    Unreachable,
 }
 
 impl BundleError {

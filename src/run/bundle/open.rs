@@ -11,6 +11,7 @@ use crate::artifact::counted::ByteProgress;
 use crate::codes::KUBOARD_NO_DIGEST;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
+use crate::inventory::bundled::PACKAGES;
 use crate::inventory::model::BundleSource;
 use crate::inventory::release::DOCKER;
 use crate::inventory::release::IMAGE;
@@ -62,6 +63,7 @@ pub(crate) fn open(
     };
     let digests = index.archives.iter().map(|entry| entry.sha256.clone()).collect();
     inventory.use_bundle(BundleSource { path: path.to_owned(), digests }, images);
+    inventory.use_package_sets(index.into_package_sets(&file).map_err(|fault| unusable(path, &fault))?);
     Ok(())
 }
 
@@ -78,12 +80,18 @@ fn unusable(path: &Path, fault: &BundleFault) -> BundleError {
         }
         BundleFault::Newer => "use the version of kuboard-ha that made the bundle".to_owned(),
         BundleFault::Damaged(_) => {
-            "the file is damaged: copy it again, and compare the output of sha256sum on both machines"
-                .to_owned()
+            tr!(
+                "the file is damaged: copy it again, and compare the output of sha256sum on both machines",
+                "文件已损坏：请重新复制，并在两台机器上比对 sha256sum 的输出"
+            )
         }
     };
-    BundleError::new(BundleErrorKind::Content, format!("cannot use the bundle {}", path.display()), hint)
-        .because(fault)
+    BundleError::new(
+        BundleErrorKind::Content,
+        tr!("cannot use the bundle {}", "无法使用离线包 {}", path.display()),
+        hint,
+    )
+    .because(fault)
 }
 
 fn mismatch(path: &Path, causes: Vec<String>) -> BundleError {
@@ -136,7 +144,8 @@ pub(in crate::run) fn report_missing(
     let mut hosts: BTreeSet<_> = staged(&planning.plan)
         .chain(later.iter().flat_map(staged))
         .filter(|(_, artifact)| {
-            artifact.product != crate::run::BACKUP && !bundle.digests.contains(&artifact.sha256)
+            ![crate::run::BACKUP, PACKAGES].contains(&artifact.product.as_str())
+                && !bundle.digests.contains(&artifact.sha256)
         })
         .map(|(host, _)| host.clone())
         .collect();

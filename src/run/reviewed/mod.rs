@@ -173,6 +173,11 @@ impl SavedPlan {
         self.start.is_none()
     }
 
+    /// A plan of an earlier release takes packages from the hosts' own sources.
+    pub(crate) fn knows_bundled_packages(&self) -> bool {
+        earlier_plans::collects_packages(self.revision)
+    }
+
     fn writes(&self, host: &HostName, path: &str) -> bool {
         self.changes
             .iter()

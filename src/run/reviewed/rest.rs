@@ -15,6 +15,14 @@ const STARTS: [UnitChange; 5] = [
 ];
 
 impl SavedPlan {
+    /// Whether it installs this package on the host of the job. A power cut may leave only a part of a transaction.
+    fn installs(&self, job: &Job, package: &str) -> bool {
+        let own = self.changes.iter().filter(|change| change.host == job.host.as_str());
+        let lists =
+            own.filter_map(|change| change.title.strip_prefix("install the package")?.split_once(' '));
+        lists.flat_map(|(_, names)| names.split(", ")).any(|name| name == package)
+    }
+
     /// Whether a step has the result of a saved one. It brings no new content, and replaces nothing in use.
     pub(super) fn is_continued_by(&self, job: &Job, step: &Step) -> bool {
         let has_title_of = |action: Action| {
@@ -27,6 +35,7 @@ impl SavedPlan {
             Action::Unit { unit, change, .. } if STARTS.contains(change) => STARTS
                 .into_iter()
                 .any(|change| has_title_of(Action::Unit { unit: unit.clone(), change, stamp: Vec::new() })),
+            Action::Package { names } => names.iter().all(|name| self.installs(job, name)),
             Action::Call(_) => has_title_of(step.action.clone()),
             Action::Container { spec, .. } => {
                 let runs = [Risk::None, Risk::Restart, Risk::Replace]

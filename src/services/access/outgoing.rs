@@ -24,7 +24,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::earlier_plans;
-use crate::services::common::jobs::{DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
+use crate::services::common::jobs::{CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, ETCD_USER, proxy_network};
 use crate::services::common::placement::{Placement, Presence};
 use crate::services::common::units::{DOCKER, ETCD, OUTGOING};
@@ -44,7 +44,6 @@ const UNIT: FilterUnit = FilterUnit {
 };
 const STAGE: &str = "system";
 const LOAD: &str = "access.load-outgoing";
-const CLOSE_JOB: &str = "access.close";
 
 pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     requests.files.extend(FILES.map(|path| (path.to_owned(), FileRequest::default())));

@@ -130,6 +130,11 @@ pub(crate) fn is_before_1_5(observed: &HostFacts) -> bool {
     observed.keeps(RELEASE_1_5)
 }
 
+/// Before 1.5, each service installed its own packages, and no bundle had any.
+pub(crate) fn collects_packages(revision: usize) -> bool {
+    revised_since(revision).all(|path| path != RELEASE_1_5)
+}
+
 /// Before 1.1, a replica got no names from `/etc/hosts`.
 pub(crate) fn keeps_names(observed: &HostFacts) -> bool {
     observed.keeps(CONTAINER_HOSTS)

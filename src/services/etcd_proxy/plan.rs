@@ -20,7 +20,7 @@ use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::common::earlier_plans;
-use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB};
+use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB, PROXY_START_JOB};
 use crate::services::common::names::CONTAINER;
 use crate::services::common::owners::Belongings;
 use crate::services::etcd::tls;
@@ -138,7 +138,7 @@ pub(crate) fn start_unless_in_use(
         let installed = job.done();
 
         let is_new = !builder.observed.host(host).is_some_and(has_network);
-        let mut job = builder.job("etcd-proxy.start", STAGE, host);
+        let mut job = builder.job(PROXY_START_JOB, STAGE, host);
         job.after([&installed, &JobId::new(CREATE, host)]).after(keys.get(host)).after(&previous);
         job.after(&members_ready);
         let can_wait = job.predicted().is_some_and(|predicted| can_restart_later(predicted, &files));

@@ -26,6 +26,8 @@ use crate::shell::{Procedure, TITLE, word};
 /// Older versions block system calls of the image's programs (`pthread_create failed`, moby#42680).
 pub(super) const MIN_VERSION: ProgramVersion = ProgramVersion(20, 10, 10);
 const APPARMOR_PACKAGE: &str = "apparmor";
+/// The procedure that must run before Docker starts for the first time.
+pub(crate) const KEEP_FORWARDING: &str = "kuboard.forwarding";
 pub(super) const IMAGE_JOB: &str = "kuboard.image";
 
 /// The cause for a Docker that is older than 20.10.10.
@@ -44,7 +46,7 @@ pub(super) fn too_old(text: &str) -> Cause {
 }
 
 /// Whether this version of Docker is too old for the image.
-pub(super) fn is_too_old(text: &str) -> bool {
+pub(crate) fn is_too_old(text: &str) -> bool {
     ProgramVersion::parse(text).is_some_and(|version| version < MIN_VERSION)
 }
 
@@ -263,7 +265,7 @@ fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
         ("file", forwarding_file()),
         (TITLE, tr!("keep forwarding on beside Docker", "让转发在安装 Docker 后保持不变")),
     ];
-    let procedure = Procedure::new("kuboard.forwarding", include_str!("forwarding.sh"), args);
+    let procedure = Procedure::new(KEEP_FORWARDING, include_str!("forwarding.sh"), args);
     let reason =
         Reason::Needed(tr!("this host forwards packets for others", "这台主机在转发其他来源的数据包"));
     job.call(ResourceId::new("file", forwarding_file()), procedure, reason, Risk::None, limits::QUICK);

@@ -36,25 +36,29 @@ pub(super) struct Before {
     pub image: Vec<JobId>,
 }
 
-/// If QuestDB's host still needs Docker, its replica is the last one anyway, and the others lose no time by waiting with it.
-pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
-    let busy = host_with_java(builder).and_then(|host| builder.observed.host(host));
-    if busy.is_none_or(|observed| observed.docker != Observed::Known(None)) {
-        return Before::default();
-    }
+/// If QuestDB's host still needs Docker, it has the most packages, so all others wait for it. It starts etcd and QuestDB before it prepares
+/// its own replica.
+pub(super) fn before(builder: &PlanBuilder<'_>, host: &HostName, is_first: bool) -> Before {
+    let lacks_docker = |busy: &&HostName| {
+        builder.observed.host(busy).is_some_and(|observed| observed.docker == Observed::Known(None))
+    };
+    let Some(busy) = host_with_java(builder).filter(lacks_docker) else { return Before::default() };
 
     let etcd = builder.milestone(Milestone::StoreReady);
-    let docker =
-        if is_first { Vec::new() } else { [etcd.clone(), builder.milestone(Milestone::AuditReady)].concat() };
+    let databases = [etcd.clone(), builder.milestone(Milestone::AuditReady)].concat();
+    if builder.inventory.uses_etcd_proxy() {
+        return Before { docker: if host == busy { databases } else { Vec::new() }, image: Vec::new() };
+    }
+
     // A pull on a member would keep etcd from starting, and so the other hosts from pulling.
-    Before { docker, image: etcd }
+    Before { docker: if is_first { Vec::new() } else { databases }, image: etcd }
 }
 
 /// The host of a new Kuboard that needs both Java and Docker, if another one can have the first replica. What it has already does not
 /// count, so that a repeated run has the same order.
 fn host_with_java<'a>(builder: &PlanBuilder<'a>) -> Option<&'a HostName> {
-    // With proxies, the first replica waits for Docker on all hosts.
-    if !may_choose(builder) || builder.inventory.uses_etcd_proxy() {
+    let is_earlier_plan = builder.observed.reached().any(earlier_plans::is_before_1_5);
+    if !may_choose(builder) || is_earlier_plan && builder.inventory.uses_etcd_proxy() {
         return None;
     }
     let questdb = builder.inventory.audit_log()?;

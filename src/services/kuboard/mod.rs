@@ -51,6 +51,7 @@ pub(crate) use audit_log::lacks_table;
 pub use causes::cause;
 pub(crate) use causes::{NO_ETCD, missing_rules, suspect_hardening};
 pub(crate) use causes_pull::{pull_cause, registry_unreachable};
+pub(crate) use docker::{KEEP_FORWARDING, is_too_old as is_old_docker};
 pub(crate) use docker_archive::folders as docker_folders;
 pub use effects::effects;
 pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};

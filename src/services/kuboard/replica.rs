@@ -14,7 +14,9 @@ use crate::resource::{Content, ContentKey, HostName, ResourceId};
 use crate::services::Service;
 use crate::services::access::networks::why_default_bridge;
 use crate::services::access::outgoing;
-use crate::services::common::jobs::{KUBOARD_KEYS_JOB, PREPARE_JOB, READY_JOB, RUN_JOB, admit_job};
+use crate::services::common::jobs::{
+    KUBOARD_KEYS_JOB, PREPARE_JOB, PROXY_START_JOB, READY_JOB, RUN_JOB, admit_job,
+};
 use crate::services::common::names::is_importing;
 use crate::services::common::{earlier_plans, units};
 use crate::services::kuboard::names::{
@@ -112,10 +114,15 @@ pub fn deploy(
     });
     admitted.extend(log.map(|log| JobId::new(&admit_job(Service::Questdb), log)));
 
+    // The proxies of the other hosts can start while the first replica does.
+    let own_proxy = Some(JobId::new(PROXY_START_JOB, host)).filter(|proxy| first && builder.has_job(proxy));
+
     let mut job = builder.job(RUN_JOB, STAGE, host);
     job.after(std::iter::once(&prepared).chain(started)).after(&admitted);
     if etcd_is_starting {
         job.after_milestone(Milestone::StoreStarting);
+    } else if own_proxy.is_some() {
+        job.after(&own_proxy);
     } else {
         after_etcd(&mut job);
     }

@@ -1,5 +1,7 @@
 //! Describes what the services need of the operating system. It is set up before any other job on a host.
 
+mod packages;
+
 use std::net::IpAddr;
 
 use crate::facts::capabilities::ProgramVersion;
@@ -18,8 +20,11 @@ use crate::plan::model::{Action, Reason, Risk, Severity, Step};
 use crate::profile::{ETCD_PROXY_PROCESS, METRICS_PROCESS};
 use crate::resource::{HostName, ResourceId};
 use crate::services::access;
+use crate::services::common::jobs::SYSTEM_JOB;
 use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
+
+pub(crate) use packages::collect_packages;
 
 /// Minimal RPM systems lack these, and no step needs them to install them.
 pub(crate) const INSTALLED_TOOLS: [&str; 2] = ["tar", "gzip"];
@@ -102,7 +107,7 @@ pub(crate) fn runs_haproxy(inventory: &Inventory, host: &HostName) -> bool {
 pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
     let inventory = builder.inventory;
     let is_source = *builder.goal == Goal::MoveOut;
-    builder.stage(STAGE, choose("Operating system", "操作系统"));
+    add_stage(builder);
     if !is_source {
         close_state_directories(builder);
     }
@@ -110,7 +115,7 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
         if builder.only_repairs && !inventory.etcd.hosts.contains(host) {
             continue;
         }
-        let mut job = builder.installation("system.prepare", STAGE, host);
+        let mut job = builder.installation(SYSTEM_JOB, STAGE, host);
         report_pidof(&mut job);
         if job.predicted().is_some_and(|predicted| predicted.system.package_manager.is_some()) {
             job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));
@@ -124,6 +129,11 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             builder.require(host, prepared);
         }
     }
+}
+
+/// Adds the stage of its jobs, which any plan with packages may need.
+pub(crate) fn add_stage(builder: &mut PlanBuilder<'_>) {
+    builder.stage(STAGE, choose("Operating system", "操作系统"));
 }
 
 /// The mode of this directory protects the secrets and the backups below it. A host without a role may still have them.

@@ -116,6 +116,20 @@ fn watch(child: &mut Child, mut is_due: impl FnMut() -> bool) {
     }
 }
 
+/// The highest memory of a program in KiB. It must succeed.
+pub fn peak_memory(mut child: Child) -> u64 {
+    let (status, mut peak) = (format!("/proc/{}/status", child.id()), 0_u64);
+    watch(&mut child, || {
+        let text = fs::read_to_string(&status).unwrap_or_default();
+        let kibibytes =
+            text.split_once("VmHWM:").and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
+        peak = peak.max(kibibytes.unwrap_or(0));
+        false
+    });
+    assert!(child.wait().unwrap().success());
+    peak
+}
+
 /// `KUBOARD_HA_IMAGE_MIB=1024` measures with a larger image.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs docker-registry"]
@@ -133,16 +147,7 @@ async fn large_image_is_streamed_and_a_killed_run_leaves_no_bundle() {
 
     fs::remove_dir_all(bundler.path(".cache")).unwrap();
     for arguments in ["bundle -q --to k.tar", "check -q --offline --bundle k.tar"] {
-        let mut child = bundler.command(arguments).stdout(Stdio::null()).spawn().unwrap();
-        let (status, mut peak) = (format!("/proc/{}/status", child.id()), 0_u64);
-        watch(&mut child, || {
-            let text = fs::read_to_string(&status).unwrap_or_default();
-            let kibibytes =
-                text.split_once("VmHWM:").and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
-            peak = peak.max(kibibytes.unwrap_or(0));
-            false
-        });
-        assert!(child.wait().unwrap().success());
+        let peak = peak_memory(bundler.command(arguments).stdout(Stdio::null()).spawn().unwrap());
         eprintln!("{arguments}: {peak} KiB of memory for an image of {mebibytes} MiB");
         assert!(peak > 0 && peak * 1024 < 100_000_000, "{arguments}: {peak} KiB");
     }

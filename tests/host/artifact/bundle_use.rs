@@ -24,7 +24,7 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
           docker         28.5.2    arm64       2 KiB
           kuboard-image  v3.5.2.9  arm64       2 KiB
 
-        The hosts also need these packages of their distribution:
+        The hosts also need these packages of their distribution. To include them, add --packages-from HOST:
           tar                   all hosts
           gzip                  all hosts
           nftables              etcd and QuestDB hosts with cgroup v1
@@ -79,7 +79,7 @@ async fn bundle_refuses_wrong_targets_and_sources() {
 
 /// All three commands end with this code before they connect to a host.
 #[track_caller]
-fn assert_refused(bundler: &Bundler, file: &str, code: i32, words: &str) {
+pub fn assert_refused(bundler: &Bundler, file: &str, code: i32, words: &str) {
     for command in ["check", "plan", "up"] {
         assert_says(&bundler.run(&format!("{command} --bundle {file}"), code), words);
     }
@@ -103,7 +103,7 @@ async fn damaged_bundles_are_refused_before_any_connection() {
         (whole[..index_end].to_vec(), "its archive of etcd for amd64 is missing"),
         (whole[..600].to_vec(), "its index is invalid"),
         ([&whole[..], b"more"].concat(), "it has data after its end"),
-        (changed(b"\"format\": 1", b"\"format\": 2"), "a newer version of kuboard-ha made it"),
+        (changed(b"\"format\": 1", b"\"format\": 3"), "a newer version of kuboard-ha made it"),
         (
             fs::read(bundler.path("sources/etcd-amd64.tgz")).unwrap(),
             "it is not a file of `kuboard-ha bundle`",

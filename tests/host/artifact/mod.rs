@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod bundle_packages;
 mod bundle_registry;
 mod bundle_use;
 mod bundler;

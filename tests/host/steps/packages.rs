@@ -7,7 +7,7 @@ use super::in_every_shell;
 /// A dnf that has only the package `$offered`, and prints `$plan` when it simulates.
 const DNF: &str = r#"mkdir -p bin
 printf '%s\n' '#!/bin/sh' 'case $* in *" $offered") ;; *) exit 1 ;; esac' \
-    'case $* in *--assumeno*) printf "$plan"; exit 1 ;; esac' 'echo "$offered" >>installed' >bin/dnf
+    'case $* in *--assumeno*) printf "${plan}Transaction Summary"; exit 1 ;; esac' 'echo "$offered" >>installed' >bin/dnf
 chmod +x bin/dnf
 PATH=$PWD/bin:$PATH
 command() { [ -e "bin/$2" ] && echo "bin/$2"; }
@@ -54,6 +54,27 @@ PATH=$PWD/bin:$PATH
             call.contains(" --no-remove ") && call.ends_with(" install haproxy containerd.io=1.7.27-1\n"),
             "{call}"
         );
+    });
+}
+
+#[test]
+fn failed_transaction_ends_with_the_package_and_its_cause() {
+    let fakes = r#"mkdir -p bin
+printf '%s\n' '#!/bin/sh' 'printf "$said\nSetting up curl\nE: Sub-process returned an error code\n"; exit 100' >bin/apt-get
+printf '%s\n' '#!/bin/sh' | tee bin/dpkg >bin/dpkg-query
+chmod +x bin/*
+PATH=$PWD/bin:$PATH
+export said
+"#;
+    in_every_shell(|scratch| {
+        for said in [
+            r"dpkg: error processing package haproxy (--configure):\n its script returned 1",
+            " haproxy : Depends: libssl3 but it is not installable",
+        ] {
+            let script = format!("said='{said}' apt_options=-q\n{fakes}add_packages curl haproxy");
+            let why = scratch.run(&script).unwrap_err();
+            assert_eq!(why.lines().last().unwrap(), said.replace(r"\n", ""));
+        }
     });
 }
 

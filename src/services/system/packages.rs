@@ -1,0 +1,129 @@
+//! One transaction of the package manager for each host. The services plan their packages where they need them, and this collects them.
+
+use std::collections::BTreeSet;
+
+use super::STAGE;
+use crate::facts::capabilities::Bundled;
+use crate::facts::model::{Facts, HostFacts};
+use crate::inventory::Inventory;
+use crate::inventory::model::Transfer;
+use crate::language::{choose, tr};
+use crate::limits;
+use crate::plan::model::{Action, Job, JobId, Reason, Risk, StageId, Step};
+use crate::resource::{Artifact, HostName, ResourceId};
+use crate::services::common::earlier_plans;
+use crate::services::common::jobs::{CLOSE_JOB, SYSTEM_JOB};
+use crate::services::kuboard::KEEP_FORWARDING;
+
+const JOB: &str = "system.packages";
+const CURL: &str = "curl";
+
+/// Gives each host at most one step that installs packages, and the files for it if they come from a bundle.
+pub(crate) fn collect_packages(jobs: &mut Vec<Job>, inventory: &Inventory, facts: &Facts) {
+    for host in inventory.hosts.keys() {
+        let Some(observed) = facts.host(host) else { continue };
+        if earlier_plans::is_before_1_5(observed) {
+            continue;
+        }
+
+        merge(jobs, inventory, host, observed);
+        if let Some(Bundled::Used(parcel)) = &observed.capabilities.network.bundled {
+            add_parcel(jobs, host, &parcel.artifact());
+        }
+    }
+}
+
+fn is_package(step: &Step) -> bool {
+    matches!(step.action, Action::Package { .. })
+}
+
+/// Moves the packages of a host into a job of their own, if they would take several transactions.
+fn merge(jobs: &mut Vec<Job>, inventory: &Inventory, host: &HostName, observed: &HostFacts) {
+    // A host that downloads an archive would install curl by itself.
+    let needs_curl = inventory.transfer == Transfer::Pull && !observed.has_package(CURL);
+    let downloads =
+        |step: &Step| needs_curl && matches!(&step.action, Action::Stage { artifact } if !artifact.is_file());
+
+    let steps = || jobs.iter().filter(|job| job.host == *host).flat_map(|job| &job.steps);
+    let adds_curl = steps().any(downloads);
+    if steps().filter(|step| is_package(step)).count() + usize::from(adds_curl) < 2 {
+        return;
+    }
+
+    let id = JobId::new(JOB, host);
+    let (mut first_steps, mut installations) = (Vec::new(), Vec::new());
+    for job in jobs.iter_mut().filter(|job| job.host == *host) {
+        // An upload needs nothing of the host, so it runs during the transaction.
+        if !job.steps.is_empty() && job.steps.iter().all(|step| matches!(step.action, Action::Stage { .. })) {
+            job.after.retain(|id| ![SYSTEM_JOB, CLOSE_JOB].contains(&id.name()));
+        }
+        if !job.steps.iter().any(|step| is_package(step) || downloads(step)) {
+            continue;
+        }
+        job.after.insert(id.clone());
+        // Docker's package starts Docker.
+        let keeps_forwarding =
+            |step: &mut Step| matches!(&step.action, Action::Call(call) if call.name == KEEP_FORWARDING);
+        first_steps.extend(job.steps.extract_if(.., keeps_forwarding));
+        installations.extend(job.steps.extract_if(.., |step| is_package(step)));
+    }
+
+    let place = jobs.iter().position(|job| job.after.contains(&id)).unwrap_or_default();
+    let steps = first_steps.into_iter().chain([transaction(&installations, adds_curl)]).collect();
+    let (stage, host) = (StageId(STAGE.to_owned()), host.clone());
+    jobs.insert(
+        place,
+        Job { id, stage, host, after: BTreeSet::new(), guards: Vec::new(), steps, undo: Vec::new() },
+    );
+}
+
+/// The step that replaces these. It may take as long as all of them.
+fn transaction(installations: &[Step], adds_curl: bool) -> Step {
+    let mut names = BTreeSet::from_iter(adds_curl.then(|| CURL.to_owned()));
+    for step in installations {
+        if let Action::Package { names: more } = &step.action {
+            names.extend(more.iter().cloned());
+        }
+    }
+
+    let names = Vec::from_iter(names);
+    Step {
+        resource: ResourceId::new("package", names.join("+")),
+        action: Action::Package { names },
+        reason: Reason::Needed(tr!("the services of this host need them", "这台主机上的服务需要它们")),
+        risk: Risk::None,
+        limit: installations.iter().map(|step| step.limit).sum(),
+    }
+}
+
+/// Uploads the files just before the installation, and deletes them after it. `plan::script` lets the step between use them.
+fn add_parcel(jobs: &mut [Job], host: &HostName, artifact: &Artifact) {
+    let mut own: Vec<&mut Job> = jobs.iter_mut().filter(|job| job.host == *host).collect();
+    let Some(installing) = own.iter().position(|job| job.steps.iter().any(is_package)) else { return };
+
+    // The upload of a killed run is no unused archive.
+    for job in &mut own {
+        job.steps
+            .retain(|step| !matches!(&step.action, Action::Unstage { sha256 } if *sha256 == artifact.sha256));
+    }
+
+    let upload = Step {
+        resource: ResourceId::new("artifact", &artifact.product),
+        action: Action::Stage { artifact: artifact.clone() },
+        reason: Reason::Missing,
+        risk: Risk::None,
+        limit: limits::DATA,
+    };
+    let delete = Step {
+        resource: ResourceId::new("archive", artifact.sha256.as_str()),
+        action: Action::Unstage { sha256: artifact.sha256.clone() },
+        reason: Reason::Needed(choose("no longer needed", "不再需要").to_owned()),
+        risk: Risk::None,
+        limit: limits::QUICK,
+    };
+
+    let steps = &mut own[installing].steps;
+    let place = steps.iter().position(is_package).unwrap_or_default();
+    steps.insert(place + 1, delete);
+    steps.insert(place, upload);
+}
