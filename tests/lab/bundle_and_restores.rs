@@ -22,7 +22,7 @@ fn three_bare_hosts_run_everything() {
     let cache = lab.file("cache");
     lab.set("XDG_CACHE_HOME", cache.to_str().unwrap());
     let mut course = Course::new(&lab);
-    course.must("up installs from a bundle and a package mirror", install);
+    course.must("up installs and replaces a host from a bundle, without any package source", install);
     course.step("Kuboard and HAProxy share port 80 on each host", shared_port);
     course.step("a damaged copy of the data is no backup", damaged_copy);
     course.step("up changes no version without a backup", no_room);

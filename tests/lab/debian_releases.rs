@@ -1,11 +1,11 @@
 //! One cluster on three Debian releases, from bare hosts. Debian 11's Docker is too old. On Debian 13, QuestDB runs with Java 21, and
-//! Docker with containerd's image store.
+//! Docker with containerd's image store. Debian 12 and 13 get their packages from a bundle, and Debian 11 from its own sources.
 
 use crate::bundle_and_restores::without_java;
 use crate::checks::{built, converged, login_works};
 use crate::course::Course;
-use crate::docker_archive;
 use crate::lab::{Image, Lab};
+use crate::{closed_network, docker_archive};
 
 const DEBIAN_11: &str = "node-1";
 const DEBIAN_12: &str = "node-2";
@@ -46,6 +46,7 @@ fn build(lab: &Lab) {
     let settings = r#"{ "features": { "containerd-snapshotter": true } }"#;
     lab.exec(DEBIAN_13, &format!("mkdir -p /etc/docker && echo '{settings}' >/etc/docker/daemon.json"));
     lab.run(&["check"]).exits(0);
+    install_from_bundle(lab);
     built(lab);
     let status = lab.status();
     lab.exec(DEBIAN_13, "docker info | grep -q io.containerd.snapshotter");
@@ -66,6 +67,21 @@ fn build(lab: &Lab) {
         login_works(lab.address(host), 80);
     }
     login_works(&lab.floating(), 80);
+}
+
+fn install_from_bundle(lab: &Lab) {
+    let file = lab.file("bundle.tar");
+    let bundle = file.to_str().unwrap();
+    docker_archive::add(lab);
+    let machines = ["--packages-from", DEBIAN_12, "--packages-from", DEBIAN_13];
+    lab.run(&[&["bundle", "--to", bundle, "--arch", docker_archive::ARCH], &machines[..]].concat()).exits(0);
+
+    for host in [DEBIAN_12, DEBIAN_13] {
+        closed_network::close(lab, host);
+    }
+    lab.run(&["up", "--bundle", bundle]).exits(0);
+    let transactions = lab.exec(DEBIAN_13, "grep '^Commandline: .*docker' /var/log/apt/history.log");
+    assert_eq!(transactions.lines().count(), 1, "Docker's client is a second package there: {transactions}");
 }
 
 fn processes(lab: &Lab) -> [String; 3] {

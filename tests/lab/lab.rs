@@ -148,6 +148,13 @@ impl Lab {
         self.boot_all();
     }
 
+    /// Boots a bare Debian 12 that is no host of the inventory, and returns its address.
+    pub fn boot_outsider(&self, name: &str, number: u8) -> String {
+        let address = format!("{}.{number}", self.network);
+        self.expect_lab(&["boot", "--image", "bare", "--lean", &format!("{name}={address}")]);
+        address
+    }
+
     pub fn remove_hosts(&self) {
         let mut arguments = vec!["rm"];
         arguments.extend(self.hosts.keys().map(String::as_str));
@@ -303,6 +310,11 @@ impl Lab {
     /// The floating address.
     pub fn floating(&self) -> String {
         format!("{}.20", self.network)
+    }
+
+    /// The address of this machine in the lab's network.
+    pub fn gateway(&self) -> String {
+        format!("{}.1", self.network)
     }
 
     /// The address of the lab's mirror.

@@ -1,4 +1,4 @@
-//! A first `up` from a bundle, on three bare hosts that reach only a package mirror.
+//! A first `up` from a bundle, on three bare hosts that reach no source at all.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::checks::converged;
 use crate::lab::Lab;
 use crate::sequences::{kill_at, replica_start};
-use crate::{docker_archive, net};
+use crate::{closed_network, docker_archive, net};
 
 #[path = "../host/artifact/registry.rs"]
 mod registry;
@@ -25,7 +25,7 @@ pub fn first_up(lab: &Lab) {
     fs::remove_dir_all(lab.file("cache")).unwrap();
     sources_are_tested(lab);
 
-    let check = lab.run(&["check", "--bundle", bundle, "-o", "json"]).exits(0).document();
+    let check = lab.run(&["check", "--bundle", &without_packages(bundle), "-o", "json"]).exits(0).document();
     let packages = messages(&check, "package.needed").concat();
     assert!(
         packages.contains("on node-1: curl default-jre-headless docker.io haproxy iptables keepalived"),
@@ -45,8 +45,12 @@ pub fn first_up(lab: &Lab) {
     lab.run(&["up", "--bundle", bundle]).exits(4).says("nothing was changed");
     lab.hosts_do("start", &["node-3"]);
     lab.hosts_do("wait", &["node-3"]);
-    kill_at(lab, &["up", "--bundle", bundle], "kuboard.image");
-    lab.run(&["up", "--bundle", bundle]).exits(0);
+    closed_network::prepare(lab, bundle);
+    closed_network::install(lab, || {
+        kill_at(lab, &["up", "--bundle", bundle], "kuboard.image");
+        lab.until_status("the hosts have ended their steps", |status| status["running"].is_null());
+        lab.run(&["up", "--bundle", bundle]).exits(0);
+    });
     let started = replica_start(lab, "node-2");
     lab.run(&["up", "--bundle", bundle]).exits(0).says("nothing changed");
     lab.run(&["plan", "--check", "--bundle", bundle]).exits(0);
@@ -54,6 +58,7 @@ pub fn first_up(lab: &Lab) {
     converged(lab);
     assert_eq!(replica_start(lab, "node-2"), started);
     containerd_loads_the_image(lab, bundle);
+    closed_network::replace_host(lab, bundle);
     // A stopped Docker does not show its images, but needs no source.
     lab.exec("node-3", "systemctl stop docker.socket docker");
     lab.run(&["check"]).exits(0);
@@ -67,7 +72,11 @@ pub fn first_up(lab: &Lab) {
     lab.hosts_do("start", &["mirror"]);
 }
 
-/// Makes the bundle, and returns the packages that it lists.
+fn without_packages(bundle: &str) -> String {
+    format!("{bundle}.plain")
+}
+
+/// Makes the bundle and one without packages, and returns the packages that the second lists.
 fn make(lab: &Lab, bundle: &str) -> Value {
     let registry = registry::Registry::start();
     let (config, layer) = stand_in(lab);
@@ -82,7 +91,9 @@ fn make(lab: &Lab, bundle: &str) -> Value {
     lab.inventory.write(&format!("{before}  image: {image}\n{login}load_balancer:{after}"));
     docker_archive::add(lab);
     let arch = config["architecture"].as_str().unwrap();
-    let document = lab.run(&["bundle", "--to", bundle, "--arch", arch, "-o", "json"]).exits(0).document();
+    closed_network::make(lab, &["bundle", "--to", bundle, "--arch", arch, "-o", "json"]);
+    let plain = without_packages(bundle);
+    let document = lab.run(&["bundle", "--to", &plain, "--arch", arch, "-o", "json"]).exits(0).document();
     assert_eq!(document["archives"].as_array().unwrap().len(), 4, "{document:#}");
     lab.inventory.edit(&login, "");
     document["packages"].clone()
@@ -127,7 +138,7 @@ fn sources_are_tested(lab: &Lab) {
     lab.inventory.write(&inventory);
 }
 
-fn messages<'d>(document: &'d Value, code: &str) -> Vec<&'d str> {
+pub fn messages<'d>(document: &'d Value, code: &str) -> Vec<&'d str> {
     let findings = document["findings"].as_array().unwrap().iter();
     findings
         .filter(|finding| finding["code"] == code)

@@ -44,6 +44,7 @@ fn mixed_systems_form_one_cluster() {
     course.step("nftables closes the ports where systemd cannot", filtered);
     course.step("backups work with old units, and with age and rclone that were installed by hand", backup);
     course.step("a password works in a terminal with OpenSSH before 8.4", old_ssh_client);
+    course.step("dnf installs signed packages from a bundle, and refuses others", bundled_packages);
     course.step("the replica returns after its Docker or its containerd was killed", crashes);
     course.step("Docker is upgraded on one host after another, also while a host is down", |lab| {
         upgrade(lab, &version);
@@ -56,7 +57,7 @@ fn change_systems(lab: &Lab) {
     let start = "set -eu
         add() { DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \"$@\" >/dev/null; }";
     let scripts = [
-        (RHEL, include_str!("rhel.sh")),
+        (RHEL, concat!(include_str!("package.sh"), include_str!("rhel.sh"))),
         (KUBERNETES, include_str!("node.sh")),
         (UBUNTU, include_str!("ubuntu.sh")),
     ];
@@ -215,6 +216,37 @@ fn old_ssh_client(lab: &Lab) {
     let output = lab.with_variables(&mut terminal).output().unwrap();
     lab.inventory.write(&before);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+}
+
+/// The host makes the bundle itself, and then loses its sources and two packages.
+fn bundled_packages(lab: &Lab) {
+    let file = lab.file("packages.tar");
+    let bundle = file.to_str().unwrap();
+    let make = ["bundle", "--to", bundle, "--arch", docker_archive::ARCH, "--packages-from", RHEL];
+    lab.exec(RHEL, "mv /etc/yum.repos.d/gone.repo /usr/bin/createrepo_c /root/");
+    lab.run(&make).exits(8).says("it lacks createrepo_c");
+    lab.exec(RHEL, "mv /root/createrepo_c /usr/bin/");
+    lab.run(&make).exits(8).says("curl: Error: Unable to find a match");
+
+    lab.exec(RHEL, concat!(include_str!("package.sh"), include_str!("signed.sh")));
+    let installed = lab.exec(RHEL, "rpm -qa | sort");
+    lab.run(&make).exits(0).says("kylin V10");
+    assert_eq!(lab.exec(RHEL, "rpm -qa | sort"), installed);
+
+    let up = ["up", "--yes", "--bundle", bundle];
+    lab.exec(RHEL, "rpm -e haproxy keepalived");
+    lab.exec(RHEL, "sed -i 's/^gpgkey/#&/; s|/srv/repository|/srv/gone|' /etc/yum.repos.d/lab.repo");
+    lab.run(&up).exits(5).says("no key for the signatures");
+
+    lab.exec(RHEL, "sed -i 's/^#gpgkey/gpgkey/' /etc/yum.repos.d/lab.repo");
+    lab.run(&["check"]).exits(5).says("package.unavailable");
+    let other_key = "gpg -q --batch --passphrase '' --quick-generate-key other rsa2048 sign";
+    lab.exec(RHEL, &format!("{other_key} && gpg --armor --export other >/srv/lab.key"));
+    lab.run(&up).exits(6).says("Public key for haproxy");
+    lab.exec(RHEL, "! rpm -q haproxy && gpg --armor --export lab >/srv/lab.key");
+    lab.run(&up).exits(0);
+    lab.exec(RHEL, "rpm -q haproxy keepalived && ! ls -d /var/lib/kuboard-ha/kuboard/packages");
+    converged(lab);
 }
 
 fn crashes(lab: &Lab) {

@@ -1,27 +1,6 @@
 # shellcheck shell=sh
-# Makes a Debian host look like a minimal RHEL 8. dnf and rpm are real; the packages contain links to Debian's programs.
+# Makes a Debian host look like a minimal RHEL 8. dnf and rpm are real; the packages contain links to Debian's programs. It follows package.sh.
 set -eu
-
-# package NAME VERSION PROGRAM [HEADER] : adds a package with one program to the repository.
-package() {
-	cat >/root/package.spec <<-SPEC
-		Name: $1
-		Version: $2
-		Release: 1.el8
-		Summary: imitation
-		License: none
-		AutoReqProv: no
-		${4:-}
-		%description
-		%install
-		mkdir -p %{buildroot}${3%/*}
-		ln -s /srv/programs/${3##*/} %{buildroot}$3
-		%files
-		$3
-	SPEC
-	rpmbuild -bb --quiet --define '_rpmdir /srv/repository' --define '__os_install_post %nil' /root/package.spec 2>/dev/null
-	createrepo_c -q /srv/repository
-}
 
 # script PATH : installs its input as a program.
 script() {
@@ -76,7 +55,7 @@ imitate_cgroup_v1() {
 	systemctl restart ssh
 }
 
-add curl dnf rpm createrepo-c haproxy keepalived iptables nftables
+add curl dnf rpm createrepo-c gnupg haproxy keepalived iptables nftables
 systemctl disable --now haproxy keepalived
 (cd /srv && apt-get download -qq age rclone && for file in ./*.deb; do dpkg-deb -x "$file" downloads; done)
 use_dnf
