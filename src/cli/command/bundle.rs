@@ -324,8 +324,8 @@ impl BundleDocument {
         let missing = if self.package_sets.is_empty() { self.packages.as_slice() } else { &[] };
         if !missing.is_empty() {
             text.push_str(&tr!(
-                "\nThe hosts also need these packages of their distribution. To include them, add --packages-from HOST:\n",
-                "\n主机还需要发行版的这些软件包。加上 --packages-from HOST 可把它们放进离线包：\n"
+                "\nThe hosts also need these packages of their distribution.\nTo include them, add --packages-from HOST:\n",
+                "\n主机还需要发行版的这些软件包。\n加上 --packages-from HOST 可把它们放进离线包：\n"
             ));
         }
         for NeededPackage { name, rpm_name, hosts } in missing {

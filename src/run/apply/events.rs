@@ -84,7 +84,7 @@ pub(super) fn step_finished(job: &Job, index: usize, changed: bool, elapsed: Dur
 pub(super) fn step_failed(
     job: &Job,
     index: usize,
-    error: String,
+    mut error: String,
     output: &str,
     explanation: Explanation,
     kind: FailureKind,
@@ -105,7 +105,7 @@ pub(super) fn step_failed(
     }
 
     // The host has masked the secrets that it stores. A program may also print the login of a proxy or a mirror.
-    let error = mask_addresses(&error);
+    error = mask_addresses(&error);
     let evidence: Vec<String> = evidence.iter().map(|line| mask_addresses(line)).collect();
 
     sink.emit(Event::StepFailed {

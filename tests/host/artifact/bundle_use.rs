@@ -24,7 +24,8 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
           docker         28.5.2    arm64       2 KiB
           kuboard-image  v3.5.2.9  arm64       2 KiB
 
-        The hosts also need these packages of their distribution. To include them, add --packages-from HOST:
+        The hosts also need these packages of their distribution.
+        To include them, add --packages-from HOST:
           tar                   all hosts
           gzip                  all hosts
           nftables              etcd and QuestDB hosts with cgroup v1
