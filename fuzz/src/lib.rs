@@ -30,13 +30,14 @@ use kuboard_ha::status::status;
 pub type Target = fn(&[u8]);
 
 /// All targets with their names.
-pub const TARGETS: [(&str, Target); 6] = [
+pub const TARGETS: [(&str, Target); 7] = [
     ("inventory", inventory),
     ("look", look),
     ("evidence", evidence),
     ("facts", facts),
     ("archive", archive),
     ("frames", frames),
+    ("packages", packages),
 ];
 
 /// Loads an inventory. Shows every problem of an invalid one, and plans for a valid one.
@@ -124,6 +125,11 @@ pub fn archive(bytes: &[u8]) {
         let _ = digests(file.path(), &files);
     }
     let _ = image_names(file.path());
+}
+
+/// Reads the answers of apt and dnf, downloaded packages, and the index of a bundle.
+pub fn packages(bytes: &[u8]) {
+    kuboard_ha::run::read_package_lists(bytes).expect("the temporary file can be used");
 }
 
 /// Answers requests to a resident shell with these bytes. Every request must end.

@@ -45,6 +45,8 @@ use crate::services::kuboard::check_admin_password;
 use crate::services::load_balancer::{check_certificate, check_served};
 
 pub use archives::{Archives, BACKUP};
+#[doc(hidden)]
+pub use bundle::fuzz::read_package_lists;
 pub use converge::{Cluster, Operator, converge};
 pub(crate) use disk_speed::DiskSpeed;
 pub(crate) use given_up::GivenUp;

@@ -107,6 +107,11 @@ fn damaged_frames_of_the_resident_shell() {
     run("frames", &corpus("frames"));
 }
 
+#[test]
+fn damaged_package_lists() {
+    run("packages", &[corpus("packages"), files(&[Path::new("fuzz/corpus/packages")], "tar")].concat());
+}
+
 /// Runs a target with the seeds, then with damaged seeds.
 fn run(name: &str, seeds: &[Vec<u8>]) {
     let target = targets::TARGETS.iter().find(|(known, _)| *known == name).unwrap().1;

@@ -273,7 +273,7 @@ fn lacks_tools(name: &str, tools: &[&str]) -> BundleError {
 }
 
 /// The files in the archive of a machine's folder; blocks. With apt's `descriptions`, it appends the list for apt to the archive.
-fn list(archive: &Arc<File>, descriptions: Option<&str>) -> io::Result<Vec<PackageFile>> {
+pub(super) fn list(archive: &Arc<File>, descriptions: Option<&str>) -> io::Result<Vec<PackageFile>> {
     let mut files = Vec::new();
     for (path, (offset, bytes)) in places(archive)? {
         let name = without_escaped_epoch(path.strip_prefix("files/").unwrap_or(&path));

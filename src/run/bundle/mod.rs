@@ -1,5 +1,6 @@
 //! Bundles: one file with all archives of an inventory, for networks without access to their sources.
 
+pub(super) mod fuzz;
 mod gather;
 mod make;
 pub(super) mod offers;
