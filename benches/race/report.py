@@ -17,6 +17,7 @@ INTRODUCTION = """# Benchmark results
 
 Written by `benches/run`. [README.md](README.md) describes the method. A time with brackets is the median of several runs, with
 their minimum and maximum. A time without brackets is one run. Ratios compare the times before the brackets."""
+WITHOUT_TLS = "All tools build etcd without TLS, as Kuboard's manual does."
 ORDER = [OURS, FLOOR, PYINFRA, ANSIBLE]
 CASES = {"first": "first run", "again": "nothing changed", "next": "nothing changed, connections open", "roll": "setting rolled", "status": "`status`"}
 SAME_EXCHANGE, OPEN, LOGINS = "kuboard-ha with pyinfra's key exchange", "kuboard-ha with open connections", "only the SSH logins"
@@ -69,14 +70,15 @@ def write(lines: list[dict], folder: Path) -> str:
         chapters[title] = "\n".join(["", runs, "", *body])
 
     if names := sorted({line["tool"] for line in lines if line["case"] == "readme"}):
-        replace("The three hosts of the README", *readme(figures, names))
+        replace("The three hosts of the README", "kuboard-ha runs with `etcd.tls: all`.", "", *readme(figures, names))
     if names := sorted({line["tool"] for line in lines if line["case"] == "pair"}):
-        replace("Beside the last release", *pairs(figures, names))
+        replace("Beside the last release", "The 6 hosts have `etcd.tls: all`. The larger cluster has no TLS.", "", *pairs(figures, names))
     if any(line["case"] == "roll" for line in lines):
-        replace("Six hosts", rounds(figures), "", "![seconds of each tool](results.svg)", "", *seconds(figures), *ratios(figures), *counts(figures))
+        picture = "![seconds of each tool](results.svg)"
+        replace("Six hosts", WITHOUT_TLS, rounds(figures), "", picture, "", *seconds(figures), *ratios(figures), *counts(figures))
         plot(figures, folder / "results.svg")
     if len(figures.hosts()) > 1:
-        replace("More hosts", *scale(figures), *processor(figures))
+        replace("More hosts", WITHOUT_TLS, "", *scale(figures), *processor(figures))
 
     text = f"{INTRODUCTION}\n" + "".join(f"\n## {title}\n{body}" for title, body in chapters.items())
     path.write_text(text)

@@ -19,6 +19,7 @@ class Site:
 
     count: int
     snapshot_count: int = 10000
+    has_tls: bool = False
     hosts: dict = field(init=False)
     groups: dict = field(init=False)
 
@@ -48,7 +49,8 @@ class Site:
         tree["transfer"] = "pull"
         tree["etcd"]["hosts"] = self.groups["etcd"]
         # The other tools build the cluster of Kuboard's manual, which has no TLS.
-        del tree["etcd"]["tls"]
+        if not self.has_tls:
+            del tree["etcd"]["tls"]
         tree["etcd"].setdefault("settings", {})["ETCD_SNAPSHOT_COUNT"] = str(self.snapshot_count)
         tree["questdb"]["host"] = self.groups["questdb"][0]
         # The benchmark connects to etcd and QuestDB from this machine.

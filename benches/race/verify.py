@@ -13,8 +13,12 @@ def services(machines, password):
     """Fails unless every member is healthy and has the state `existing`, QuestDB accepts the password, and each replica answers."""
     for name in machines.groups["etcd"]:
         address = machines.hosts[name]
-        health = json.loads(get(f"http://{address}:2379/health"))
-        expect(health["health"] == "true", f"{name} is not healthy: {health}")
+        if machines.has_tls:
+            # This machine has no client certificate.
+            lab.on(name, "etcdctl endpoint health")
+        else:
+            health = json.loads(get(f"http://{address}:2379/health"))
+            expect(health["health"] == "true", f"{name} is not healthy: {health}")
         environment = lab.on(name, "cat /etc/etcd.env")
         expect("ETCD_INITIAL_CLUSTER_STATE=existing" in environment.replace('"', ""), f"{name} does not have the state `existing`")
         wanted = f"ETCD_SNAPSHOT_COUNT={machines.snapshot_count}"
