@@ -29,8 +29,8 @@ pub(crate) fn check_admin_password(
     let severity = if is_changed && is_new { Severity::Blocked } else { Severity::Warning };
 
     let message = choose(
-        "kuboard.admin_password may not work for a login. Kuboard's image passes it through a shell, which changes spaces, \
-                   backslashes and file patterns.",
+        "You may not be able to log in with kuboard.admin_password. Kuboard's image passes the password \
+         through a shell, which alters spaces, backslashes and wildcards.",
         "kuboard.admin_password 可能无法用于登录。Kuboard 的镜像经由 shell 传递它，空格、反斜杠和通配符会被改变。",
     );
     let hint = if is_new {
@@ -40,7 +40,7 @@ pub(crate) fn check_admin_password(
         )
     } else {
         choose(
-            "if you can log in, remove kuboard.admin_password from the inventory. Otherwise:\n  kuboard-ha explain kuboard.admin-password",
+            "if you can log in, remove kuboard.admin_password from the inventory. Otherwise, see:\n  kuboard-ha explain kuboard.admin-password",
             "如果能登录，把 kuboard.admin_password 从清单中删除。否则见：\n  kuboard-ha explain kuboard.admin-password",
         )
     };

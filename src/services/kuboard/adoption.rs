@@ -64,7 +64,7 @@ fn obstacles(inventory: &Inventory, host: &HostName, facts: &HostFacts) -> Vec<F
             "`up --adopt` 在接管副本的同时不能开启 `etcd.tls: all`。",
         );
         let hint = tr!(
-            "adopt first, and turn TLS on afterwards. For now, {}",
+            "adopt the cluster first, and turn on TLS afterwards. For now, {}",
             "请先接管，之后再开启 TLS。现在请{}",
             WayOut::set("etcd.tls", "none")
         );
@@ -79,7 +79,7 @@ fn obstacles(inventory: &Inventory, host: &HostName, facts: &HostFacts) -> Vec<F
 
     let why = match replica {
         Some(replica) => refusal(inventory, replica),
-        None => Some(tr!("Docker did not print its settings", "Docker 没有输出它的设置")),
+        None => Some(tr!("Docker did not report the container's settings", "Docker 没有返回该容器的设置")),
     };
     if let Some(why) = why {
         let message = tr!(
@@ -98,12 +98,12 @@ fn obstacles(inventory: &Inventory, host: &HostName, facts: &HostFacts) -> Vec<F
 /// Reports an old container that publishes its agent port for UDP. Kuboard offered this protocol for imports before v3.1.2.0.
 pub(crate) fn udp_agents(host: &HostName) -> Finding {
     let message = choose(
-        "The present Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters that were imported \
-                   before Kuboard v3.1.2.0 may use UDP and lose their connection.",
+        "The existing Kuboard also accepts agents over UDP, but the new replicas accept only TCP. Clusters \
+         that were imported before Kuboard v3.1.2.0 may use UDP and would lose their connection.",
         "现有的 Kuboard 也通过 UDP 接受 agent，而新副本只接受 TCP。在 Kuboard v3.1.2.0 之前导入的集群可能使用 UDP，会因此断开。",
     );
     let hint = choose(
-        "if you have such a cluster, import it again on Kuboard's web page. Later imports need nothing",
+        "if you have such a cluster, import it again in Kuboard's web UI. Clusters that were imported later are not affected",
         "如果有这样的集群，请在 Kuboard 的页面上重新导入。之后导入的集群不受影响",
     );
     Finding::on(host, Severity::Warning, "kubernetes.udp-agents", message).hint(hint)
@@ -116,7 +116,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
     let endpoint = value("KUBOARD_ENDPOINT");
     if endpoint != kuboard.url {
         return Some(tr!(
-            "its KUBOARD_ENDPOINT is {endpoint}, but the inventory results in {}. Set kuboard.url to {endpoint}",
+            "its KUBOARD_ENDPOINT is {endpoint}, but the inventory would set it to {}. Set kuboard.url to {endpoint}",
             "它的 KUBOARD_ENDPOINT 是 {endpoint}，而按清单应为 {}。请把 kuboard.url 设为 {endpoint}",
             kuboard.url
         ));
@@ -125,7 +125,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
     let port = value("KUBOARD_AGENT_SERVER_TCP_PORT");
     if !port.is_empty() && port != kuboard.agent_port.to_string() {
         return Some(tr!(
-            "its port for agents is {port}, but kuboard.agent_port is {}",
+            "its agent port is {port}, but kuboard.agent_port is {}",
             "它的 agent 端口是 {port}，而 kuboard.agent_port 是 {}",
             kuboard.agent_port
         ));
@@ -138,7 +138,7 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
         let found: BTreeSet<&str> = value(name).split(',').map(str::trim).collect();
         if found != wanted.iter().map(String::as_str).collect() {
             return Some(tr!(
-                "its {name} is {}, but the inventory results in {}",
+                "its {name} is {}, but the inventory would set it to {}",
                 "它的 {name} 是 {}，而按清单应为 {}",
                 value(name),
                 wanted.join(",")
@@ -148,14 +148,14 @@ fn refusal(inventory: &Inventory, replica: &ManualReplica) -> Option<String> {
 
     if let Some(name) = replica.environment.keys().find(|name| !is_known_variable(kuboard, name)) {
         return Some(tr!(
-            "it has the setting {name}. Add it to kuboard.env",
-            "它有设置 {name}，请加入 kuboard.env"
+            "it sets {name}. Add that variable to kuboard.env",
+            "它设置了 {name}，请把这个变量加入 kuboard.env"
         ));
     }
     for (name, found) in &replica.environment {
         if matches!(kuboard.env.get(name), Some(EnvValue::Text(wanted)) if wanted != found) {
             return Some(tr!(
-                "its {name} has another value than in kuboard.env",
+                "its {name} differs from the value in kuboard.env",
                 "它的 {name} 与 kuboard.env 中的值不同"
             ));
         }
@@ -196,7 +196,7 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
         ),
     ];
     let adopt = Procedure::new(ADOPT, concat!(include_str!("manual_key.sh"), include_str!("adopt.sh")), args);
-    let reason = Reason::Needed(tr!("a user created it", "它是手工创建的"));
+    let reason = Reason::Needed(tr!("it was created by hand", "它是手工创建的"));
     job.call(ResourceId::new("container", CONTAINER), adopt, reason, Risk::Replace, limits::UNIT);
     if has_key_file {
         job.record(&file_entry(&key_file), ADOPTED);
@@ -218,13 +218,13 @@ pub fn public_key(builder: &mut PlanBuilder<'_>) {
         return;
     }
     let message = choose(
-        "The agents of imported clusters use the key of Kuboard's image, which is public. Anyone who reaches the agent port can \
-                   pose as a cluster.",
+        "The agents of imported clusters use the default key from Kuboard's image, which is public. Anyone \
+         who can reach the agent port can pose as a cluster.",
         "已导入集群的 agent 使用的是 Kuboard 镜像中公开的密钥。能访问 agent 端口的人都能冒充集群。",
     );
     let hint = choose(
-        "replace it at a time when you can apply the YAML of the agents again:\n  kuboard-ha up --rotate-secrets=agent-key",
-        "在方便重新应用 agent 的 YAML 时更换它：\n  kuboard-ha up --rotate-secrets=agent-key",
+        "rotate the key at a time when you can reapply the agents' YAML:\n  kuboard-ha up --rotate-secrets=agent-key",
+        "在方便重新应用 agent 的 YAML 时轮换密钥：\n  kuboard-ha up --rotate-secrets=agent-key",
     );
     builder.find(Finding::cluster(Severity::Warning, KUBOARD_PUBLIC_AGENT_KEY, message).hint(hint));
 }

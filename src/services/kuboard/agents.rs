@@ -14,8 +14,8 @@ use crate::services::kuboard::names::ENV_FILE;
 
 /// What to do if agents cannot connect any more.
 pub(super) const AGENTS: Text = Text(
-    "for each of them that uses an agent, apply the agent's YAML from Kuboard's page of the cluster again",
-    "对其中使用 agent 的每个集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
+    "for each cluster that uses an agent, reapply the agent's YAML from that cluster's page in Kuboard",
+    "对使用 agent 的每个集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
 );
 
 /// The names of the clusters that were imported into Kuboard.
@@ -38,7 +38,7 @@ pub fn lost_agents(builder: &mut PlanBuilder<'_>, before: &BTreeSet<String>) {
         return;
     }
     let message = tr!(
-        "Kuboard has other addresses than in the backup, so agents cannot connect to it. Imported clusters: {clusters}.",
+        "Kuboard's addresses differ from those in the backup, so agents cannot connect to it. Imported clusters: {clusters}.",
         "Kuboard 的地址与备份中的不同，agent 无法连接它。已导入的集群：{clusters}。"
     );
     let hint = commands(builder);
@@ -56,20 +56,20 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
     let clusters = Vec::from_iter(clusters_with_agents(builder)).join(", ");
     if (url.is_some() || endpoints.is_some()) && !clusters.is_empty() {
         let message = tr!(
-            "The addresses change to which agents of imported clusters connect. Agents keep the old ones until you apply their YAML again. \
-             Clusters that may have agents: {clusters}.",
+            "The addresses that the agents of imported clusters connect to will change. Agents keep using \
+             the old addresses until you reapply their YAML. Clusters that may have agents: {clusters}.",
             "已导入集群的 agent 所连接的地址将改变。重新应用 agent 的 YAML 之前，它们仍使用旧地址。可能有 agent 的集群：{clusters}。"
         );
         let hint = commands(builder);
         builder.find(Finding::cluster(Severity::Warning, KUBERNETES_AGENTS, message).hint(hint));
     } else if let Some(url) = url {
         let message = tr!(
-            "kuboard.url changes from {url} to {}. Agents of clusters that are already imported still use the old one.",
+            "kuboard.url will change from {url} to {}. Agents of clusters that are already imported will keep using the old URL.",
             "kuboard.url 将从 {url} 改为 {}。已导入集群的 agent 仍使用旧地址。",
             inventory.kuboard.url
         );
         let hint = choose(
-            "apply the YAML of their agents again after `kuboard-ha up`, or keep the old kuboard.url",
+            "reapply the agents' YAML after `kuboard-ha up`, or keep the old kuboard.url",
             "在 `kuboard-ha up` 之后重新应用这些集群中 agent 的 YAML，或者保留原来的 kuboard.url",
         );
         builder.find(Finding::cluster(Severity::Warning, KUBOARD_URL_CHANGED, message).hint(hint));
@@ -100,7 +100,7 @@ fn clusters_with_agents<'a>(builder: &PlanBuilder<'a>) -> BTreeSet<&'a str> {
 
 fn commands(builder: &PlanBuilder<'_>) -> String {
     tr!(
-        "after `kuboard-ha up`, run this in each cluster with agents. Kuboard's page of the cluster shows its TOKEN:{}",
+        "after `kuboard-ha up`, run this in each cluster with agents. You can find the TOKEN on the cluster's page in Kuboard:{}",
         "在 `kuboard-ha up` 之后，在每个有 agent 的集群中执行下面的命令。TOKEN 见 Kuboard 的集群页面：{}",
         install_commands(builder)
     )

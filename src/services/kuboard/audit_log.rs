@@ -47,7 +47,7 @@ pub fn unreachable<'i>(builder: &PlanBuilder<'i>, host: &HostName) -> Option<&'i
 /// Reports that the replica on `host` starts without the audit log.
 pub fn report_started(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
     let message = tr!(
-        "The replica on {host} starts while QuestDB on {log} is unreachable. It records nothing, and it may not serve.",
+        "The replica on {host} will start while QuestDB on {log} is unreachable. The replica will not write an audit log, and may fail to serve users.",
         "{host} 上的副本启动时，{log} 上的 QuestDB 无法连接。副本不会记录审计日志，也可能无法提供服务。"
     );
     builder.find(Finding::on(host, Severity::Warning, CODE, message).hint(hint(log)));
@@ -57,7 +57,7 @@ pub fn report_started(builder: &mut PlanBuilder<'_>, host: &HostName, log: &Host
 pub fn check_stop(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let Some(log) = unreachable(builder, host) else { return };
     let message = tr!(
-        "The replica on {host} may not start again without the audit log, and QuestDB on {log} is unreachable.",
+        "The replica on {host} might not be able to restart without the audit log, and QuestDB on {log} is unreachable.",
         "没有审计日志时，{host} 上的副本可能无法再启动，而 {log} 上的 QuestDB 无法连接。"
     );
     builder.find(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
@@ -66,8 +66,8 @@ pub fn check_stop(builder: &mut PlanBuilder<'_>, host: &HostName) {
 /// Reports that the working replica on `host` is not replaced.
 pub fn report_not_replaced(builder: &mut PlanBuilder<'_>, host: &HostName, log: &HostName) {
     let message = tr!(
-        "The replica on {host} differs from the inventory, but it is not replaced: a new container may not start without the \
-         audit log, and QuestDB on {log} is unreachable.",
+        "The replica on {host} differs from the inventory, but it will not be replaced: a new container \
+         might fail to start without the audit log, and QuestDB on {log} is unreachable.",
         "{host} 上的副本与清单不一致，但不会被替换：没有审计日志时新容器可能无法启动，而 {log} 上的 QuestDB 无法连接。"
     );
     builder.find_obstacle(Finding::on(host, Severity::Blocked, CODE, message).hint(hint(log)));
@@ -89,7 +89,7 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
         "tcp_open \"$address\" \"$port\" || fail \"QuestDB accepts no connection on $address:$port\"",
         [("address", inventory.address(log).to_string()), ("port", QUESTDB_PORT.to_string())],
     );
-    job.guard(choose("the audit log accepts connections", "审计日志接受连接"), test);
+    job.guard(choose("the audit log accepts connections", "审计日志可以连接"), test);
 }
 
 /// Whether a replica must start after QuestDB, because QuestDB has no table of Kuboard.

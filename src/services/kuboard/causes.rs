@@ -50,7 +50,7 @@ pub(crate) fn suspect_hardening(
         [NOT_SERVING, CRASH_LOOP, CONTAINER_EXITED, CONTAINER_CRASH_LOOP].contains(&cause.code.as_str());
     if is_uncertain && !has_worked && inventory.hardens_replicas() {
         cause.hint += choose(
-            "\nthe image may need more rights than it gets. To give it those of Kuboard's manual, set `kuboard.hardening: off`",
+            "\nthe image may need more privileges. To run it with the same privileges as in Kuboard's manual, set `kuboard.hardening: off`",
             "\n镜像可能需要更多权限。要按 Kuboard 手册的权限运行，请设置 `kuboard.hardening: off`",
         );
     }
@@ -65,7 +65,7 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             "docker.setting",
             tr!("Docker rejects its configuration: {}.", "Docker 拒绝了它的配置：{}。", plain(line)),
             choose(
-                "correct /etc/docker/daemon.json on the host, then run `kuboard-ha up`. For the whole error:\n  journalctl -u docker -n 20 --no-pager",
+                "correct /etc/docker/daemon.json on the host, then run `kuboard-ha up`. To see the full error:\n  journalctl -u docker -n 20 --no-pager",
                 "更正主机上的 /etc/docker/daemon.json，再执行 `kuboard-ha up`。查看完整的错误：\n  journalctl -u docker -n 20 --no-pager",
             ),
         ));
@@ -76,7 +76,7 @@ fn engine(evidence: &Evidence) -> Option<Cause> {
             "docker.not-running",
             choose("Docker is not running.", "Docker 没有运行。"),
             tr!(
-                "start it on the host and read why it stopped:\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
+                "start Docker on the host and find out why it stopped:\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
                 "在主机上启动它，并查看它停止的原因：\n  systemctl start docker; journalctl -u {} -n 50 --no-pager",
                 units::DOCKER.name
             ),
@@ -105,10 +105,11 @@ fn deleted_files(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let line = evidence.output.iter().find(is_lost)?;
     Some(Cause::new(
         "docker.damaged",
-        tr!("Files of Docker were deleted: {}.", "Docker 的文件被删除了：{}。", plain(line)),
+        tr!("Some of Docker's files were deleted: {}.", "Docker 的文件被删除了：{}。", plain(line)),
         tr!(
-            "run this on the host, then `kuboard-ha up`. It restarts all containers there:\n  systemctl restart docker; docker rm -f {CONTAINER}\n  \
-             docker rmi -f {}\n  docker network rm {NETWORK} || ip link delete {PROXY_BRIDGE}",
+            "run this on the host, then `kuboard-ha up`. This restarts all containers on the host:\n  \
+             systemctl restart docker; docker rm -f {CONTAINER}\n  docker rmi -f {}\n  docker network rm \
+             {NETWORK} || ip link delete {PROXY_BRIDGE}",
             "先在主机上执行下面的命令（会重启那里的所有容器），再执行 `kuboard-ha up`：\n  systemctl restart docker; docker rm -f {CONTAINER}\n  docker rmi -f {}\n  docker network rm {NETWORK} || ip link delete {PROXY_BRIDGE}",
             local_image(&inventory.kuboard.image)
         ),
@@ -120,11 +121,11 @@ pub(crate) fn missing_rules() -> Cause {
     Cause::new(
         "docker.firewall",
         choose(
-            "Docker's firewall rules are missing. Reloading a firewall removes them.",
-            "Docker 的防火墙规则不见了。重新加载防火墙会删除它们。",
+            "Docker's firewall rules are missing. This can happen when a firewall is reloaded.",
+            "Docker 的防火墙规则已丢失。重新加载防火墙会删除它们。",
         ),
         choose(
-            "restart Docker, which creates them again:\n  # this interrupts all containers of the host\n  systemctl restart docker",
+            "restart Docker, which recreates the rules:\n  # this interrupts all containers of the host\n  systemctl restart docker",
             "重启 Docker，它会重新创建规则：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
         ),
     )
@@ -188,10 +189,10 @@ fn proxy(evidence: &Evidence) -> Option<Cause> {
     let line = log(evidence).iter().rev().find(is_about_proxy)?;
     Some(Cause::new(
         "kuboard.proxy",
-        tr!("The replica asks a proxy for etcd: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
+        tr!("The replica tries to reach etcd through a proxy: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
         tr!(
-            "`kuboard-ha up` gives a new container the addresses of etcd in NO_PROXY. Remove this one on the host, then run it:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
-            "`kuboard-ha up` 会在新容器的 NO_PROXY 中加入 etcd 的地址。请先在主机上删除这个容器，再执行它：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
+            "`kuboard-ha up` adds etcd's addresses to NO_PROXY when it creates a container. Remove the current container on the host, then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
+            "`kuboard-ha up` 会在新容器的 NO_PROXY 中加入 etcd 的地址。请先在主机上删除这个容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),
     ))
 }
@@ -206,11 +207,11 @@ fn import_file(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "kubernetes.import-crash",
         choose(
-            "The replica does not start with the import file of its new clusters. It gets a new container without the file.",
-            "副本带着新集群的导入文件无法启动。将为它创建不带该文件的新容器。",
+            "The replica fails to start with the file that imports the new clusters. Its container will be recreated without that file.",
+            "使用新集群的导入文件时，副本无法启动。将重新创建不带该文件的容器。",
         ),
         choose(
-            "import these clusters on Kuboard's web page. More about this:\n  kuboard-ha explain kubernetes.import-crash",
+            "import these clusters in Kuboard's web UI. For details:\n  kuboard-ha explain kubernetes.import-crash",
             "请在 Kuboard 的页面上导入这些集群。详情见：\n  kuboard-ha explain kubernetes.import-crash",
         ),
     ))
@@ -231,8 +232,8 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
     server_loops(evidence).then(|| {
         Cause::new(
             CRASH_LOOP,
-            tr!("Kuboard's server crashes at each start{why}. The container keeps running, and each try leaks memory.", "Kuboard 的服务进程每次启动都崩溃{why}。容器仍在运行，每次尝试都会泄漏内存。"),
-            tr!("read its log, and stop it until you have fixed the cause:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
+            tr!("Kuboard's server crashes every time it starts{why}. The container keeps running, and each attempt leaks memory.", "Kuboard 的服务进程每次启动都崩溃{why}。容器仍在运行，每次尝试都会泄漏内存。"),
+            tr!("read the container's log, and stop the container until you have fixed the cause:\n  # users of this container are disconnected\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}", "查看它的日志，并在排除原因之前停止它：\n  # 这个容器的用户会被断开\n  docker logs --tail 100 {CONTAINER}; docker stop {CONTAINER}"),
         )
     })
 }
@@ -242,9 +243,9 @@ fn no_etcd(evidence: &Evidence) -> Option<Cause> {
     let mut last_start = log(evidence).iter().rev().take_while(|line| !line.contains(SERVER_ENDED));
     let line = last_start.find(|line| line.contains("failed to initialize server"))?;
     let message =
-        tr!("Kuboard gets no answer from etcd: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
+        tr!("etcd does not answer Kuboard: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
     let hint = choose(
-        "see whether etcd is healthy and whether the container reaches it:\n  kuboard-ha status",
+        "check whether etcd is healthy and whether the container can reach it:\n  kuboard-ha status",
         "查看 etcd 是否健康，以及容器能否连接它：\n  kuboard-ha status",
     );
     Some(Cause::new(NO_ETCD, message, hint).temporary())
@@ -255,12 +256,14 @@ pub(super) fn not_serving() -> Cause {
     Cause::new(
         NOT_SERVING,
         choose(
-            "The replica does not serve users, and its host shows no known cause.",
+            "The replica is not serving users, and no known cause was found on its host.",
             "副本没有为用户提供服务，主机上也没有发现已知的原因。",
         ),
         tr!(
-            "it may still be starting, and the next `kuboard-ha up` waits for it again. Read its log:\n  docker logs --tail 100 {CONTAINER}\n\
-             if the log shows no progress, remove the container before that run:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
+            "it may still be starting, and the next `kuboard-ha up` will wait for it again. Read its \
+             log:\n  docker logs --tail 100 {CONTAINER}\nif the log shows no progress, remove the container \
+             before you run `up` again:\n  # users of this container are disconnected\n  docker rm -f \
+             {CONTAINER}",
             "它可能仍在启动，下一次 `kuboard-ha up` 会继续等待。查看它的日志：\n  docker logs --tail 100 {CONTAINER}\n\
              如果日志没有进展，请先删除容器：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),

@@ -71,11 +71,11 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         return Some(Cause::new(
             DOCKER_RATE_LIMIT,
             tr!(
-                "{registry} has reached its pull limit for this address.",
+                "This address has reached the pull limit of {registry}.",
                 "这个地址已达到 {registry} 的拉取限额。"
             ),
             tr!(
-                "log in to the registry (kuboard.registry), or wait some hours\n{others}",
+                "log in to the registry (kuboard.registry), or wait a few hours\n{others}",
                 "请登录镜像仓库（kuboard.registry），或等待几小时\n{others}"
             ),
         ));
@@ -129,8 +129,8 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
                 plain(line)
             ),
             tr!(
-                "put its CA into /etc/docker/certs.d/{registry}/ca.crt on the host\n{others}",
-                "请把它的 CA 放到主机的 /etc/docker/certs.d/{registry}/ca.crt\n{others}"
+                "save the registry's CA certificate as /etc/docker/certs.d/{registry}/ca.crt on the host\n{others}",
+                "请把镜像仓库的 CA 证书保存为主机的 /etc/docker/certs.d/{registry}/ca.crt\n{others}"
             ),
         ));
     }
@@ -141,9 +141,9 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
 fn other_archive(image: &str) -> Cause {
     Cause::new(
         "docker.image-missing",
-        tr!("The archive of the image does not contain {image}.", "镜像包中没有 {image}。"),
+        tr!("The image archive does not contain {image}.", "镜像包中没有 {image}。"),
         tr!(
-            "after a change of kuboard.image, also change the address and the digest in kuboard.image_archive. To make such an archive:\n  docker save {image} | gzip > kuboard.tar.gz",
+            "when you change kuboard.image, also change the address and the digest in kuboard.image_archive. To create the archive:\n  docker save {image} | gzip > kuboard.tar.gz",
             "修改 kuboard.image 之后，还要修改 kuboard.image_archive 中的地址和摘要。生成镜像包：\n  docker save {image} | gzip > kuboard.tar.gz"
         ),
     )
@@ -155,12 +155,13 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
         return Some(Cause::new(
             "docker.registry-no-tls",
             tr!(
-                "{registry} has no TLS, and Docker does not use plain HTTP by default.",
+                "{registry} does not offer TLS, and Docker does not use plain HTTP by default.",
                 "{registry} 没有启用 TLS，而 Docker 默认不使用明文 HTTP。"
             ),
             tr!(
-                "turn on TLS in the registry. Or, if you trust the network, add this key to /etc/docker/daemon.json on the host:\n  \
-                 \"insecure-registries\": [\"{registry}\"]\nthen load it, which stops no container:\n  systemctl reload docker",
+                "turn on TLS in the registry. Or, if you trust the network, add this key to \
+                 /etc/docker/daemon.json on the host:\n  \"insecure-registries\": [\"{registry}\"]\nthen \
+                 reload Docker, which does not stop any containers:\n  systemctl reload docker",
                 "请为镜像仓库启用 TLS。如果网络可信，也可以在主机的 /etc/docker/daemon.json 中加入这个键：\n  \
                  \"insecure-registries\": [\"{registry}\"]\n然后重新加载，这不会停止任何容器：\n  systemctl reload docker"
             ),
@@ -176,7 +177,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
                 plain(line)
             ),
             tr!(
-                "renew the certificate of the registry. If it is valid, correct the clock of the host",
+                "renew the registry's certificate. If the certificate is valid, correct the host's clock",
                 "请更新镜像仓库的证书。如果证书有效，请校正主机的时钟"
             ),
         ));
@@ -185,7 +186,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
     line_with(output, &WRONG_NAME).map(|line| {
         Cause::new(
             "docker.registry-name",
-            tr!("The certificate of {registry} is for another name: {}.", "{registry} 的证书是为其他名称签发的：{}。", plain(line)),
+            tr!("The certificate of {registry} was issued for a different name: {}.", "{registry} 的证书是为其他名称签发的：{}。", plain(line)),
             tr!(
                 "use a name from that certificate in kuboard.image, or give the registry a certificate with this name as a SAN",
                 "请在 kuboard.image 中使用证书里的名称，或者为镜像仓库签发 SAN 中包含该名称的证书"

@@ -33,7 +33,7 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
         return;
     }
     let message = tr!(
-        "kuboard-ha did not create the container {CONTAINER} (image {}) and does not replace it: it may be in use.",
+        "kuboard-ha did not create the container {CONTAINER} (image {}) and will not replace it, because it may be in use.",
         "容器 {CONTAINER}（镜像 {}）不是 kuboard-ha 创建的，它可能正在使用，所以不会被替换。",
         found.image
     );
@@ -56,8 +56,8 @@ pub fn container(builder: &mut PlanBuilder<'_>, host: &HostName) {
         )
     } else {
         tr!(
-            "{set_aside}\nif it has data that should replace the data of this cluster, run this instead:\n  kuboard-ha up --restore {source}",
-            "{set_aside}\n仅当它有自己的数据，并且要用来替换本集群的数据时：\n  kuboard-ha up --restore {source}"
+            "{set_aside}\nif you want its data to replace this cluster's data, run this instead:\n  kuboard-ha up --restore {source}",
+            "{set_aside}\n如果要用它的数据替换本集群的数据，请改为执行：\n  kuboard-ha up --restore {source}"
         )
     };
     builder.find(Finding::on(host, Severity::Blocked, KUBOARD_FOREIGN_CONTAINER, message).hint(hint));
@@ -85,13 +85,13 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
         let places: Vec<String> =
             ids.values().map(|hosts| tr!("one on {}", "一种在 {}", hosts.join(", "))).collect();
         let message = tr!(
-            "The hosts have different images for {image}: {}. Its tag was moved between two pulls, so the replicas may differ.",
+            "The hosts have different images for {image}: {}. The tag was moved to a different image between two pulls, so the replicas may differ.",
             "各主机上的 {image} 不是同一个镜像：{}。它的标签在两次拉取之间变过，所以各副本可能不同。",
-            places.join("; ")
+            places.join(choose("; ", "；"))
         );
         let hint = tr!(
-            "pin one of them in the inventory (kuboard.image: NAME:TAG@sha256:DIGEST). To see the digest of a host:\n  docker \
-             image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}",
+            "pin one of them in the inventory (kuboard.image: NAME:TAG@sha256:DIGEST). To see the digest on \
+             a host:\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}",
             "在清单中固定其中一个（kuboard.image: NAME:TAG@sha256:DIGEST）。查看主机上的摘要：\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}"
         );
         builder.find(Finding::cluster(Severity::Warning, "kuboard.image-differs", message).hint(hint));
@@ -112,12 +112,12 @@ pub fn unpinned(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
     let arch = hosts.first().and_then(|host| builder.observed.host(host)?.system.arch);
     let hint = match docker::digest_in_use(builder, arch) {
         Some(digest) => tr!(
-            "pin the image that your replicas run; `kuboard-ha up` then replaces them one by one:\n  image: \
-             {image}@sha256:{digest}",
+            "pin the image that your replicas run; `kuboard-ha up` will then replace them one by one:\n  \
+             image: {image}@sha256:{digest}",
             "请固定副本正在运行的镜像，`kuboard-ha up` 随后会逐个替换副本：\n  image: {image}@sha256:{digest}"
         ),
         None => choose(
-            "pin it as NAME:TAG@sha256:DIGEST. This note shows the digest once a replica runs",
+            "pin it as NAME:TAG@sha256:DIGEST. This note will show the digest once a replica is running",
             "请写成 NAME:TAG@sha256:DIGEST。副本运行后，这条提示会给出摘要",
         )
         .to_owned(),
@@ -164,7 +164,7 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
     );
     let hint = if observed.secrets.contains_key(&SecretId::new(id)) {
         tr!(
-            "this cluster has its own key. Move the other one away on the host, then run `kuboard-ha up`:\n  mv -n {path} {path}.unused",
+            "this cluster has its own key. Move the other key out of the way on the host, then run `kuboard-ha up`:\n  mv -n {path} {path}.unused",
             "这个集群有自己的密钥。请在主机上移走另一个，再执行 `kuboard-ha up`：\n  mv -n {path} {path}.unused"
         )
     } else {
@@ -211,11 +211,11 @@ pub fn blocked_ports(builder: &mut PlanBuilder<'_>, host: &HostName) {
         return;
     }
     let message = tr!(
-        "This host cannot connect to {}. The ports are open there, so a firewall blocks the connection.",
-        "这台主机无法连接 {}。那里的端口是开放的，所以是防火墙阻止了连接。",
+        "This host cannot connect to {}. The ports are open on the other side, so a firewall must be blocking the connection.",
+        "这台主机无法连接 {}。对方的端口是开放的，所以是防火墙阻止了连接。",
         blocked.join(", ")
     );
-    let hint = choose("open these ports for the Kuboard hosts", "请对 Kuboard 主机开放这些端口");
+    let hint = choose("open these ports to the Kuboard hosts", "请对 Kuboard 主机开放这些端口");
     builder.find(Finding::on(host, Severity::Warning, KUBOARD_UNREACHABLE_NEIGHBOUR, message).hint(hint));
 }
 
@@ -254,7 +254,7 @@ pub fn ignored_admin_password(
         return None;
     }
     let message = choose(
-        "kuboard.admin_password has changed and is ignored: it only sets the first password of a new Kuboard.",
+        "kuboard.admin_password has changed, but the change is ignored: this setting is only the initial password of a new Kuboard.",
         "kuboard.admin_password 有变化，但会被忽略：它只用于设置新 Kuboard 的初始密码。",
     );
     let hint = choose(
@@ -272,7 +272,7 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
 
     if rotates(SecretId::SSO_SECRET) {
         let message = choose(
-            "Everyone must log in again after this run, because the SSO secret is replaced.",
+            "Everyone will have to log in again after this run, because the SSO secret will be replaced.",
             "SSO 密钥会被替换，本次运行之后所有人都需要重新登录。",
         );
         findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message));
@@ -282,11 +282,11 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
         builder.inventory.questdb.as_ref().is_some_and(|questdb| questdb.password.is_some());
     if rotates(SecretId::QUESTDB_PASSWORD) && has_own_password {
         let message = choose(
-            "The inventory sets the password of QuestDB, so it is not replaced.",
-            "QuestDB 的密码由清单指定，所以不会被替换。",
+            "The QuestDB password is set in the inventory, so it will not be rotated.",
+            "QuestDB 的密码由清单指定，所以不会被轮换。",
         );
         let hint = choose(
-            "change the value of questdb.password, then run up",
+            "change the value of questdb.password, then run `up`",
             "修改 questdb.password 的值，再执行 `up`",
         );
         findings.push(Finding::cluster(Severity::Warning, SECRET_ROTATION, message).hint(hint));
@@ -295,14 +295,14 @@ pub fn rotation(builder: &PlanBuilder<'_>) -> Vec<Finding> {
     if rotates(SecretId::AGENT_KEY) {
         let clusters = imported_clusters(builder);
         let names = if builder.inventory.external_etcd.is_some() {
-            tr!("see Kuboard's first page", "见 Kuboard 的首页")
+            tr!("see Kuboard's home page", "见 Kuboard 的首页")
         } else if clusters.is_empty() {
-            tr!("none is imported", "没有")
+            tr!("none", "无")
         } else {
             Vec::from_iter(clusters).join(", ")
         };
         let message = tr!(
-            "Clusters that Kuboard reaches through an agent lose their connection. Imported clusters: {names}.",
+            "Clusters that Kuboard reaches through an agent will lose their connection. Imported clusters: {names}.",
             "Kuboard 通过 agent 访问的集群会断开。已导入的集群：{names}。"
         );
         findings.push(Finding::cluster(Severity::Warning, SECRET_AGENT_KEY_ROTATION, message).hint(AGENTS));

@@ -60,7 +60,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName) -> bool {
             Some(
                 Finding::on(host, Severity::Unknown, "docker.unseen", message)
                     .hint(choose(
-                        "it may only be busy, so try again first. If it stays silent, restart it on the host:\n  # this interrupts all containers of the host\n  systemctl restart docker",
+                        "Docker may just be busy, so try again first. If it still does not answer, restart it on the host:\n  # this interrupts all containers of the host\n  systemctl restart docker",
 "它可能只是繁忙，请先重试。如果仍然没有应答，请在主机上重启它：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
                     )),
             )
@@ -134,12 +134,12 @@ fn without_service(host: &HostName, observed: &HostFacts) -> Finding {
     };
 
     let message = tr!(
-        "{origin}, and the host has no {DOCKER_UNIT}. kuboard-ha supports only a Docker that runs as this unit.",
+        "{origin}, and the host has no {DOCKER_UNIT}. kuboard-ha supports Docker only if it runs as this unit.",
         "{origin}，而且主机上没有 {DOCKER_UNIT}。kuboard-ha 只支持以这个单元运行的 Docker。"
     );
     let hint = tr!(
-        "choose another host. Or remove this Docker if nothing else needs it, and `kuboard-ha up` installs one:\n  \
-         # its containers stop, and their volumes may be deleted\n  {removal}",
+        "choose another host. Or remove this Docker if nothing else needs it, and `kuboard-ha up` will \
+         install its own:\n  # its containers stop, and their volumes may be deleted\n  {removal}",
         "请换一台主机。如果这个 Docker 没有其他用途，也可以删除它，由 `kuboard-ha up` 重新安装：\n  # 它的容器会停止，数据卷可能被删除\n  {removal}"
     );
     Finding::on(host, Severity::Blocked, "docker.no-service", message).hint(hint)
@@ -147,8 +147,9 @@ fn without_service(host: &HostName, observed: &HostFacts) -> Finding {
 
 fn outdated(host: &HostName, system: &System, version: &str) -> Option<Finding> {
     let hint = tr!(
-        "upgrade Docker on the host (docs.docker.com/engine/install). If it comes from a package and no other container needs it, you can remove it \
-         instead, and `kuboard-ha up` installs a newer one:\n  # its containers stop, and their volumes may be deleted\n  {}",
+        "upgrade Docker on the host (docs.docker.com/engine/install). If it comes from a package and no \
+         other container needs it, you can remove it instead, and `kuboard-ha up` will install a newer \
+         version:\n  # its containers stop, and their volumes may be deleted\n  {}",
         "升级主机上的 Docker（docs.docker.com/engine/install）。如果它来自软件包，且没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
         system.remove_command("docker")
     );
@@ -169,12 +170,12 @@ fn missing_module(host: &HostName, observed: &HostFacts) -> Option<Finding> {
         "--reinstall \"linux-image-$(uname -r)\""
     };
     let message = tr!(
-        "The kernel lacks the module {module}, without which Docker does not start.",
+        "The kernel module {module} is missing, and Docker cannot start without it.",
         "内核缺少模块 {module}，没有它 Docker 无法启动。"
     );
     let install = system.install_command(packages);
     let hint =
-        tr!("install the modules of the running kernel:\n  {install}", "安装当前内核的模块：\n  {install}");
+        tr!("install the modules for the running kernel:\n  {install}", "安装当前内核的模块：\n  {install}");
     Some(Finding::on(host, Severity::Blocked, "docker.kernel-module", message).hint(hint))
 }
 
@@ -197,7 +198,7 @@ pub(super) fn no_parser(system: &System) -> Cause {
     Cause::new(
         "docker.apparmor",
         choose(
-            "Docker needs apparmor_parser to start containers, because the kernel has AppArmor on. This host lacks that program.",
+            "Docker needs apparmor_parser to start containers, because AppArmor is enabled in the kernel. That program is not installed on this host.",
             "内核启用了 AppArmor，Docker 需要 apparmor_parser 才能启动容器，而这台主机没有这个程序。",
         ),
         tr!(
@@ -263,11 +264,11 @@ fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
 
     let args = [
         ("file", forwarding_file()),
-        (TITLE, tr!("keep forwarding on beside Docker", "让转发在安装 Docker 后保持不变")),
+        (TITLE, tr!("keep Docker from blocking forwarded packets", "防止 Docker 拦截转发的数据包")),
     ];
     let procedure = Procedure::new(KEEP_FORWARDING, include_str!("forwarding.sh"), args);
     let reason =
-        Reason::Needed(tr!("this host forwards packets for others", "这台主机在转发其他来源的数据包"));
+        Reason::Needed(tr!("this host forwards packets from other sources", "这台主机在转发其他来源的数据包"));
     job.call(ResourceId::new("file", forwarding_file()), procedure, reason, Risk::None, limits::QUICK);
 }
 
@@ -378,7 +379,7 @@ pub fn guard(job: &mut JobBuilder<'_, '_>) {
         Procedure::new("kuboard.engine", include_str!("engine.sh"), [("container", CONTAINER.to_owned())]);
     job.guard(
         choose(
-            "Docker 20.10.10 or later runs and has no container named kuboard",
+            "Docker 20.10.10 or later is running and has no container named kuboard",
             "Docker 20.10.10 或更高版本在运行，且没有名为 kuboard 的容器",
         ),
         test,

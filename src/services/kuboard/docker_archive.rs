@@ -87,7 +87,7 @@ fn unusable_package(inventory: &Inventory, observed: &HostFacts) -> Option<Strin
     };
     match observed.offer(DOCKER_PACKAGE) {
         Offer::Missing => Some(
-            choose("The package sources of this host offer no Docker", "这台主机的软件源中没有 Docker")
+            choose("This host's package repositories do not offer Docker", "这台主机的软件源中没有 Docker")
                 .to_owned(),
         ),
         Offer::Conflicts(others) => Some(tr!(
@@ -99,8 +99,8 @@ fn unusable_package(inventory: &Inventory, observed: &HostFacts) -> Option<Strin
             .filter(|version| *version < MIN_VERSION)
             .map(|_| old(text.split(['-', '+']).next().unwrap_or(&text))),
         Offer::Unanswered if inventory.names_docker_archive() => Some(tr!(
-            "The package manager did not say in time which Docker it offers",
-            "包管理器没有及时告知它提供哪个版本的 Docker"
+            "The package manager timed out when asked which Docker version it offers",
+            "向包管理器查询可用的 Docker 版本时超时"
         )),
         Offer::Unknown | Offer::Unanswered | Offer::BreaksSshd => {
             outdated_docker(&observed.system.os, &observed.system.os_version).map(old)
@@ -171,12 +171,12 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
 
     if let Some(why) = why {
         let message = tr!(
-            "{why}, so `up` installs Docker {} from its static archive.",
+            "{why}, so `up` will install Docker {} from its static archive.",
             "{why}，所以 `up` 将安装 Docker {} 的静态二进制包。",
             artifact.version
         );
         let hint = choose(
-            "the distribution does not update it: to upgrade, set kuboard.docker_archive.version",
+            "the distribution will not update this Docker. To upgrade it, set kuboard.docker_archive.version",
             "它不随发行版更新：升级时请设置 kuboard.docker_archive.version",
         );
         job.find(Severity::Note, "docker.archive", message, hint.to_owned());
@@ -184,12 +184,12 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     let version = ProgramVersion::parse(&artifact.version);
     if version < Some(OLDEST_SAFE) {
         let message = tr!(
-            "Docker {} has known security holes, which {OLDEST_SAFE} closes.",
+            "Docker {} has known vulnerabilities that are fixed in {OLDEST_SAFE}.",
             "Docker {} 有已知的安全漏洞，{OLDEST_SAFE} 已修复它们。",
             artifact.version
         );
         let hint = tr!(
-            "set kuboard.docker_archive.version to {DOCKER_VERSION}. `up` then restarts all containers on this host",
+            "set kuboard.docker_archive.version to {DOCKER_VERSION}. `up` will then restart all containers on this host",
             "把 kuboard.docker_archive.version 设为 {DOCKER_VERSION}。之后 `up` 会重启这台主机上的所有容器"
         );
         job.find(Severity::Warning, "docker.unmaintained", message, hint);
@@ -198,7 +198,7 @@ pub(super) fn install(job: &mut JobBuilder<'_, '_>) {
     if has_new_root {
         job.record(DOCKER_ROOT, DEFAULT_ROOT);
     }
-    job.packages(&["iptables"], choose("Docker publishes ports with it", "Docker 用它发布端口"));
+    job.packages(&["iptables"], choose("Docker needs it to publish ports", "Docker 用它发布端口"));
     let directory = directory(&artifact);
     if !job.is_installed(&directory) {
         job.stage_artifact(&artifact);
@@ -246,7 +246,7 @@ pub(super) fn is_outdated(inventory: &Inventory, observed: &HostFacts) -> bool {
 pub(super) fn restart(job: &mut JobBuilder<'_, '_>, risk: Risk) -> bool {
     let is_needed = job.predicted().is_some_and(|predicted| is_outdated(job.inventory(), predicted));
     if is_needed {
-        let reason = Reason::Needed(tr!("so that it uses its new programs", "使新程序生效"));
+        let reason = Reason::Needed(tr!("to use the new binaries", "使新程序生效"));
         job.unit(DOCKER_UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::READY);
     }
     is_needed

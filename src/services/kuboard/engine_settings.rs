@@ -90,7 +90,7 @@ fn ignored(
         .collect();
     if !options.is_empty() {
         let message = tr!(
-            "A new container of the replica overrides Docker's settings with {}.",
+            "New replica containers override Docker's settings with {}.",
             "副本的新容器会用 {} 覆盖 Docker 的设置。",
             options.join(", ")
         );
@@ -100,7 +100,7 @@ fn ignored(
     let has_own_proxy = inventory.kuboard.env.keys().any(|name| name.to_uppercase().ends_with("_PROXY"));
     if !has_own_proxy && let Some(file) = &settings.client_proxy {
         let message = tr!(
-            "A new container of the replica does not get the proxy of {file}, because it connects to etcd directly.",
+            "New replica containers do not use the proxy from {file}, because they connect to etcd directly.",
             "副本直接连接 etcd，所以它的新容器不会使用 {file} 中的代理。"
         );
         let hint = choose(
@@ -165,14 +165,14 @@ impl DockerSetup<'_> {
             .find(|key| self.settings.value(key) == Some("false"))
             .filter(|key| uses_bridge || *key == "iptables")?;
         let message = tr!(
-            "Docker runs with {key}: false ({}). The replica reaches other hosts only while a rule of yours masquerades its \
-             address.",
+            "Docker runs with {key}: false ({}). The replica can reach other hosts only if one of your own \
+             firewall rules masquerades its address.",
             "Docker 以 {key}: false 运行（{}）。只有你自己的规则为副本做地址伪装时，它才能连接其他主机。",
             self.source(key)
         );
         let hint = tr!(
-            "add such a rule, or choose another host. If Docker writes the rules instead, its published ports bypass ufw, and it may \
-             drop the packets of pods. To accept that, {}",
+            "add such a rule, or choose another host. If you let Docker write the rules instead, its \
+             published ports bypass ufw, and it may drop pod traffic. To accept that, {}",
             "请添加这样的规则，或另选主机。如果改由 Docker 写规则，它发布的端口会绕过 ufw，还可能丢弃 Pod 的数据包。如果可以接受，请{}",
             self.reset(key, "true")
         );
@@ -190,7 +190,7 @@ impl DockerSetup<'_> {
 
     fn source(&self, key: &str) -> &str {
         if self.settings.flags.contains(key) {
-            choose("a flag of dockerd", "dockerd 的参数")
+            choose("a dockerd flag", "dockerd 的参数")
         } else {
             self.file()
         }

@@ -96,17 +96,17 @@ fn start(job: &mut JobBuilder<'_, '_>) {
     let state = predicted.units.get(UNIT).and_then(Option::as_ref);
     let (change, why) = match state.filter(|state| state.active == Active::Active) {
         Some(_) if predicted.runs_with(UNIT, &STAMP) => return,
-        Some(_) => (UnitChange::Restart, choose("so that it uses its new settings", "使新设置生效")),
+        Some(_) => (UnitChange::Restart, choose("to apply its new settings", "使新设置生效")),
         None => (
             UnitChange::Start,
-            choose("Kuboard does not notice a silent etcd member", "Kuboard 察觉不到没有响应的 etcd 成员"),
+            choose("Kuboard does not notice when an etcd member hangs", "Kuboard 察觉不到没有响应的 etcd 成员"),
         ),
     };
     job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
-    let why = choose("the replica has only one address of etcd", "副本只有一个 etcd 地址");
+    let why = choose("the replica uses only one etcd address", "副本只有一个 etcd 地址");
     job.no_unit(UNIT, UNIT_FILE, why);
     for path in STAMP {
         job.no_file(path, why);

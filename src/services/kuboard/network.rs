@@ -45,7 +45,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
         ("targets", targets.join(" ")),
         ("entry", REPLICA_NETWORK.to_owned()),
         ("refused", REFUSED.to_owned()),
-        (TITLE, tr!("test the connections from the new network of the replica", "从副本的新网络测试连接")),
+        (TITLE, tr!("test connections from the replica's new network", "从副本的新网络测试连接")),
     ];
     let procedure = Procedure::new(
         "kuboard.test-network",
@@ -56,7 +56,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
     let mut job = builder.job(procedure.name, STAGE, host);
     job.after([&created]).after_milestone(Milestone::StoreReady).after_milestone(Milestone::AuditReady);
     let reason = Reason::Needed(tr!(
-        "a firewall may admit only Docker's default bridge",
+        "a firewall may allow only Docker's default bridge",
         "防火墙可能只放行 Docker 的默认网桥"
     ));
     job.call(ResourceId::new("kuboard", "network"), procedure, reason, Risk::None, limits::START);
@@ -70,7 +70,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
     let mut job = builder.job(passed.name, STAGE, host);
     job.after([&tested]).guard(
         choose(
-            "the new network of the replica reaches etcd and QuestDB",
+            "the replica's new network can reach etcd and QuestDB",
             "副本的新网络能连接 etcd 和 QuestDB",
         ),
         passed,

@@ -26,9 +26,9 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
     let is_client = observed.capabilities.network.ssh_client.map(Network::from) == Some(*hidden);
     let blocks = is_client || !has_served && (!exists || inventory.hosts.contains_key(&HostName::new(*name)));
     let (has, cannot) = if exists {
-        (choose("has", "使用"), choose("cannot", "无法"))
+        (choose("uses", "使用"), choose("cannot", "无法"))
     } else {
-        (choose("would get", "将使用"), choose("could no longer", "将无法"))
+        (choose("would use", "将使用"), choose("could no longer", "将无法"))
     };
     let message = tr!(
         "Docker's bridge {has} the network {bridge}, which contains {name} ({hidden}). This host {cannot} reach that address.",

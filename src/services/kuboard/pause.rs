@@ -48,7 +48,7 @@ pub(crate) fn check(builder: &mut PlanBuilder<'_>) {
 pub(crate) fn resume(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     let (before, members) = (builder.job_ids(), etcd::observed_hosts(builder));
-    let reason = Reason::Needed(tr!("the restore has stopped it", "恢复时停止了它"));
+    let reason = Reason::Needed(tr!("the restore stopped it", "恢复时停止了它"));
 
     builder.stage(STAGE, "Kuboard");
     for host in inventory.kuboard.hosts.iter().filter(|host| is_paused(facts, host)) {

@@ -138,7 +138,7 @@ pub fn deploy(
         let mut job = builder.job(KUBOARD_KEYS_JOB, STAGE, host);
         after_etcd(job.after([&started]));
         let reason =
-            Reason::Needed(tr!("a second new replica would write them too", "否则第二个新副本也会写入它们"));
+            Reason::Needed(tr!("a second new replica would also write them", "否则第二个新副本也会写入它们"));
         let keys = keys(inventory, host, &shared.members);
         job.wait(ResourceId::new("kuboard", "keys"), keys, reason, limits::READY);
         started = job.done();
@@ -254,7 +254,7 @@ fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness:
     resolver::record(job);
     job.forget(
         &Service::Kuboard.adopted(),
-        Reason::Needed(tr!("the container of the user is replaced", "手工创建的容器已被替换")),
+        Reason::Needed(tr!("the hand-made container has been replaced", "手工创建的容器已被替换")),
     );
 }
 
@@ -270,7 +270,7 @@ fn start_container(
     let host = job.host_name().clone();
     let table = creates_table.then(|| {
         Reason::Needed(tr!(
-            "the audit table is missing, and a start creates it",
+            "the audit table is missing, and is created at startup",
             "审计表不存在，启动时会创建它"
         ))
     });
@@ -376,7 +376,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
         return Some(Reason::Missing);
     };
     if found.config.is_none() && check::is_adopted(observed) {
-        return Some(Reason::Differs(tr!("a user created it by hand", "它是手工创建的")));
+        return Some(Reason::Differs(tr!("it was created by hand", "它是手工创建的")));
     }
     let label = found.config.as_deref()?;
     let env = ContentKey::observed(recorded_key(ENV_FILE, observed).unwrap_or("absent"));
@@ -404,7 +404,7 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
         return Some(Reason::Differs(edit_in_use(&path)));
     }
     if resolver::has_old_servers(observed) {
-        return Some(Reason::Differs(tr!("its host has other name servers now", "主机的 DNS 服务器已变化")));
+        return Some(Reason::Differs(tr!("the host's name servers have changed", "主机的 DNS 服务器已变化")));
     }
     if observed.health.has_hidden_data {
         return Some(Reason::Differs(tr!(
@@ -414,14 +414,14 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
     }
     if is_importing(observed) && !is_in_use {
         return Some(Reason::Differs(tr!(
-            "it does not work since it got an import file",
-            "它得到导入文件后就无法工作"
+            "it has not worked since it was given an import file",
+            "加入导入文件后它就无法工作"
         )));
     }
 
     (!found.running).then(|| match found.exit_code {
-        Some(code) => Reason::Differs(tr!("it does not run (exit code {code})", "没有运行（退出码 {code}）")),
-        None => Reason::Differs(tr!("it does not run", "没有运行")),
+        Some(code) => Reason::Differs(tr!("it is not running (exit code {code})", "没有运行（退出码 {code}）")),
+        None => Reason::Differs(tr!("it is not running", "没有运行")),
     })
 }
 

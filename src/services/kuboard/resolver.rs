@@ -105,7 +105,7 @@ impl Server {
             (
                 Unusable::Loopback,
                 tr!(
-                    "{name} in {key} means loopback on {hosts}. In a replica, that is the container itself.",
+                    "{name} in {key} resolves to a loopback address on {hosts}. Inside a replica, that address is the container itself.",
                     "{key} 中的 {name} 在 {hosts} 上解析为回环地址，在副本中它指向容器自身。"
                 ),
             )
@@ -114,13 +114,13 @@ impl Server {
             (
                 Unusable::Unknown,
                 tr!(
-                    "The replicas on {hosts} cannot resolve {name} in {key}: neither DNS nor /etc/hosts has it.",
+                    "The replicas on {hosts} cannot resolve {name} in {key}: the name is neither in DNS nor in /etc/hosts.",
                     "{hosts} 上的副本无法解析 {key} 中的 {name}：DNS 和 /etc/hosts 中都没有该名称。"
                 ),
             )
         };
         let hint = tr!(
-            "write the server's address in the network into {key}. Or add it to /etc/hosts on these hosts, then run `kuboard-ha up`:\n  ADDRESS {name}",
+            "use the server's network address in {key}. Or add this line to /etc/hosts on these hosts, then run `kuboard-ha up`:\n  ADDRESS {name}",
             "请在 {key} 中填写该服务器在网络中的地址；或在这些主机的 /etc/hosts 中添加下面一行，然后执行 `kuboard-ha up`：\n  ADDRESS {name}"
         );
         Some((Cause::new(KUBOARD_NAME, message, hint), why))
@@ -131,14 +131,14 @@ impl Unusable {
     pub(crate) fn describe(self, server: &Server) -> String {
         let name = &server.host;
         match self {
-            Self::Loopback => tr!("{name} means loopback in the replica", "{name} 在副本中指向回环地址"),
+            Self::Loopback => tr!("{name} resolves to loopback in the replica", "{name} 在副本中指向回环地址"),
             Self::Unknown => tr!("the replica cannot resolve {name}", "副本无法解析 {name}"),
             Self::NotPassed => tr!(
-                "the replica cannot resolve {name} until `kuboard-ha up` passes it on from /etc/hosts",
+                "the replica cannot resolve {name} until `kuboard-ha up` copies it from /etc/hosts",
                 "副本无法解析 {name}，`kuboard-ha up` 会从 /etc/hosts 传入该名称"
             ),
             Self::OldServers => tr!(
-                "the replica cannot resolve {name} until `kuboard-ha up` starts it with the present name servers",
+                "the replica cannot resolve {name} until `kuboard-ha up` restarts it with the current name servers",
                 "副本无法解析 {name}，`kuboard-ha up` 会用当前的 DNS 服务器重新启动它"
             ),
         }

@@ -30,12 +30,13 @@ fn lacks_docker(observed: &HostFacts) -> bool {
 
 fn leaves_without_docker(host: &HostName) -> Finding {
     let message = tr!(
-        "Docker does not answer on this host, whose replica leaves. `up` starts Docker to remove the container. If Docker cannot start, \
-         the container stays with its secrets, but never starts again.",
-        "这台主机的副本将被移除，但它的 Docker 没有响应。`up` 会启动 Docker 来删除容器。如果 Docker 无法启动，容器及其中的密钥会保留，但不会再启动。"
+        "This host's replica is being removed, but Docker does not answer. `up` will start Docker to remove \
+         the container. If Docker cannot start, the container and its secrets will stay on the host, but \
+         the container will never start again.",
+        "这台主机的副本将被移除，但它的 Docker 没有响应。`up` 会启动 Docker 来删除容器。如果 Docker 无法启动，容器及其中的敏感信息会保留，但不会再启动。"
     );
     let hint = tr!(
-        "if Docker works only later, run this on the host then:\n  # this deletes the old container, and keeps its data directory\n  docker rm {CONTAINER}",
+        "in that case, run this on the host once Docker works again:\n  # this deletes the old container, and keeps its data directory\n  docker rm {CONTAINER}",
         "如果 Docker 之后才恢复，请届时在主机上执行：\n  # 这会删除旧容器，数据目录保留\n  docker rm {CONTAINER}"
     );
     Finding::on(host, Severity::Warning, "docker.stopped", message).hint(hint)
@@ -56,7 +57,7 @@ fn keep_last_replica(builder: &mut PlanBuilder<'_>) {
         return;
     };
     let message = tr!(
-        "The replica on {host} cannot leave, because no host in kuboard.hosts is reachable. Users might lose Kuboard.",
+        "The replica on {host} cannot be removed, because no host in kuboard.hosts is reachable. Users might lose access to Kuboard.",
         "kuboard.hosts 中的主机都无法连接，所以不能移除 {host} 上的副本，否则用户可能无法使用 Kuboard。"
     );
     let hint = tr!(

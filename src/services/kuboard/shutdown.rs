@@ -46,7 +46,7 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
     };
     if job.predicted().is_some_and(is_stopped) {
         let reason =
-            Reason::Needed(tr!("its next start would start the replica too", "否则它下次启动时也会启动副本"));
+            Reason::Needed(tr!("a later start of Docker would restart the replica", "否则它下次启动时也会启动副本"));
         job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, limits::READY);
     }
 }

@@ -59,7 +59,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     let (inventory, facts) = (builder.inventory, builder.observed);
     if inventory.accept.contains(KUBOARD_LOST_SIGN) {
         let message = choose(
-            "A new replica may fail a check that the earlier ones have passed.",
+            "A new replica may fail a check that the earlier replicas passed.",
             "新副本可能无法通过之前的副本都能通过的检查。",
         );
         builder.find(Finding::cluster(Severity::Blocked, KUBOARD_LOST_SIGN, message).lifted());
@@ -75,12 +75,12 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     }
 
     let message = tr!(
-        "Kuboard's image answers differently than kuboard-ha expects. {}",
+        "Kuboard's image does not answer in the way that kuboard-ha expects. {}",
         "Kuboard 镜像的响应与 kuboard-ha 的预期不同。{}",
         losses.join(choose(" ", ""))
     );
     let hint = tr!(
-        "log in at {} to confirm that Kuboard works, also after each upgrade",
+        "log in at {} to confirm that Kuboard works, and do so again after each upgrade",
         "请登录 {} 确认 Kuboard 可用，每次升级后也请确认",
         inventory.kuboard.url
     );
@@ -98,14 +98,14 @@ fn loss(sign: Sign, inventory: &Inventory, facts: &Facts) -> Option<String> {
     Some(match sign {
         Sign::VersionPage => tr!(
             "GET /kuboard-resources/version.json {answer}, so HAProxy checks only `/` and cannot drain a replica.",
-            "GET /kuboard-resources/version.json {answer}，所以 HAProxy 只检查 `/`，也无法排空副本。"
+            "GET /kuboard-resources/version.json {answer}，所以 HAProxy 只检查 `/`，也无法摘除副本的流量。"
         ),
         Sign::HealthPage if health_page_fails(facts) => tr!(
             "GET /sso/healthz {answer}, so HAProxy neither notices failing logins nor drains a replica.",
-            "GET /sso/healthz {answer}，所以 HAProxy 既无法发现登录失败，也无法排空副本。"
+            "GET /sso/healthz {answer}，所以 HAProxy 既无法发现登录失败，也无法摘除副本的流量。"
         ),
         Sign::HealthPage => tr!(
-            "GET /sso/healthz {answer} without a passed check, so the health checks do not notice failing logins.",
+            "GET /sso/healthz {answer} but does not report a passed check, so the health checks do not notice failing logins.",
             "GET /sso/healthz {answer}，没有报告检查通过，所以健康检查无法发现登录失败。"
         ),
         Sign::LoginRedirect => tr!(
@@ -114,7 +114,7 @@ fn loss(sign: Sign, inventory: &Inventory, facts: &Facts) -> Option<String> {
         ),
         Sign::AdminKey if sign.is_shown(facts) => return None,
         Sign::AdminKey => tr!(
-            "Kuboard has written no key below {}, so a deletion of its data is not noticed.",
+            "Kuboard has not written any key under {}, so kuboard-ha cannot detect that its data has been deleted.",
             "Kuboard 没有在 {} 下写入任何键，所以无法发现数据被删除。",
             users_prefix(inventory)
         ),
@@ -127,7 +127,7 @@ fn loss_of_table(facts: &Facts) -> String {
     let found = if tables.is_empty() { tr!("none", "无") } else { tables.join(", ") };
 
     tr!(
-        "Kuboard has created no table {TABLE} (found: {found}), so the audit log is not checked and has no retention.",
+        "Kuboard has not created the table {TABLE} (found: {found}), so the audit log is not checked and old records are not deleted.",
         "Kuboard 没有创建表 {TABLE}（现有的表：{found}），所以不会检查审计日志，保留期也不生效。"
     )
 }
@@ -136,12 +136,12 @@ fn loss_of_table(facts: &Facts) -> String {
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let (path, _) = evidence.output.last()?.split_once(LOST)?;
     let message = tr!(
-        "The replica serves its page, but {path} no longer answers as it did in this cluster.",
+        "The replica serves its page, but {path} no longer answers the way it used to in this cluster.",
         "副本能提供页面，但 {path} 的响应与本集群之前的不同。"
     );
     let hint = tr!(
-        "if you have changed kuboard.image or kuboard.env, undo that and run `kuboard-ha up`\n\
-         if you can log in at this replica, write `accept: [{KUBOARD_LOST_SIGN}]` for one run",
+        "if you have changed kuboard.image or kuboard.env, undo that and run `kuboard-ha up`\nif you can \
+         log in to this replica, add `accept: [{KUBOARD_LOST_SIGN}]` to the inventory for one run",
         "如果修改过 kuboard.image 或 kuboard.env，请改回去，再执行 `kuboard-ha up`\n\
          如果能在这个副本上登录，请临时写上 `accept: [{KUBOARD_LOST_SIGN}]` 再执行一次"
     );

@@ -30,7 +30,7 @@ fn own_state(inventory: &Inventory, observed: &HostFacts) -> State {
     let answers = kuboard.web == Observed::Known(true) && kuboard.agent == Observed::Known(true);
     if !answers && serves_on_other_ports(inventory, observed) {
         return State::Unknown(Some(tr!(
-            "it still uses other ports than those in the inventory",
+            "its ports still differ from those in the inventory",
             "使用的端口仍与清单不同"
         )));
     }

@@ -109,7 +109,7 @@ pub(crate) fn drain(builder: &mut PlanBuilder<'_>, host: &HostName, request: &st
 
 fn last_replica(host: &HostName) -> Finding {
     let message = choose(
-        "This run restarts the last replica that works. Users may be unable to log in until it is back.",
+        "This run will restart the last working replica. Users may be unable to log in until it is back.",
         "本次运行会重启最后一个可用的副本。在它恢复之前，用户可能无法登录。",
     );
     let hint = choose(

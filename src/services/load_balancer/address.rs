@@ -88,10 +88,10 @@ fn on_other_hosts(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<Fin
     others
         .filter_map(|host| {
             let held = builder.observed.host(host)?.addresses.iter().find(|held| held.ip == address)?;
-            let message = tr!("This host is not a balancer, but it has the floating address {address} on {}. Two machines would answer for it.", "这台主机不是负载均衡，但它的 {} 上有浮动 IP {address}。会有两台机器响应这个地址。",
+            let message = tr!("This host is not a balancer, but it has the floating address {address} on {}. Two machines would answer on that address.", "这台主机不是负载均衡主机，但它的 {} 上有浮动 IP {address}。会有两台机器响应这个地址。",
                 held.interface
             );
-            let hint = tr!("choose another load_balancer.address. This one may belong to kube-vip or to another Keepalived",
+            let hint = tr!("choose a different load_balancer.address. This address may belong to kube-vip or to another Keepalived",
 "请另选 load_balancer.address。这个地址可能属于 kube-vip 或另一个 Keepalived"
             );
             Some(Finding::on(host, Severity::Blocked, "vip.elsewhere", message).hint(hint))
@@ -106,10 +106,10 @@ fn configured_manually(facts: &Facts, balancer: &LoadBalancer) -> Vec<Finding> {
         .into_iter()
         .filter(|host| facts.host(host).is_some_and(|observed| !is_ours(observed)))
         .map(|host| {
-            let message = tr!("This host has the floating address {address}, but kuboard-ha has not set up Keepalived here. An address that \
-                 is configured manually cannot move.", "这台主机有浮动 IP {address}，但 kuboard-ha 没有在这里部署 Keepalived。手工配置的地址无法漂移。"
+            let message = tr!("This host has the floating address {address}, but kuboard-ha has not set up \
+                               Keepalived here. A manually configured address cannot fail over.", "这台主机有浮动 IP {address}，但 kuboard-ha 没有在这里部署 Keepalived。手工配置的地址无法漂移。"
             );
-            let hint = tr!("choose another load_balancer.address. This one may belong to kube-vip or to another Keepalived",
+            let hint = tr!("choose a different load_balancer.address. This address may belong to kube-vip or to another Keepalived",
 "请另选 load_balancer.address。这个地址可能属于 kube-vip 或另一个 Keepalived"
             );
             Finding::on(&host, Severity::Blocked, VIP_BY_HAND, message).hint(hint)
@@ -175,8 +175,8 @@ fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
         return None;
     }
     let message = tr!(
-        "The network answers ARP requests for {} itself, as clouds do. It is unknown whether the address is free, and the network \
-         may not deliver it to the balancers.",
+        "The network answers ARP requests for {} itself, as cloud networks do. kuboard-ha cannot tell \
+         whether the address is free, and the network may not deliver its traffic to the balancers.",
         "网络自己应答了对 {} 的 ARP 请求，云平台通常如此。无法确定该地址是否空闲，网络也可能不把它的流量送到负载均衡。",
         balancer.address
     );
@@ -201,14 +201,14 @@ fn two_holders(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
     }
     let names: Vec<&str> = holders.iter().map(HostName::as_str).collect();
     let message = tr!(
-        "{} hold {}, so connections reach one or the other by chance. Keepalived's adverts (IP protocol 112) do not pass between \
-         them, or one of them was paused a moment ago.",
+        "{} hold {}, so connections reach one or the other at random. Keepalived's adverts (IP protocol \
+         112) are not getting through between these hosts, or one of the hosts was paused a moment ago.",
         "{} 都持有 {}，连接会随机到达其中一台。Keepalived 的通告（IP 协议 112）在它们之间不通，或者其中一台刚才暂停过。",
         names.join(choose(" and ", "、")),
         balancer.address
     );
     let hint = choose(
-        "allow IP protocol 112 between the balancers. The commands: `kuboard-ha explain vip.two-holders`",
+        "allow IP protocol 112 between the balancers. For the commands, see `kuboard-ha explain vip.two-holders`",
         "在负载均衡之间放行 IP 协议 112。命令见 `kuboard-ha explain vip.two-holders`",
     );
     Some(Finding::cluster(Severity::Warning, VIP_TWO_HOLDERS, message).hint(hint))
@@ -227,7 +227,7 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
             wanted.address
         );
         let hint = choose(
-            "change load_balancer.address or the address of the host",
+            "change load_balancer.address or the host's address",
             "修改 load_balancer.address 或主机的地址",
         );
         return Some(Finding::on(host, Severity::Blocked, "vip.family", message).hint(hint));
@@ -235,7 +235,7 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
 
     let Some(place) = place::place(observed, wanted, address) else {
         let message = tr!(
-            "No interface of this host has the address {} from the inventory, so the floating address has no interface either.",
+            "No interface on this host has the address {} from the inventory, so kuboard-ha cannot choose an interface for the floating address.",
             "这台主机的网卡上都没有清单中的地址 {}，所以也无法确定浮动 IP 的网卡。",
             wanted.address
         );
@@ -250,13 +250,13 @@ fn wrong_network(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, host: &Host
         return None;
     }
     let message = tr!(
-        "The floating address {address} is not in a network of {}. Other machines cannot connect to it unless a router forwards \
-         it.",
+        "The floating address {address} is not in any subnet of {}. Other machines cannot connect to it \
+         unless a router forwards it.",
         "浮动 IP {address} 不在 {} 的网段内。除非有路由器转发，其他机器无法连接它。",
         place.device
     );
     let hint = tr!(
-        "choose an address in the same network, or set hosts.{host}.interface. The host has: {}",
+        "choose an address in the same subnet, or set hosts.{host}.interface. The host has: {}",
         "选择同一网段的地址，或者设置 hosts.{host}.interface。主机现有：{}",
         networks(observed, address)
     );

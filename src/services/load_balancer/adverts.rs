@@ -71,20 +71,20 @@ fn conflict(
             balancer.address,
             advert.router_id
         );
-        let hint = tr!("choose another load_balancer.address", "请另选 load_balancer.address");
+        let hint = tr!("choose a different load_balancer.address", "请另选 load_balancer.address");
         Finding::on(host, Severity::Blocked, "vip.taken", message).hint(hint)
     })
 }
 
 fn not_checked(balancer: &LoadBalancer, host: &HostName) -> Finding {
     let message = tr!(
-        "Cannot check whether another Keepalived on this network uses virtual router id {}. That needs an IPv4 address, and \
-         perl or python3 that answers in time.",
+        "Cannot check whether another Keepalived on this network uses virtual router id {}. The check needs \
+         an IPv4 address and either perl or python3, and it must finish within its time limit.",
         "无法检查这个网络中是否有其他 Keepalived 使用虚拟路由 ID {}。检查需要 IPv4 地址，以及能及时响应的 perl 或 python3。",
         balancer.virtual_router_id
     );
     let hint = choose(
-        "run this on the host for some seconds:\n  tcpdump -ni any ip proto 112 or ip6 proto 112",
+        "run this on the host for a few seconds:\n  tcpdump -ni any ip proto 112 or ip6 proto 112",
         "在主机上执行几秒钟：\n  tcpdump -ni any ip proto 112 or ip6 proto 112",
     );
     Finding::on(host, Severity::Note, "vip.router-id-unseen", message).hint(hint)

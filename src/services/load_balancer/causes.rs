@@ -15,12 +15,12 @@ pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
     Cause::new(
         "vip.taken",
         tr!(
-            "The floating address {address} is already in use: {evidence} answers there (checked from {host}).",
+            "The floating address {address} is already in use: {evidence} answers on it (checked from {host}).",
             "浮动 IP {address} 已被占用：{evidence}在该地址上有响应（从 {host} 检查）。"
         ),
         tr!(
-            "choose a free load_balancer.address. If you have just freed this one, run this on the balancers:\n  ip neigh flush to \
-             {address}",
+            "choose a free load_balancer.address. If you have just released this address, run this on the \
+             balancers:\n  ip neigh flush to {address}",
             "请选择空闲的 load_balancer.address。如果这个地址刚刚释放，在负载均衡主机上执行：\n  ip neigh flush to {address}"
         ),
     )
@@ -31,12 +31,14 @@ pub(crate) fn no_answer(address: IpAddr) -> Cause {
     Cause::new(
         VIP_NO_ANSWER,
         tr!(
-            "The floating address {address} does not answer on every balancer host.",
+            "The floating address {address} cannot be reached from every balancer host.",
             "并非每台负载均衡主机访问浮动 IP {address} 都有响应。"
         ),
         choose(
-            "find its holder with `kuboard-ha status`, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another \
-         balancer has no such firewall, pass the address on:\n  # open connections to this address break\n  systemctl stop keepalived",
+            "use `kuboard-ha status` to find the host that holds the address, and check the firewall \
+             there:\n  iptables -S INPUT; nft list ruleset\nif another balancer has no such firewall, hand \
+             the address over to it:\n  # open connections to this address break\n  systemctl stop \
+             keepalived",
             "用 `kuboard-ha status` 找到持有者，并检查那里的防火墙：\n  iptables -S INPUT; nft list ruleset\n如果另一台负载均衡没有这样的防火墙，可以把地址交给它：\n  # 到这个地址的现有连接会断开\n  systemctl stop keepalived",
         ),
     )
@@ -47,13 +49,14 @@ pub(crate) fn no_adverts(holder: &str) -> Cause {
     Cause::new(
         VIP_NO_ADVERTS,
         tr!(
-            "The VRRP adverts of {holder} do not reach this balancer reliably. It leaves the floating address there, and would take it a \
-             few seconds late.",
+            "VRRP adverts from {holder} do not reach this balancer reliably. This balancer leaves the \
+             floating address where it is, but a failover would take a few seconds longer.",
             "{holder} 的 VRRP 通告不能稳定到达这台负载均衡。它不会抢占浮动 IP，需要接管时会晚几秒。"
         ),
         tr!(
-            "allow IP protocol 112 between the two: `kuboard-ha explain vip.no-adverts`. If {holder} loses them, pass the address on, \
-             there:\n  # open connections to this address break\n  systemctl stop keepalived",
+            "allow IP protocol 112 between the two hosts: `kuboard-ha explain vip.no-adverts`. If {holder} \
+             is dropping the packets, run this there to hand over the address:\n  # open connections to \
+             this address break\n  systemctl stop keepalived",
             "请在两者之间放行 IP 协议 112：`kuboard-ha explain vip.no-adverts`。如果是 {holder} 在丢包，请在那里交出地址：\n  # 到这个地址的现有连接会断开\n  systemctl stop \
              keepalived"
         ),
@@ -65,12 +68,12 @@ pub(crate) fn packet_loss() -> Cause {
     Cause::new(
         BALANCER_PACKET_LOSS,
         choose(
-            "Connections from this balancer to other hosts fail now and then. It holds the floating address only if no other balancer \
-             does better.",
-            "这台负载均衡到其他主机的连接时常失败。只有在其他负载均衡都不比它好时，它才持有浮动 IP。",
+            "Connections from this balancer to other hosts fail intermittently. It will hold the floating \
+             address only if no other balancer has a better connection.",
+            "这台负载均衡到其他主机的连接间歇性失败。只有在其他负载均衡的连接都不比它好时，它才持有浮动 IP。",
         ),
         choose(
-            "check its cable, its port of the switch, and its counters of errors:\n  ip -s link\nif it has etcd's leader and logins fail, end that:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
+            "check its cable, its switch port and its error counters:\n  ip -s link\nif this host is the etcd leader and logins fail, force a leader election:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
             "请检查它的网线、交换机端口和错误计数：\n  ip -s link\n如果 etcd 的 leader 在这台主机上且登录失败，请让它交出 leader：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
         ),
     )
@@ -80,28 +83,29 @@ pub(crate) fn packet_loss() -> Cause {
 pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
     let (why, hint) = match verdict {
         BalancerVerdict::Blind => (
-            choose("Keepalived's check cannot probe the network.", "Keepalived 的检查脚本无法探测网络。"),
+            choose("Keepalived's check script cannot probe the network.", "Keepalived 的检查脚本无法探测网络。"),
             tr!(
-                "it needs perl or python3, and raw sockets. On the host:\n  {}",
+                "the script needs perl or python3, and raw sockets. On the host:\n  {}",
                 "它需要 perl 或 python3，以及原始套接字。在该主机上执行：\n  {}",
                 system.install_command("perl")
             ),
         ),
         BalancerVerdict::Unread => (
             choose(
-                "Keepalived cannot watch the files of its check.",
+                "Keepalived cannot watch the files that its check script writes.",
                 "Keepalived 无法监视其检查脚本写入的文件。",
             ),
             tr!(
-                "with SELinux, update selinux-policy. Or else raise the limit of inotify, on the host:\n  sysctl -w \
-                 fs.inotify.max_user_instances=1024\n  # open connections to this address break\n  systemctl restart keepalived",
+                "if SELinux is enabled, update selinux-policy. Otherwise, raise the inotify limit on the \
+                 host:\n  sysctl -w fs.inotify.max_user_instances=1024\n  # open connections to this \
+                 address break\n  systemctl restart keepalived",
                 "如果启用了 SELinux，请更新 selinux-policy。否则请在该主机上提高 inotify 的上限：\n  sysctl -w \
                  fs.inotify.max_user_instances=1024\n  # 到这个地址的现有连接会断开\n  systemctl restart keepalived"
             ),
         ),
         _ => (
             choose(
-                "Keepalived's check has given no result for 15 s.",
+                "Keepalived's check script has not reported a result for 15 s.",
                 "Keepalived 的检查脚本已有 15 秒没有给出结果。",
             ),
             tr!(
@@ -112,7 +116,7 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
     };
 
     let message = tr!(
-        "{why} After a firewall or a bad link, this host may hold the floating address although users cannot reach it.",
+        "{why} If a firewall blocks traffic or a link fails, this host may keep the floating address even though users cannot reach it.",
         "{why}出现防火墙或链路故障时，这台主机可能在用户无法访问的情况下仍持有浮动 IP。"
     );
     Cause::new("vip.unguarded", message, hint)
@@ -130,7 +134,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
                 "Keepalived 配置中的网卡在这台主机上不存在。",
             ),
             choose(
-                "correct hosts.NAME.interface. To see the interfaces of the host: ip -o addr",
+                "correct hosts.NAME.interface. To see the host's interfaces: ip -o addr",
                 "更正 hosts.NAME.interface。查看主机的网卡：ip -o addr",
             ),
         ));
@@ -201,7 +205,7 @@ fn unbound_port(evidence: &Evidence, address: IpAddr) -> Option<Cause> {
                 "浮动 IP 由其他主机持有时，HAProxy 无法绑定它",
             ),
             choose(
-                "run `kuboard-ha up`, which sets the kernel setting ip_nonlocal_bind again",
+                "run `kuboard-ha up`, which restores the kernel setting ip_nonlocal_bind",
                 "执行 `kuboard-ha up`，它会重新设置内核参数 ip_nonlocal_bind",
             ),
         )

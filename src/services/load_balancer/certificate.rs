@@ -37,7 +37,7 @@ pub const NOTICE: Duration = Duration::from_secs(30 * DAY);
 const DAY: u64 = 24 * 60 * 60;
 
 const REFUSED: Text = Text(
-    "Browsers warn about it, and programs that check certificates refuse it.",
+    "Browsers will warn about it, and programs that verify certificates will reject it.",
     "浏览器会发出警告，校验证书的程序会拒绝它。",
 );
 
@@ -66,7 +66,7 @@ pub fn check_certificate(
         Ok(chain) => chain,
         Err(why) => {
             let message = tr!(
-                "Cannot read the certificates in {}: {why}. HAProxy may refuse them.",
+                "Cannot read the certificates in {}: {why}. HAProxy may reject them.",
                 "无法读取 {} 中的证书：{why}。HAProxy 可能拒绝它们。",
                 file.display()
             );
@@ -126,7 +126,7 @@ fn refuse_if_worse(warning: Finding, server: &Certificate, inventory: &Inventory
     }
 
     let message = tr!(
-        "{} The balancers have a complete chain now.",
+        "{} The chain that the balancers currently use is complete.",
         "{}负载均衡上现在的证书链是完整的。",
         warning.message
     );
@@ -156,13 +156,13 @@ fn wrong_key(server: &Certificate, key: &Secret<String>, file: &Path) -> Option<
         return None;
     }
     let message = tr!(
-        "The private key of load_balancer.tls does not belong to the first certificate in {}. HAProxy cannot use this pair.",
-        "load_balancer.tls 的私钥与 {} 中的第一张证书不匹配。HAProxy 无法使用这一对。",
+        "The private key in load_balancer.tls does not match the first certificate in {}. HAProxy cannot use this pair.",
+        "load_balancer.tls 的私钥与 {} 中的第一张证书不匹配。HAProxy 无法使用这对证书和私钥。",
         file.display()
     );
     let hint = tr!(
-        "set load_balancer.tls.key to the key of this certificate. If the file starts with another certificate, move the server's \
-         to the top:\n  {}",
+        "set load_balancer.tls.key to the key of this certificate. If the file starts with a different \
+         certificate, move the server certificate to the top:\n  {}",
         "把 load_balancer.tls.key 设为这张证书的私钥。如果文件以其他证书开头，把服务器证书移到最前面：\n  {}",
         list(file)
     );
@@ -214,7 +214,7 @@ fn wrong_date(
             day(start)
         );
         let hint = choose(
-            "wait until that day. If it has passed, correct the clock of this machine",
+            "wait until that date. If it has already passed, correct this machine's clock",
             "请等到那一天。如果已经过了，请校正本机的时钟",
         );
         return Some(Finding::cluster(severity, DATE, message).hint(hint));
@@ -227,7 +227,7 @@ fn wrong_date(
     };
     (left < NOTICE).then(|| {
         let message = tr!(
-            "{what} expires on {}; days left: {}. After that, browsers warn about it.",
+            "{what} expires on {}; days left: {}. After that, browsers will warn about it.",
             "{what}将于 {} 过期，还剩 {} 天。之后浏览器会发出警告。",
             day(expiry(first)),
             left.as_secs() / DAY
@@ -249,7 +249,7 @@ fn wrong_name(server: &Certificate, url: &str, file: &Path) -> Option<Finding> {
         file.display()
     );
     let hint = tr!(
-        "get a certificate with {host} in its names (subjectAltName)",
+        "get a certificate that lists {host} among its names (subjectAltName)",
         "请申请名称（subjectAltName）中含有 {host} 的证书"
     );
     Some(Finding::cluster(Severity::Warning, NAME, message).hint(hint))
@@ -296,16 +296,16 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
     };
     let (index, certificate) = chain.iter().enumerate().find(lacks_issuer)?;
     let message = tr!(
-        "Certificate {} in {} is not followed by the certificate of its issuer, {}. Clients that do not know this issuer reject \
-         the connection.",
-        "{1} 中第 {0} 张证书之后不是其签发者 {2} 的证书。不认识该签发者的客户端会拒绝连接。",
+        "Certificate {} in {} is not followed by the certificate of its issuer, {}. Clients that do not \
+         know this issuer will reject the connection.",
+        "{1} 中第 {0} 张证书之后不是其签发者 {2} 的证书。没有该签发者证书的客户端会拒绝连接。",
         index + 1,
         file.display(),
         certificate.tbs_certificate().issuer()
     );
     let hint = tr!(
-        "put the server's certificate first, followed by the certificate of each issuer. Many authorities offer this file as \
-         fullchain.pem. To see the order:\n  {}",
+        "put the server's certificate first, followed by the certificate of each issuer. Many CAs provide \
+         this file as fullchain.pem. To see the order:\n  {}",
         "把服务器证书放在最前面，后面依次是各级签发者的证书。许多 CA 以 fullchain.pem 提供这个文件。查看顺序：\n  {}",
         list(file)
     );

@@ -126,7 +126,7 @@ impl Drain<'_> {
             concat!(perl_or_python!("admin"), include_str!("admin.sh"), include_str!("drain.sh")),
             args,
         );
-        let reason = Reason::Needed(tr!("the others get its requests", "请求改由其他副本处理"));
+        let reason = Reason::Needed(tr!("the other replicas take over its requests", "请求改由其他副本处理"));
         job.call(ResourceId::new("drain", replica), procedure, reason, Risk::None, 2 * limits::UNIT);
     }
 }
@@ -162,7 +162,7 @@ pub(crate) fn end_drains(builder: &mut PlanBuilder<'_>) {
 
 fn left_behind(replica: &HostName) -> Reason {
     Reason::Differs(tr!(
-        "an earlier run has drained the replica on {replica}",
+        "an earlier run drained the replica on {replica}",
         "之前的一次运行摘除了 {replica} 上副本的流量"
     ))
 }
@@ -177,7 +177,7 @@ fn ending(replica: &HostName, at_once: bool) -> Procedure {
         ("replica", replica.to_string()),
         ("entry", format!("{DRAINED}{replica}")),
         ("at_once", at_once.to_string()),
-        (TITLE, tr!("end the drain of {replica}", "恢复 {replica} 的流量")),
+        (TITLE, tr!("stop draining {replica}", "恢复 {replica} 的流量")),
     ];
     Procedure::new(
         END,
@@ -200,7 +200,7 @@ pub(crate) fn hand_over_address(builder: &mut PlanBuilder<'_>, host: &HostName, 
     job.after(after);
     let stamp = files::keepalived_stamp(inventory);
     let stamp: Vec<&str> = stamp.iter().map(String::as_str).collect();
-    let reason = Reason::Needed(tr!("a standby takes the address", "由备用主机接管地址"));
+    let reason = Reason::Needed(tr!("a standby takes over the address", "由备用主机接管地址"));
     job.unit(KEEPALIVED, UnitChange::Restart, &stamp, reason.clone(), Risk::Restart, limits::UNIT);
 
     let args = [

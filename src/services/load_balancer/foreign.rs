@@ -27,13 +27,13 @@ pub(super) fn configure(
     };
     let path = file.path.clone();
     let message = tr!(
-        "Your own {unit} runs here and serves {served}. kuboard-ha would replace its configuration {path}, so its clients would be cut off.",
-        "这里运行着你自己的 {unit}，它提供 {served}。kuboard-ha 会替换它的配置 {path}，它的客户端将因此无法连接。"
+        "Your own {unit} is running on this host and serves {served}. kuboard-ha would replace its configuration {path}, so its clients would be cut off.",
+        "这台主机上运行着你自己的 {unit}，它提供 {served}。kuboard-ha 会替换它的配置 {path}，它的客户端将因此无法连接。"
     );
     let hint = tr!(
-        "choose other hosts for load_balancer.hosts. Or remove that key, and add Kuboard to your own balancer. To let kuboard-ha \
-         serve these ports: `kuboard-ha explain balancer.foreign`",
-        "请为 load_balancer.hosts 另选主机；或者删除这个键，把 Kuboard 加入你自己的负载均衡。如果要让 kuboard-ha 接手这些端口：`kuboard-ha explain balancer.foreign`"
+        "choose other hosts for load_balancer.hosts. Or remove that key, and add Kuboard to your own \
+         balancer. To let kuboard-ha serve these ports, see `kuboard-ha explain balancer.foreign`",
+        "请为 load_balancer.hosts 另选主机；或者删除这个键，把 Kuboard 加入你自己的负载均衡。如果要让 kuboard-ha 接手这些端口，见 `kuboard-ha explain balancer.foreign`"
     );
     if observed.has_foreign_file(&path) {
         job.find(Severity::Blocked, FILE_FOREIGN, message, hint);

@@ -51,12 +51,12 @@ pub(super) fn peers(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Vec<F
 fn former_peer(balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding {
     let address = balancer.address;
     let history = tr!(
-        "The machine at {peer} was a balancer and is no longer in the inventory",
+        "The machine at {peer} used to be a balancer, but is no longer in the inventory",
         "{peer} 上的机器曾是负载均衡，现在已不在清单中"
     );
     if !answers {
         let message = tr!(
-            "{history}. It does not answer. If it runs or starts again, its Keepalived also takes {address}.",
+            "{history}. It does not answer. If it is still running or boots again, its Keepalived will also claim {address}.",
             "{history}。它没有响应。如果它仍在运行或再次开机，它的 Keepalived 也会占用 {address}。"
         );
         let hint = tr!(
@@ -66,13 +66,13 @@ fn former_peer(balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding 
         return Finding::cluster(Severity::Warning, GONE, message).hint(hint);
     }
     let message = tr!(
-        "{history}, but it is still on the network. Once the other balancers stop sending it adverts, its Keepalived also takes \
-         {address}, and two machines answer.",
+        "{history}, but it is still on the network. Once the other balancers stop sending it adverts, its \
+         Keepalived will also claim {address}, and two machines will answer on that address.",
         "{history}，但仍在网络中。其他负载均衡不再向它发送通告后，它的 Keepalived 也会占用 {address}，届时会有两台机器响应。"
     );
     let hint = tr!(
-        "add it to `hosts` again, without a role. `kuboard-ha up` then stops its balancer\nif another machine has this address now, \
-         write `accept: [{GONE}]` in the inventory",
+        "add the machine back to `hosts`, without a role. `kuboard-ha up` will then stop its balancer\nif \
+         another machine has this address now, add `accept: [{GONE}]` to the inventory",
         "请把它加回 `hosts`，但不分配角色，`kuboard-ha up` 会停止它的负载均衡\n如果这个地址已属于另一台机器，请在清单中写上 `accept: [{GONE}]`"
     );
     Finding::cluster(Severity::Blocked, GONE, message).hint(hint)
@@ -91,17 +91,18 @@ pub(super) fn replicas(builder: &PlanBuilder<'_>, balancer: &LoadBalancer) -> Ve
     }
     let has_certificate = builder.inventory.uses_etcd_proxy();
     let certificate = if has_certificate {
-        choose(" Its certificate from etcd's CA stays valid.", "etcd 的 CA 为它签发的证书仍然有效。")
+        choose(" Its certificate from etcd's CA is still valid.", "etcd 的 CA 为它签发的证书仍然有效。")
     } else {
         ""
     };
     found
         .into_iter()
         .map(|(name, ip)| {
-            let message = tr!("{name} ({ip}) had a replica of Kuboard and is no longer in the inventory. The replica may still run and use this \
-                 cluster's secrets and etcd.{certificate}", "{name}（{ip}）曾有 Kuboard 副本，现在已不在清单中。该副本可能仍在运行，并使用本集群的密钥和 etcd。{certificate}"
+            let message = tr!("{name} ({ip}) used to run a Kuboard replica, but is no longer in the \
+                               inventory. The replica may still be running and using this cluster's secrets \
+                               and etcd.{certificate}", "{name}（{ip}）曾有 Kuboard 副本，现在已不在清单中。该副本可能仍在运行，并使用本集群的敏感信息和 etcd。{certificate}"
             );
-            let hint = tr!("to remove the replica and the secrets, run on {name}:\n{}", "要删除副本和密钥，在 {name} 上执行：\n{}",
+            let hint = tr!("to remove the replica and the secrets, run on {name}:\n{}", "要删除副本和敏感信息，在 {name} 上执行：\n{}",
                 removal_command(builder.inventory)
             );
             Finding::cluster(Severity::Warning, "kuboard.gone", message).hint(hint)

@@ -104,12 +104,12 @@ pub(super) fn report_lost_beacons(builder: &mut PlanBuilder<'_>, balancer: &Load
             continue;
         }
         let message = choose(
-            "This balancer gets the VRRP adverts of the holder, but not its beacons. If a firewall ever blocks VRRP, two hosts will hold \
-             the floating address.",
-            "这台负载均衡能收到持有者的 VRRP 通告，但收不到它的信标。一旦防火墙拦截 VRRP，就会有两台主机同时持有浮动 IP。",
+            "This balancer receives VRRP adverts from the host that holds the floating address, but not its \
+             beacons (ARP probes). If a firewall ever blocks VRRP, two hosts will hold the floating address.",
+            "这台负载均衡能收到浮动 IP 持有者的 VRRP 通告，但收不到它的信标（ARP 探测包）。一旦防火墙拦截 VRRP，就会有两台主机同时持有浮动 IP。",
         );
         let hint = choose(
-            "let the network pass ARP probes between the balancers, or set `load_balancer.failover: vrrp`",
+            "allow ARP probes between the balancers, or set `load_balancer.failover: vrrp`",
             "请让网络放行负载均衡之间的 ARP 探测包，或者设置 `load_balancer.failover: vrrp`",
         );
         builder.find(Finding::on(host, Severity::Warning, "vip.no-beacons", message).hint(hint));

@@ -108,7 +108,7 @@ pub(crate) fn configured_units(observed: &HostFacts) -> impl Iterator<Item = &'s
 
 fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding {
     let message = tr!(
-        "kuboard-ha does not manage the load balancer at {}. It needs this configuration, for HAProxy or nginx.",
+        "kuboard-ha does not manage the load balancer at {}. Set it up with this configuration for HAProxy or nginx.",
         "{} 上的负载均衡不由 kuboard-ha 管理。它需要下面的 HAProxy 或 nginx 配置。",
         balancer.address
     );

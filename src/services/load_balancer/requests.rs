@@ -212,7 +212,7 @@ fn server<'r>(columns: &[&str], row: &'r str) -> Option<(&'r str, &'r str, Optio
         }
         ("L4TOUT" | "L6TOUT" | "L7TOUT", _) => tr!("timed out", "超时"),
         ("L7STS", code) if backend == "replicas" => tr!("it answers {code}", "它返回 {code}"),
-        ("L7OK", _) => tr!("its checks have only just begun to pass", "它的健康检查刚开始通过"),
+        ("L7OK", _) => tr!("its checks have only just started to pass", "它的健康检查刚开始通过"),
         ("L7STS", code) => tr!("/readyz answers {code}", "/readyz 返回 {code}"),
         ("L4CON", _) => tr!("connection refused or host down", "连接被拒绝，或者主机宕机"),
         ("L6RSP", _) => tr!("no TLS", "没有 TLS"),

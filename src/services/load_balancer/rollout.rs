@@ -98,7 +98,7 @@ fn keys(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<BTreeM
     };
     if !builder.observed.supplied.contains_key(&id) && !balancer.hosts.iter().any(held) {
         let message = choose(
-            "The private key of the balancer's certificate is neither on this machine nor on a balancer host.",
+            "The private key of the balancer's certificate is neither on this machine nor on any balancer host.",
             "本机和负载均衡主机上都没有负载均衡证书的私钥。",
         );
         let hint = choose(
@@ -217,7 +217,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
         Some(true) if earlier => Some((
             UnitChange::Reload,
             choose(
-                "its last reload failed, so it uses an earlier configuration",
+                "its last reload failed, so it still uses an old configuration",
                 "它上次重新加载失败，仍在使用之前的配置",
             ),
         )),
@@ -278,12 +278,12 @@ fn run(
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
             Observed::Known(Some(_)) if !predicted.runs_with(unit, &stamp) => (
                 change,
-                Reason::Needed(tr!("so that it uses its new configuration", "使新配置生效")),
+                Reason::Needed(tr!("to apply its new configuration", "使新配置生效")),
                 Risk::Restart,
             ),
             Observed::Known(None) => (
                 UnitChange::Restart,
-                Reason::Needed(tr!("its running configuration is unknown", "不知道它正在使用的配置")),
+                Reason::Needed(tr!("its running configuration is unknown", "无法确定它正在使用的配置")),
                 Risk::Restart,
             ),
             _ => match repair {
@@ -296,7 +296,7 @@ fn run(
             Reason::Differs(tr!("failed ({})", "已失败（{}）", state.result)),
             Risk::None,
         ),
-        _ => (UnitChange::Restart, Reason::Differs(tr!("does not run", "没有运行")), Risk::None),
+        _ => (UnitChange::Restart, Reason::Differs(tr!("not running", "没有运行")), Risk::None),
     };
 
     job.unit(unit, change, &stamp, reason, risk, limits::UNIT);
@@ -377,7 +377,7 @@ pub(super) fn await_answer(
 
     let (title, reason) = match public.kind {
         "kuboard" => (
-            choose("gets an answer from Kuboard at", "能访问 Kuboard 的地址"),
+            choose("can reach Kuboard at", "能访问 Kuboard 的地址"),
             choose("browsers and agents use this address", "浏览器和 agent 使用这个地址"),
         ),
         _ => (choose("can connect to", "能连接"), choose("clients use this address", "客户端使用这个地址")),

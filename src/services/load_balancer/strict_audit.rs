@@ -58,7 +58,7 @@ pub(super) fn find(builder: &mut PlanBuilder<'_>) {
 
     let host = &questdb.host;
     let message = tr!(
-        "Users get error 503 until QuestDB on {host} works again, because kuboard.audit is `strict`.",
+        "Users will get error 503 until QuestDB on {host} works again, because kuboard.audit is `strict`.",
         "因为 kuboard.audit 为 `strict`，在 {host} 上的 QuestDB 恢复之前，用户会看到 503 错误。"
     );
     let hint = tr!(
@@ -96,7 +96,7 @@ pub(super) fn prepare(job: &mut JobBuilder<'_, '_>) {
     ];
     let probe = Procedure::new(HEALTH_PAGE, ACCEPTS, args);
     let reason =
-        Reason::Needed(tr!("without it, HAProxy refuses all requests", "否则 HAProxy 会拒绝所有请求"));
+        Reason::Needed(tr!("otherwise, HAProxy refuses all requests", "否则 HAProxy 会拒绝所有请求"));
     job.wait(ResourceId::new("questdb", "health page"), probe, reason, limits::QUICK);
 }
 
