@@ -88,14 +88,14 @@ fn audit_log<'i>(inventory: &'i Inventory, observed: &HostFacts) -> Option<&'i s
 fn finding(inventory: &Inventory, host: &HostName, observed: &HostFacts, files: &[&String]) -> Finding {
     let manifest = manual::manifest(inventory);
     let message = tr!(
-        "This host has the records and the files of this cluster, but {manifest} lists no file. Version 1.1 could empty it on a full disk.",
+        "This host has this cluster's records and files, but {manifest} does not list any files. kuboard-ha 1.1 could leave that list empty when the disk was full.",
         "这台主机上有本集群的记录和文件，但 {manifest} 中没有列出任何文件。1.1 版在磁盘写满时可能清空它。"
     );
 
     let paths: String = files.iter().map(|path| format!("    {} \\\n", word(path))).collect();
     let mut hint = tr!(
-        "list these files again, on {host}. `kuboard-ha up` then overwrites them, and may restart their services:\n  \
-         printf 'file %s {UNKNOWN} {UNKNOWN}\\n' \\\n{paths}    >>{manifest}",
+        "run this on {host} to register the files again. `kuboard-ha up` will then overwrite them, and may \
+         restart their services:\n  printf 'file %s {UNKNOWN} {UNKNOWN}\\n' \\\n{paths}    >>{manifest}",
         "在 {host} 上重新登记这些文件。之后 `kuboard-ha up` 会重写它们，并可能重启相应的服务：\n  \
          printf 'file %s {UNKNOWN} {UNKNOWN}\\n' \\\n{paths}    >>{manifest}"
     );

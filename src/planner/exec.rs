@@ -106,7 +106,7 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
         if state.own != State::Works && earlier.of(service, &host).own == State::Works {
             let why = state.own.why().unwrap_or_else(|| tr!("its state is unknown", "状态未知"));
             findings
-                .push(new_fault(&host, &tr!("{} does not work: {why}", "{} 不可用：{why}", service.title())));
+                .push(new_fault(&host, &tr!("{} is not working: {why}", "{} 不可用：{why}", service.title())));
         }
     }
 
@@ -132,10 +132,10 @@ fn new_fault(host: &HostName, what: &str) -> Finding {
         host,
         Severity::Blocked,
         "exec.new-fault",
-        tr!("Since the command has run, {what}.", "执行命令之后，{what}。"),
+        tr!("After the command ran, {what}.", "执行命令之后，{what}。"),
     )
     .hint(choose(
-        "`kuboard-ha status` shows more. Undo what the command did, or let `kuboard-ha up` repair it",
+        "`kuboard-ha status` shows the details. Undo what the command did, or let `kuboard-ha up` repair it",
         "`kuboard-ha status` 有更多信息。请撤销命令所做的更改，或者让 `kuboard-ha up` 修复",
     ))
 }

@@ -8,8 +8,8 @@ use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
 pub(super) const CHECK: Text = Text(
-    "check that it runs, and that its address and `ssh.port` are correct",
-    "检查它是否在运行，以及它的地址和 `ssh.port` 是否正确",
+    "check that the host is running, and that its address and `ssh.port` are correct",
+    "检查主机是否在运行，以及它的地址和 `ssh.port` 是否正确",
 );
 
 /// The finding about a host, if there is one.
@@ -21,9 +21,9 @@ pub(super) fn find(
 ) -> Option<Finding> {
     match state {
         HostState::Unreachable { .. } if facts.without.contains(host) => {
-            let message = choose("This run leaves this host out.", "本次运行跳过这台主机。");
+            let message = choose("This run skips this host.", "本次运行跳过这台主机。");
             let hint =
-                choose("run up without --without when it is back", "主机恢复后，请不带 --without 再执行 up");
+                choose("when the host is back, run `up` again without the --without option", "主机恢复后，请不带 --without 再执行 `up`");
             Some(Finding::on(host, Severity::Warning, "host.left-out", message).hint(hint))
         }
 
@@ -35,11 +35,11 @@ pub(super) fn find(
 
         HostState::Reached(observed) => observed.lease.as_ref().map(|holder| {
             let message = tr!(
-                "Another `kuboard-ha up` is running here: {holder}.",
-                "另一个 `kuboard-ha up` 正在这里运行：{holder}。"
+                "Another `kuboard-ha up` is running on this host: {holder}.",
+                "另一个 `kuboard-ha up` 正在这台主机上运行：{holder}。"
             );
             Finding::on(host, Severity::Warning, "host.busy", message)
-                .hint(choose("wait until it ends", "请等它结束"))
+                .hint(choose("wait until it has finished", "请等它结束"))
         }),
     }
 }
@@ -48,7 +48,7 @@ pub(super) fn find(
 fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Option<&str>) -> String {
     if answered {
         return advice
-            .map_or_else(|| tr!("{CHECK}. Then run up again", "{CHECK}，然后再次执行 `up`"), str::to_owned);
+            .map_or_else(|| tr!("{CHECK}. Then run `up` again", "{CHECK}，然后再次执行 `up`"), str::to_owned);
     }
 
     let advice = advice.unwrap_or(CHECK.get());
@@ -60,7 +60,7 @@ fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Optio
             )
         }
         None if facts.reached().any(|observed| !observed.manifest.is_empty()) => tr!(
-            "{advice}\nif it is lost for good, put an empty machine with any address in its place in the inventory, and run `kuboard-ha up`",
+            "{advice}\nif it is lost for good, replace it in the inventory with an empty machine (at any address), and run `kuboard-ha up`",
             "{advice}\n如果它已永久丢失，请在清单中换成一台空机器（地址可以不同），再执行 `kuboard-ha up`"
         ),
         None => advice.to_owned(),

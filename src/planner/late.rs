@@ -77,34 +77,34 @@ fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> 
         // Only Kuboard's jobs need Docker, so they report it.
         Late::Docker => return None,
         Late::Systemd => tr!(
-            "reboot the host if this fails there:\n  kill -CONT 1; timeout 60 systemctl daemon-reexec",
+            "run this on the host, and reboot the host if it fails:\n  kill -CONT 1; timeout 60 systemctl daemon-reexec",
             "如果在主机上执行以下命令失败，请重启主机：\n  kill -CONT 1; timeout 60 systemctl daemon-reexec"
         ),
         Late::Packages => tr!(
-            "another program has its lock. Wait for it, or end it. To find it on the host:\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper",
-            "另一个程序持有它的锁。请等待或结束该程序。在主机上查找：\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper"
+            "another program holds the package manager's lock. Wait for that program, or stop it. To find it on the host:\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper",
+            "另一个程序持有包管理器的锁。请等待或结束该程序。在主机上查找：\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper"
         ),
         Late::Mount(path) => tr!(
-            "repair its disk or its server, or add `--without {host}` to your command. To see what is mounted there:\n  grep -F {} /proc/mounts",
-"请修复它的磁盘或服务器，或者在命令中加上 `--without {host}`。查看那里挂载了什么：\n  grep -F {} /proc/mounts",
+            "repair the disk or file server behind this mount point, or add `--without {host}` to your command. To see what is mounted there:\n  grep -F {} /proc/mounts",
+"请修复这个挂载点对应的磁盘或文件服务器，或者在命令中加上 `--without {host}`。查看那里挂载了什么：\n  grep -F {} /proc/mounts",
             quote(path)
         ),
         Late::Part(_) | Late::State => tr!(
-            "look on the host for a high load, or processes that wait for a disk:\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
+            "check the host for high load, or for processes that are waiting for a disk:\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'",
             "请在主机上检查负载是否过高、是否有进程在等待磁盘：\n  uptime; ps -eo pid,stat,wchan:20,args | awk '$2 ~ /^D/'"
         ),
         Late::Resolver => choose(
-            "repair the name servers in /etc/resolv.conf, or add the names of the inventory to /etc/hosts. Then run `kuboard-ha up`",
+            "repair the name servers in /etc/resolv.conf, or add the host names from the inventory to /etc/hosts. Then run `kuboard-ha up`",
             "请修复 /etc/resolv.conf 中的 DNS 服务器，或把清单中的域名加入 /etc/hosts，然后执行 `kuboard-ha up`",
         )
         .to_owned(),
         Late::PackageLock(pid) => tr!(
-            "no package can be installed meanwhile. Let it continue on the host:\n  kill -CONT {pid}",
+            "no packages can be installed until that process continues. Resume it on the host:\n  kill -CONT {pid}",
             "在此期间无法安装软件包。请在主机上让它继续：\n  kill -CONT {pid}"
         ),
     };
 
-    let message = tr!("The login works, but {}.", "可以登录，但{}。", late.summary(host));
+    let message = tr!("Logging in works, but {}.", "可以登录，但{}。", late.summary(host));
     Some(Finding::on(host, severity, HOST_LATE, message).hint(hint))
 }
 
@@ -113,7 +113,7 @@ fn slow(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<
     let (message, hint) = match own.slow_login {
         Some(seconds) if own.awaits_own_name => (
             tr!(
-                "A login takes {seconds} s, and DNS does not answer for the host's own name. sudo waits for that.",
+                "Logging in takes {seconds} s, and DNS does not answer for the host's own name. sudo waits for that lookup.",
                 "登录需要 {seconds} 秒，且 DNS 对主机自己的名字没有应答。sudo 会等待这个应答。"
             ),
             tr!(
@@ -134,9 +134,9 @@ fn slow(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<
             ),
         ),
         Some(seconds) => (
-            tr!("A login takes {seconds} s.", "登录需要 {seconds} 秒。"),
+            tr!("Logging in takes {seconds} s.", "登录需要 {seconds} 秒。"),
             tr!(
-                "sshd, PAM or sudo may wait for DNS or a directory. On the host:\n  journalctl -t sshd -t sshd-session -t sudo -n 20",
+                "sshd, PAM or sudo may be waiting for DNS or a directory service. On the host:\n  journalctl -t sshd -t sshd-session -t sudo -n 20",
                 "sshd、PAM 或 sudo 可能在等待 DNS 或目录服务。请在主机上执行：\n  journalctl -t sshd -t sshd-session -t sudo -n 20"
             ),
         ),

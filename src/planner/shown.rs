@@ -59,7 +59,7 @@ pub fn record_findings(planning: &mut Planning, facts: &Facts, accepted: &BTreeS
         resource: ResourceId::new("manifest", STAGE),
         action: Action::Record { entries },
         reason: Reason::Needed(tr!(
-            "later runs show these findings on one line",
+            "so that later runs show these findings on one line",
             "以后的运行只用一行显示这些提示"
         )),
         risk: Risk::None,

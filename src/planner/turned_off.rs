@@ -22,8 +22,8 @@ pub(super) fn finding(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     let list = features.join(choose(", ", "、"));
     let message = tr!("This inventory turns off: {list}.", "这份清单会关闭：{list}。");
     let hint = choose(
-        "if this is not intended, your file may be an old copy. To see the changes since:\n  kuboard-ha status --history",
-        "如果不是有意如此，你的文件可能是旧版本。查看之后的变更：\n  kuboard-ha status --history",
+        "if this is not intended, your file may be an old copy. To see the recent changes:\n  kuboard-ha status --history",
+        "如果不是有意如此，你的文件可能是旧版本。查看最近的变更：\n  kuboard-ha status --history",
     );
     Some(Finding::cluster(Severity::Warning, TURNS_OFF, message).hint(hint))
 }
@@ -61,7 +61,7 @@ fn switches(inventory: &Inventory, facts: &Facts) -> Vec<String> {
             is_wanted: inventory.audit_log().is_some(),
         },
         Switch {
-            title: choose("the strict audit", "严格审计"),
+            title: choose("strict auditing", "严格审计"),
             key: "kuboard.audit",
             is_on: load_balancer::ends_strict_audit(inventory, facts),
             is_wanted: inventory.strict_audit_log().is_some(),

@@ -43,7 +43,7 @@ pub fn undone_changes(inventory: &Inventory, text: &str, started_by: &str, facts
     let host =
         facts.hosts.keys().find(has_newest).map_or(choose("a host", "任一主机"), |host| host.as_str());
     let hint = tr!(
-        "if this is not intended, update your file first. To see the inventory that was applied last, on {host}:\n  cat {}/inventory.yaml",
+        "if this is not intended, update your file first. To see the last applied inventory, run this on {host}:\n  cat {}/inventory.yaml",
         "如果不是有意如此，请先更新你的文件。查看最近一次应用的清单，在 {host} 上执行：\n  cat {}/inventory.yaml",
         manual::state(inventory)
     );
@@ -87,7 +87,7 @@ fn finding(run: &RunRecord, changes: &[InventoryChange]) -> Finding {
     }
 
     let message = tr!(
-        "This run {}. That undoes changes by {} ({}).",
+        "This run {}. This will undo changes made by {} ({}).",
         "本次运行将{}。这会撤销 {}（{}）所做的变更。",
         listed.join(choose("; ", "；")),
         run.started_by,

@@ -135,8 +135,8 @@ fn edit_in_restore(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     etcd::edit_in_restore(inventory, facts).or_else(|| {
         let replica = kuboard::replica_without_members(inventory, facts)?;
         let why = tr!(
-            "the replica on {replica} knows no member of the inventory",
-            "{replica} 上的副本不知道清单中任何成员的地址"
+            "the replica on {replica} does not know any etcd member in the inventory",
+            "{replica} 上的副本不知道清单中任何 etcd 成员的地址"
         );
         Some(etcd::repair_refused(&why, &WayOut::PutBack("etcd")))
     })

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use crate::codes::HOST_UNKNOWN_CALLER;
 use crate::facts::model::Facts;
 use crate::inventory::Inventory;
-use crate::language::{choose, tr};
+use crate::language::{choose, spaced, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::services::Service;
@@ -32,8 +32,8 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
             choose("`kuboard-ha up` will refuse its connections", "`kuboard-ha up` 将拒绝它的连接")
         } else {
             choose(
-                "systemd cannot refuse its connections on every host",
-                "systemd 无法在每台主机上都拒绝它的连接",
+                "systemd cannot block its connections on some of the hosts",
+                "systemd 在部分主机上无法拒绝它的连接",
             )
         };
 
@@ -63,15 +63,16 @@ fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Fi
         .map(|(service, ip)| (service, ip, choose("through a forwarded port", "经由转发的端口")));
 
     let finding = |(service, ip, who): (Option<Service>, IpAddr, &str)| {
-        let title = service.map_or(choose("the metrics", "监控指标"), Service::title);
+        let title = spaced(service.map_or(choose("the metrics", "监控指标"), Service::title));
+        let title = title.trim_end();
         let message = tr!(
             "{ip} ({who}) is connected to {title}, but the inventory does not list it as a client. `kuboard-ha up` will refuse its connections.",
-            "{ip}（{who}）已连接到 {title}，但清单没有把它列为客户端。`kuboard-ha up` 将拒绝它的连接。"
+            "{ip}（{who}）已连接到{title}，但清单没有把它列为客户端。`kuboard-ha up` 将拒绝它的连接。"
         );
         let hint = service.map_or_else(
             || {
                 tr!(
-                    "if it needs them, add it to monitoring.from",
+                    "if it needs the metrics, add it to monitoring.from",
                     "如果它需要这些指标，把它加入 monitoring.from"
                 )
             },

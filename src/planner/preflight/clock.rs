@@ -30,7 +30,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         let fresh = facts.host(host).is_some_and(|observed| observed.manifest.is_empty());
         let severity = if skew.abs() > HARMFUL_MS && fresh { Severity::Blocked } else { Severity::Warning };
         let effect = choose(
-            "another replica may reject logins, and etcd logs warnings",
+            "another replica may reject logins, and etcd will log warnings",
             "其他副本可能拒绝登录，etcd 也会记录警告",
         );
         findings.push(Finding::of(Some(host), severity, clock::skewed(skew, effect)));

@@ -69,14 +69,15 @@ pub(crate) fn other_cluster(inventory: &Inventory, host: &HostName, observed: &H
     }
 
     let message = tr!(
-        "This host already runs {} for another cluster, {names} (/var/lib/kuboard-ha/{first}). A host can have a role in only one \
-         cluster.",
+        "This host already runs {} for another cluster, {names} (/var/lib/kuboard-ha/{first}). A host can \
+         have the same role in only one cluster.",
         "这台主机已为另一个集群 {names}（/var/lib/kuboard-ha/{first}）运行 {}。一台主机的同一角色只能属于一个集群。",
         titles.join(", ")
     );
     let hint = tr!(
-        "if you mean that cluster, {}\nelse choose another host. If {first} no longer exists, on {host}:\n  \
-         mv /var/lib/kuboard-ha/{first} /root/kuboard-ha.{first}\nthen run `kuboard-ha up`, which reports what else is in the way",
+        "if you mean that cluster, {}\notherwise, choose another host. If {first} no longer exists, run \
+         this on {host}:\n  mv /var/lib/kuboard-ha/{first} /root/kuboard-ha.{first}\nthen run `kuboard-ha \
+         up`, which reports any other conflicts",
         "如果你指的就是那个集群，{}\n否则请另选主机。如果 {first} 已不存在，在 {host} 上执行：\n  mv /var/lib/kuboard-ha/{first} /root/kuboard-ha.{first}\n再执行 `kuboard-ha up`，它会报告其他冲突",
         WayOut::set("cluster", first)
     );

@@ -64,11 +64,11 @@ fn firewall(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: 
 fn missing_exporter(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
     let is_balancer = inventory.monitored_services(host).contains(&Service::LoadBalancer);
     let message = choose(
-        "HAProxy on this host has no Prometheus exporter, so the load balancer publishes no metrics here.",
+        "HAProxy on this host has no Prometheus exporter, so the load balancer does not publish metrics on this host.",
         "这台主机的 HAProxy 没有 Prometheus exporter，所以负载均衡在这里不发布指标。",
     );
     let hint = choose(
-        "install HAProxy 2.0 or later with the exporter, or watch the replicas with:\n  kuboard-ha status -o prometheus",
+        "install HAProxy 2.0 or later with the exporter, or monitor the replicas with:\n  kuboard-ha status -o prometheus",
         "安装带 exporter 的 HAProxy 2.0 或更高版本，或者用这条命令监控副本：\n  kuboard-ha status -o prometheus",
     );
     (is_balancer && observed.lacks_haproxy_exporter())

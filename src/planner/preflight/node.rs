@@ -25,7 +25,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         && inventory.etcd.hosts.iter().all(|host| collision(inventory, facts, host).is_none())
     {
         let message = choose(
-            "Kuboard would take port 80 on nodes of Kubernetes. An ingress that you add later would compete for it.",
+            "Kuboard would take port 80 on Kubernetes nodes. An ingress that you add later would compete for it.",
             "Kuboard 会占用 Kubernetes 节点的 80 端口，以后部署的 Ingress 会与它争用这个端口。",
         );
         let finding = Finding::cluster(Severity::Warning, "kubernetes.ingress-port", message);
@@ -41,7 +41,7 @@ fn kubespray(host: &HostName, observed: &HostFacts) -> Option<Finding> {
         return None;
     }
     let message = choose(
-        "`up` installs Docker on this node of kubespray. The next run of kubespray then drains the node, stops its kubelet and deletes Docker.",
+        "`up` will install Docker on this node, which kubespray manages. The next kubespray run will then drain the node, stop its kubelet and remove Docker.",
         "`up` 会在这个 kubespray 节点上安装 Docker。kubespray 下次运行时会因此驱逐该节点的 Pod、停止 kubelet 并删除 Docker。",
     );
     let hint = choose(
@@ -63,7 +63,7 @@ fn dropped_forwarding(host: &HostName, observed: &HostFacts) -> Option<Finding> 
         "这个节点默认丢弃转发的数据包，多半是 Docker 设置的。除非网络插件有自己的放行规则，否则 Pod 的网络不通。",
     );
     let hint = tr!(
-        "to test and repair it: `kuboard-ha explain {code}`",
+        "to test and fix this, see `kuboard-ha explain {code}`",
         "检查和修复的方法：`kuboard-ha explain {code}`"
     );
     Some(Finding::on(host, Severity::Warning, code, message).hint(hint))

@@ -21,8 +21,8 @@ const DIRECT_PORT: &str = "kuboard.direct-port";
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     if inventory.kuboard.hosts.len() > 1 {
         let message = choose(
-            "High availability, more than three clusters and the history of the audit log are paid features of Kuboard. \
-                       kuboard-ha does not include a licence.",
+            "High availability, more than three clusters and the audit log history are paid features of \
+             Kuboard. kuboard-ha does not include a licence.",
             "高可用、管理三个以上的集群和查看历史审计日志是 Kuboard 的付费功能。kuboard-ha 不包含授权。",
         );
         let hint = choose(
@@ -45,19 +45,19 @@ fn direct_port(inventory: &Inventory) -> Option<Finding> {
     let balancer = inventory.load_balancer.as_ref()?;
     let has_https = balancer.tls.is_some() || inventory.kuboard.url.starts_with("https://");
     let bypassed = match (has_https, inventory.strict_audit_log().is_some()) {
-        (true, true) => choose("HTTPS and the strict audit", " HTTPS 和严格审计"),
+        (true, true) => choose("HTTPS and strict auditing", " HTTPS 和严格审计"),
         (true, false) => choose("HTTPS", " HTTPS"),
-        (false, true) => choose("the strict audit", "严格审计"),
+        (false, true) => choose("strict auditing", "严格审计"),
         (false, false) => return None,
     };
 
     let port = inventory.kuboard.http_port;
     let message = tr!(
-        "A user who connects to port {port} of a Kuboard host bypasses {bypassed}.",
+        "A user who connects directly to port {port} of a Kuboard host bypasses {bypassed}.",
         "直接连接 Kuboard 主机的 {port} 端口可以绕过{bypassed}。"
     );
     let hint = tr!(
-        "admit only the load balancers to this port: in the firewall of the network, or with the rules that this prints:\n  kuboard-ha explain {DIRECT_PORT}",
+        "allow only the load balancers to connect to this port, either in the network's firewall or with the rules that this command prints:\n  kuboard-ha explain {DIRECT_PORT}",
         "请只允许负载均衡连接这个端口：可以在网络的防火墙中设置，也可以使用下面的命令给出的规则：\n  kuboard-ha explain {DIRECT_PORT}"
     );
     Some(Finding::cluster(Severity::Note, DIRECT_PORT, message).hint(hint))
@@ -70,12 +70,12 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
         Obstacle::SavedPlan => return None,
         Obstacle::Ipv6 => (
             choose("has no IPv6", "没有 IPv6"),
-            tr!("put other containers on another network", "把其他容器放到别的网络"),
+            tr!("move the other containers to a different network", "把其他容器放到别的网络"),
         ),
         Obstacle::NoMasquerading => (
             choose("is not masqueraded", "没有做地址伪装"),
             tr!(
-                "add a rule of yours that masquerades {own}, then run `kuboard-ha up`",
+                "add your own rule that masquerades {own}, then run `kuboard-ha up`",
                 "自行添加一条对 {own} 做地址伪装的规则，再执行 `kuboard-ha up`"
             ),
         ),
@@ -98,7 +98,7 @@ fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -
     };
 
     let message = tr!(
-        "All containers on Docker's default bridge can reach etcd. The replica stays there, because its own network {why}.",
+        "All containers on Docker's default bridge can reach etcd. The replica stays on that bridge, because its own network {why}.",
         "Docker 默认网桥上的所有容器都能访问 etcd。副本仍留在该网桥上，因为它自己的网络{why}。"
     );
     Some(Finding::on(host, Severity::Warning, outgoing::OPEN, message).hint(hint))
@@ -121,11 +121,11 @@ fn exposed(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         .collect();
     let harm = if open.contains(&Service::Etcd) {
         choose(
-            "Anyone who reaches etcd can read and change every kubeconfig.",
+            "Anyone who can reach etcd can read and change every kubeconfig.",
             "能访问 etcd 的人可以读取和修改所有 kubeconfig。",
         )
     } else {
-        choose("Clients send the password of QuestDB unencrypted.", "客户端会以明文发送 QuestDB 的密码。")
+        choose("Clients send the QuestDB password unencrypted.", "客户端会以明文发送 QuestDB 的密码。")
     };
     let message = tr!(
         "systemd cannot filter addresses on this host, so anyone can connect to {} ({}). {harm}",
@@ -134,10 +134,10 @@ fn exposed(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         ports.join(", ")
     );
     let hint = if can_close {
-        choose("`kuboard-ha up` closes the ports with nftables", "`kuboard-ha up` 会用 nftables 关闭这些端口")
+        choose("`kuboard-ha up` will close the ports with nftables", "`kuboard-ha up` 会用 nftables 关闭这些端口")
     } else {
         choose(
-            "install the package nftables on this host. `kuboard-ha up` then closes the ports",
+            "install the nftables package on this host. `kuboard-ha up` will then close the ports",
             "在这台主机上安装 nftables 软件包，之后 `kuboard-ha up` 会关闭这些端口",
         )
     };

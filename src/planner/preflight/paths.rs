@@ -56,8 +56,8 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
                 "{path} 是指向 {target} 的链接，但后者不存在。"
             ),
             tr!(
-                "if that is on another disk, mount it on the host:\n  mount -a\notherwise create it:\n  mkdir -p -m 0755 \"$(readlink \
-                 -m {})\"",
+                "if the target is on another disk, mount it on the host:\n  mount -a\notherwise create \
+                 it:\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
                 "如果它在另一块磁盘上，在主机上挂载：\n  mount -a\n否则请创建它：\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
                 quote(path)
             ),
@@ -78,11 +78,11 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
         None if route.passes(&TEMPORARY) && path != observed.docker_root() => (
             tr!(
                 "{path} leads through a temporary directory to {}. The services cannot see it there.",
-                "{path} 经由临时目录指向 {}。服务看不到那里。",
+                "{path} 经由临时目录指向 {}。服务无法访问该位置。",
                 route.real
             ),
             tr!(
-                "move it to a permanent directory and change the link. To see the links:\n  namei -l {path}",
+                "move the target to a permanent directory and change the link. To see the links:\n  namei -l {path}",
                 "把它移到永久目录，并修改链接。查看链接：\n  namei -l {path}"
             ),
         ),

@@ -79,7 +79,7 @@ pub(super) fn find(
                 size(low)
             );
             let hint = tr!(
-                "plan for a larger disk, and watch the free space: df -h {points}",
+                "plan for a larger disk, and monitor the free space: df -h {points}",
                 "请准备扩容，并留意剩余空间：df -h {points}"
             );
             let finding = Finding::on(host, Severity::Warning, "disk.low", message).hint(hint);
@@ -113,7 +113,7 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
     let list: Vec<String> =
         sizes.iter().map(|found| format!("{} ({})", found.path, amount(found.bytes))).collect();
     finding.message = tr!(
-        "{} Of the directories of the services, the largest are {}.",
+        "{} The largest service directories are {}.",
         "{}各服务的目录中，最大的是 {}。",
         finding.message,
         list.join(", ")
@@ -122,7 +122,7 @@ fn with_sizes(mut finding: Finding, inventory: &Inventory, observed: &HostFacts,
     let audit_log = inventory.questdb.as_ref().map(|questdb| &questdb.data_dir);
     let retention = if sizes.iter().any(|found| Some(&found.path) == audit_log) {
         choose(
-            "to delete old records of the audit log, set or shorten questdb.retention and run `kuboard-ha up`\n",
+            "to delete old audit records, set or shorten questdb.retention and run `kuboard-ha up`\n",
             "要删除旧的审计记录，请设置或缩短 questdb.retention，再执行 `kuboard-ha up`\n",
         )
     } else {

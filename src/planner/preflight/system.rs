@@ -57,7 +57,7 @@ fn host(
 ) {
     if system.systemd.is_none() {
         let message = choose(
-            "This host does not run systemd, which starts the services and restarts them after a boot.",
+            "This host does not run systemd, which is needed to start the services and bring them back after a reboot.",
             "这台主机没有运行 systemd，而服务的启动和开机恢复都依赖它。",
         );
         let hint = choose(
@@ -81,8 +81,8 @@ fn host(
         has(services, Service::Etcd) || has(services, Service::Questdb) || has(services, Service::Kuboard);
     if system.arch.is_none() && needs_release {
         let message = tr!(
-            "The processor of this host is {}, but there are releases only for x86_64 and aarch64.",
-            "这台主机的处理器是 {}，而发行版只支持 x86_64 和 aarch64。",
+            "This host's architecture is {}, but there are releases only for x86_64 and aarch64.",
+            "这台主机的处理器架构是 {}，而发布的程序只有 x86_64 和 aarch64 版本。",
             system.machine
         );
         let cause = machine::architecture(message);
@@ -95,7 +95,7 @@ fn host(
         let name = format!("{} {}", system.os, system.os_version);
         let name = if system.os.is_empty() { choose("this system", "这个系统") } else { name.trim() };
         let message = tr!(
-            "kuboard-ha is not tested on {name}. It checks the versions of the programs instead.",
+            "kuboard-ha has not been tested on {name}. It checks the versions of the individual programs instead.",
             "kuboard-ha 没有在 {name} 上测试过，只检查了各程序的版本。"
         );
         add(
@@ -142,12 +142,12 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
         .collect();
     if found.is_empty() {
         let message = choose(
-            "Cannot read the addresses of this host, so it is unknown whether its services can listen on the one in the \
-                       inventory.",
+            "Cannot read this host's addresses, so it is unknown whether its services can listen on the \
+             address in the inventory.",
             "无法读取这台主机的地址，所以不知道服务能否监听清单中的地址。",
         );
         let hint = choose(
-            "install iproute2; then this must list addresses: ip -o addr",
+            "install iproute2; this command should then list the addresses: ip -o addr",
             "请安装 iproute2；之后这条命令应能列出地址：ip -o addr",
         );
         findings.push(Finding::on(host, Severity::Unknown, "host.addresses-unseen", message).hint(hint));
@@ -155,12 +155,12 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
     }
 
     let message = tr!(
-        "No interface of this host has the address {wanted}, on which its services listen. It has {}.",
+        "No interface on this host has the address {wanted}, which its services must listen on. The host has {}.",
         "这台主机的网卡上没有服务要监听的地址 {wanted}。现有地址：{}。",
         found.join(", ")
     );
     let hint = tr!(
-        "set hosts.{host}.address to one of these; the address for SSH goes into hosts.{host}.ssh.host",
+        "set hosts.{host}.address to one of these; if SSH uses a different address, put that in hosts.{host}.ssh.host",
         "请把 hosts.{host}.address 设为其中之一；SSH 用的地址写在 hosts.{host}.ssh.host"
     );
     findings.push(Finding::on(host, Severity::Blocked, "host.address-missing", message).hint(hint));
@@ -233,7 +233,7 @@ fn packages(
                 .is_some_and(|balancer| balancer.packages == Packages::Install));
     if system.package_manager.is_none() && wanted {
         let message = choose(
-            "This host has none of apt-get, dnf, yum and zypper, so missing packages cannot be installed.",
+            "This host does not have apt-get, dnf, yum or zypper, so missing packages cannot be installed.",
             "这台主机没有 apt-get、dnf、yum 或 zypper，无法安装缺少的软件包。",
         );
         let hint = choose(

@@ -37,8 +37,8 @@ pub(super) fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts
         names.join(", ")
     );
     let hint = tr!(
-        "give its roles to a newer host, such as RHEL 8 or Ubuntu 20.04. If it runs your present Kuboard, keep it under `hosts` and \
-         migrate from it:\n  kuboard-ha up --restore {host}",
+        "move its roles to a newer host, such as RHEL 8 or Ubuntu 20.04. If it runs your existing Kuboard, \
+         keep it under `hosts` and migrate from it:\n  kuboard-ha up --restore {host}",
         "把它的角色交给较新的主机，例如 RHEL 8 或 Ubuntu 20.04。如果现有的 Kuboard 运行在这台主机上，把它保留在 `hosts` 中，再从它迁移：\n  kuboard-ha up --restore {host}"
     );
     Some(Finding::on(host, severity, "host.systemd-too-old", message).hint(hint))
@@ -59,7 +59,7 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         None => Some((
             "etcd.tls: all",
             choose(
-                "write `tls: peers` and `accept: [etcd.no-tls]` instead, which leaves etcd open to the users of the hosts",
+                "set `tls: peers` and `accept: [etcd.no-tls]` instead, which leaves etcd open to all users on the hosts",
                 "改写为 `tls: peers` 并加上 `accept: [etcd.no-tls]`（主机上的用户将能访问 etcd）",
             ),
         )),
@@ -81,11 +81,11 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
     };
 
     let message = tr!(
-        "HAProxy {version} of this host is too old: {user} needs {needed} or later.",
+        "HAProxy {version} on this host is too old: {user} needs {needed} or later.",
         "这台主机的 HAProxy {version} 太旧：{user} 需要 {needed} 或更高版本。"
     );
     let hint = tr!(
-        "{otherwise}, or add a package source with a newer HAProxy and install it:\n  {}",
+        "{otherwise}, or add a package repository with a newer HAProxy and install it:\n  {}",
         "{otherwise}，或者添加带有较新 HAProxy 的软件源并安装：\n  {}",
         observed.system.install_command("haproxy")
     );

@@ -75,7 +75,7 @@ impl DataDirectory<'_> {
             (
                 Severity::Blocked,
                 tr!(
-                    "{title} would get the whole directory, and other users would lose access",
+                    "{title} would take over the whole directory, and other users would lose access",
                     "{title} 将占用整个目录，其他用户会失去访问权限"
                 ),
             )

@@ -174,12 +174,12 @@ pub(crate) fn use_format_3_defaults(inventory: &mut Inventory) {
 pub(crate) fn warning(revision: usize, is_format_3: bool, hint: Text) -> Option<Finding> {
     let message = if is_format_3 {
         choose(
-            "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version, and does not name the state that it starts from.",
+            "An earlier version of kuboard-ha saved this plan. The plan does not include this version's updates, and does not record the state that it starts from.",
             "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新，也没有记录起始状态。",
         )
     } else {
         choose(
-            "An earlier version of kuboard-ha saved this plan. It lacks the updates of this version.",
+            "An earlier version of kuboard-ha saved this plan. The plan does not include this version's updates.",
             "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新。",
         )
     };

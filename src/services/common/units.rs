@@ -82,7 +82,7 @@ macro_rules! units {
 // The name and the folder of its template, the owner, the name in `logs`, the place in `down`, the restart rule.
 units! {
     ETCD = "etcd.service" from "etcd", Owner::Service(Service::Etcd), Some("etcd"),
-        Down::At(2, Text("one member after another, the leader last", "逐个停止成员，leader 最后")), Restart::With(ETCD_ENV, None);
+        Down::At(2, Text("one member at a time, the leader last", "逐个停止成员，leader 最后")), Restart::With(ETCD_ENV, None);
     QUESTDB = "questdb.service" from "questdb", Owner::Service(Service::Questdb), Some("questdb"),
         Down::At(1, Text("no replica writes to it any more", "已没有副本向它写入")), Restart::With(QUESTDB_ENV, None);
     ETCD_PROXY = "kuboard-etcd-proxy.service" from "etcd-proxy", Owner::Service(Service::EtcdProxy), Some("etcd-proxy"),
@@ -99,7 +99,7 @@ units! {
 
     // HAProxy restarts before Keepalived has seen two failed checks.
     HAPROXY = "haproxy.service", Owner::Service(Service::LoadBalancer), Some("haproxy"),
-        Down::At(6, Text("last, so that users get an answer", "最后停止，使用户能得到响应")), Restart::With(HAPROXY_CFG, Some("500ms"));
+        Down::At(6, Text("stopped last, so that users get an answer", "最后停止，使用户能得到响应")), Restart::With(HAPROXY_CFG, Some("500ms"));
     KEEPALIVED = "keepalived.service", Owner::Service(Service::LoadBalancer), Some("keepalived"),
         Down::At(5, Text("it releases the address", "它会释放地址")), Restart::With(KEEPALIVED_CONF, Some("1s"));
 
@@ -123,7 +123,7 @@ units! {
     DISKS = "kuboard-ha-disks.service" from "recovery", Owner::Host, Some("disks"),
         Down::Stays, Restart::Itself;
     METRICS = "kuboard-ha-metrics.service" from "monitoring", Owner::Host, Some("metrics"),
-        Down::At(4, Text("the services behind it stop", "它后面的服务将停止")), Restart::Itself;
+        Down::At(4, Text("the services behind it are being stopped", "它后面的服务将停止")), Restart::Itself;
 }
 
 /// The units that change routes or the packet filter.

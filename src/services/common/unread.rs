@@ -1,5 +1,5 @@
-//! The certificates and kubeconfigs that this machine lacks. Commands that only read work without them, and take what the hosts have
-//! for right.
+//! The certificates and kubeconfigs that are missing on this machine. Read-only commands work without them, and assume that the
+//! hosts' copies are correct.
 
 use super::owners::{CERTIFICATE, CONTAINER_HOSTS, HAPROXY_CFG, PROXY_CA, PROXY_CLIENT, certificate_copy};
 use crate::facts::model::Facts;

@@ -78,7 +78,7 @@ fn finish(builder: &mut PlanBuilder<'_>) {
     let all_observed = members.iter().all(|host| builder.observed.host(host).is_some());
     if *builder.goal == Goal::Adopt && all_observed && !etcd::is_set_up(builder) {
         let message = choose(
-            "There is nothing to take over: no host has an etcd from Kuboard's manual.",
+            "There is nothing to take over: no host has an etcd that was set up by following Kuboard's manual.",
             "没有可接管的内容：所有主机上都没有按 Kuboard 手册部署的 etcd。",
         );
         let hint = choose(
@@ -118,15 +118,15 @@ fn announcement(members: &[HostName], audit_log: Option<&HostName>, replicas: &[
         found.push(tr!("Kuboard on {}", "{} 上的 Kuboard", names(replicas)));
     }
     let mut message = tr!(
-        "kuboard-ha takes over {}, with all data. First it takes a backup and keeps every old file. Then the services restart one after \
-         another.",
+        "kuboard-ha will take over {}, including all data. It will first take a backup and keep every old \
+         file, then restart the services one at a time.",
         "kuboard-ha 将连同全部数据接管 {}。它会先备份，并保留每个旧文件，然后逐个重启服务。",
-        found.join("; ")
+        found.join(choose("; ", "；"))
     );
     if !replicas.is_empty() {
         message.push_str(choose(
-            " Everyone must log in again, because the SSO secret of the manual is replaced.",
-            "手册中的 SSO 密钥会被替换，所有人都需要重新登录。",
+            " Everyone will have to log in again, because the SSO secret from Kuboard's manual will be replaced.",
+            "Kuboard 手册中的 SSO 密钥会被替换，所有人都需要重新登录。",
         ));
     }
     Finding::cluster(Severity::Warning, ETCD_ADOPTION, message)

@@ -54,7 +54,7 @@ const AUDIT_BACKUPS: Accessory = Accessory {
     stage: ("backup", Text("Backups", "备份")),
     resource: ("backup", "audit-log"),
     title: Text(
-        "end the backups of the audit log (the existing ones are kept)",
+        "stop backing up the audit log (existing backups are kept)",
         "停止备份审计日志（已有的备份保留）",
     ),
     risk: Risk::None,
@@ -63,7 +63,7 @@ const OFF_SITE_COPIES: Accessory = Accessory {
     components: &[Component::OffSiteCopies],
     job: "backup.off-site-end",
     resource: ("backup", "copy"),
-    title: Text("remove the configuration of rclone", "删除 rclone 的配置"),
+    title: Text("remove the rclone configuration", "删除 rclone 的配置"),
     ..AUDIT_BACKUPS
 };
 const CERTIFICATES: Accessory = Accessory {
@@ -131,7 +131,7 @@ impl Accessory {
 pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let parts: [(_, _, fn(&mut JobBuilder<'_, '_>)); 2] = [
         (FORMER_ROLES, choose("Former roles", "原有角色"), former_roles),
-        (UNUSED_SECRETS, choose("Unused secrets", "不再使用的密钥"), unused_secrets),
+        (UNUSED_SECRETS, choose("Unused secrets", "不再使用的敏感信息"), unused_secrets),
     ];
     for (stage, title, add_steps) in parts {
         let before = builder.job_ids();
@@ -228,8 +228,8 @@ fn unused_secrets(job: &mut JobBuilder<'_, '_>) {
 
     let names: Vec<&str> = secrets.iter().map(SecretId::as_str).collect();
     let procedure =
-        removal(tr!("delete the secrets {}", "删除密钥 {}", names.join(", ")), &[], &[], &secrets);
-    let reason = Reason::Needed(tr!("the inventory no longer names them", "清单不再使用它们"));
+        removal(tr!("delete the secrets {}", "删除敏感信息 {}", names.join(", ")), &[], &[], &secrets);
+    let reason = Reason::Needed(tr!("the inventory no longer lists them", "清单不再使用它们"));
     job.call(ResourceId::new("secret", UNUSED_SECRETS), procedure, reason, Risk::None, limits::UNIT);
 }
 

@@ -103,14 +103,14 @@ pub(crate) fn only_renews(plan: &Plan, job: &Job, step: &Step) -> bool {
 fn replica_obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
     builder.inventory.kuboard.hosts.iter().find_map(|host| match builder.predicted(host) {
         None => Some(tr!(
-            "{host} is unreachable, and its replica must follow",
+            "{host} is unreachable, and its replica must be changed at the same time",
             "{host} 无法连接，而它的副本必须一起变更"
         )),
         Some(observed)
             if builder.inventory.uses_etcd_proxy() && !kuboard::has_moved(builder.inventory, observed) =>
         {
             Some(tr!(
-                "the replica on {host} does not use the proxy to etcd yet",
+                "the replica on {host} does not use the etcd proxy yet",
                 "{host} 上的副本还没有使用 etcd 代理"
             ))
         }
@@ -120,12 +120,12 @@ fn replica_obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
 
 fn waiting(wanted: EtcdTls, why: &str) -> Finding {
     let message = tr!(
-        "etcd cannot change to `etcd.tls: {}` now: {why}.",
+        "etcd cannot switch to `etcd.tls: {}` now: {why}.",
         "etcd 现在不能改为 `etcd.tls: {}`：{why}。",
         wanted.word()
     );
     let hint = choose(
-        "`kuboard-ha status` shows what is wrong. Repair it and run up again, or put the old value back",
+        "`kuboard-ha status` shows what is wrong. Fix the problem and run `up` again, or put the old value back",
         "`kuboard-ha status` 会显示问题。修复后再次执行 `up`，或者改回原来的值",
     );
     Finding::cluster(Severity::Blocked, ETCD_TLS_WAITS, message).hint(hint)

@@ -88,13 +88,13 @@ impl Commands {
         for (place, lines) in &self.unsaved {
             let lines = lines.join("\n  ");
             remarks.push(tr!(
-                "to keep that after a reload or a boot, add these lines {place}:\n  {lines}",
+                "to keep these rules after a reload or reboot, add these lines {place}:\n  {lines}",
                 "为了在重新加载或重启之后仍然有效，请把下面几行加到{place}：\n  {lines}"
             ));
         }
         remarks.extend(self.flushes_docker.then(|| {
             tr!(
-                "each reload of this firewall deletes Docker's rules. Only a restart of Docker and its containers restores them",
+                "each reload of this firewall deletes Docker's rules. They come back only when you restart Docker and its containers",
                 "该防火墙每次重新加载都会删除 Docker 的规则，只有重启 Docker 及其容器才能恢复"
             )
         }));
@@ -181,8 +181,8 @@ impl Commands {
         let source =
             file.unwrap_or(choose("the file or program that creates this table", "创建该表的文件或程序"));
         let place = tr!(
-            "as the first rules of the chain {chain} of the table {table}, in {source}",
-            "表 {table} 的链 {chain} 的所有规则之前，位于 {source}"
+            "as the first rules of the chain {chain} in the table {table}, in {source}",
+            "表 {table} 中链 {chain} 的最前面（位于 {source}）"
         );
         self.unsaved.entry(place).or_default().push(rule.replace('\'', ""));
         // Red Hat's unit flushes the rules itself.

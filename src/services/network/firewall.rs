@@ -13,7 +13,7 @@ use crate::event::Cause;
 use crate::facts::HostFacts;
 use crate::facts::rules::Hook;
 use crate::inventory::Inventory;
-use crate::language::{choose, tr};
+use crate::language::{choose, spaced, tr};
 use crate::resource::{HostName, Network};
 use crate::services::kuboard;
 
@@ -140,14 +140,14 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         (
             BLOCKED,
             tr!(
-                "{place} seems to block connections that are needed: {parts}. No request could test them.",
-                "{place}可能拦截了必需的连接：{parts}。没有请求能验证这一点。"
+                "{place} seems to block required connections: {parts}. They could not be tested with a real connection.",
+                "{place}可能拦截了必需的连接：{parts}。无法通过实际连接验证这一点。"
             ),
         )
     } else {
         (
             BLOCKED,
-            tr!("{place} blocks connections that are needed: {parts}.", "{place}拦截了必需的连接：{parts}。"),
+            tr!("{place} blocks required connections: {parts}.", "{place}拦截了必需的连接：{parts}。"),
         )
     };
 
@@ -167,7 +167,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         );
     }
 
-    let names = if names.is_empty() { choose("a firewall", "防火墙") } else { &names };
+    let names = spaced(if names.is_empty() { choose("a firewall", "防火墙") } else { &names });
     let blocks = match blocked.harm {
         Harm::Latent => choose("seems to block", "可能拦截了"),
         _ => choose("blocks", "拦截了"),
@@ -175,8 +175,8 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
     Problem {
         host: host.clone(),
         reason: tr!(
-            "{names} on {host} {blocks} connections that are needed",
-            "{host} 上的 {names} {blocks}必需的连接"
+            "{names} on {host} {blocks} required connections",
+            "{host} 上的{names}{blocks}必需的连接"
         ),
         cause: Cause::new(code, message, hint.join("\n")),
         harm: blocked.harm,

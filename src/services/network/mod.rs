@@ -141,7 +141,7 @@ fn problems(inventory: &Inventory, facts: &Facts) -> Vec<Problem> {
             Harm::FailsUp | Harm::Optional => continue,
         };
         cause.hint += &tr!(
-            "\nto go on in spite of it, write `{setting}` in the inventory",
+            "\nto continue anyway, add `{setting}` to the inventory",
             "\n如果要忽略它并继续，请在清单中写上 `{setting}`"
         );
     }

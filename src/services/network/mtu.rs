@@ -86,19 +86,20 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
         .unwrap_or("eth0");
 
     let message = tr!(
-        "Large packets between this host and {names} are lost, and small ones arrive. The MTU of the path is smaller than that of the hosts.",
+        "Large packets between this host and {names} are lost, but small ones arrive. The path MTU is smaller than the hosts' MTU.",
         "这台主机与 {names} 之间的大包会丢失，小包可以到达。链路的 MTU 小于主机的 MTU。"
     );
     let mut hint = tr!(
-        "correct the MTU of the switch or VPN, or lower that of {card} in the network configuration of {host}. To try 1400 now:\n  \
-         ping -c 3 -M do -s 1372 {peer}\n  # pods and tunnels on this card need a lower MTU too\n  ip link set {card} mtu 1400",
+        "correct the MTU of the switch or VPN, or lower the MTU of {card} in the network configuration of \
+         {host}. To try an MTU of 1400 now:\n  ping -c 3 -M do -s 1372 {peer}\n  # pods and tunnels on this \
+         interface need a lower MTU too\n  ip link set {card} mtu 1400",
         "请修正交换机或 VPN 的 MTU，或在 {host} 上调低 {card} 的 MTU 并写入网络配置。下面的命令测试并设为 1400：\n  \
          ping -c 3 -M do -s 1372 {peer}\n  # 这块网卡上的 Pod 和隧道也需要调低 MTU\n  ip link set {card} mtu 1400"
     );
     if !is_new && inventory.etcd.hosts.contains(host) {
         hint += choose(
-            "\nopen connections keep the old packet size. Then restart the member there:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
-            "\n已建立的连接仍使用原来的包大小，因此随后请重启该主机上的成员：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
+            "\nopen connections keep the old packet size. Afterwards, restart the etcd member on that host:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
+            "\n已建立的连接仍使用原来的包大小，因此随后请重启该主机上的 etcd 成员：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
         );
     }
     Problem {

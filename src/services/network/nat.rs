@@ -117,13 +117,13 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         Some(Stop { table, chain, .. }) => (
             if taken.is_ours {
                 tr!(
-                    "A rule in the chain {chain} also claims port {port} on {at}, as for an ingress. Its visitors get Kuboard, and a restart of Docker can reverse that.",
+                    "A rule in the chain {chain} also claims port {port} on {at}, as an ingress would. Requests meant for that rule currently reach Kuboard, and restarting Docker can reverse this.",
                     "链 {chain} 中的规则也要使用 {at} 的端口 {port}（常见于 Ingress）。它的访问者现在看到的是 Kuboard，重启 Docker 后情况可能反过来。"
                 )
             } else {
                 tr!(
-                    "Port {port} on {at} is taken by a rule in the chain {chain}, as for an ingress or a Kubernetes service. No connection would reach our service.",
-                    "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接到不了我们的服务。"
+                    "Port {port} on {at} is taken by a rule in the chain {chain}, such as an ingress or a Kubernetes service creates. No connection would reach this cluster's service.",
+                    "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接无法到达本集群的服务。"
                 )
             },
             if table.is_nftables() {
@@ -134,7 +134,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         ),
         None => (
             tr!(
-                "A stranger answers on port {port} of {at} through NAT. It may be an ingress or a Kubernetes service.",
+                "Another program answers on port {port} of {at} through NAT. It may be an ingress or a Kubernetes service.",
                 "{at} 的端口 {port} 经 NAT 转到了其他服务，可能是 Ingress 或 Kubernetes Service。"
             ),
             "kubectl get services,pods -A -o wide".to_owned(),
@@ -162,9 +162,9 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         host: host.clone(),
         reason: match taken.harm {
             Harm::Latent => {
-                tr!("NAT seems to take port {port} on {host}", "{host} 的端口 {port} 可能被 NAT 占用")
+                tr!("NAT seems to redirect port {port} on {host}", "{host} 的端口 {port} 可能被 NAT 占用")
             }
-            _ => tr!("NAT takes port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
+            _ => tr!("NAT redirects port {port} on {host}", "{host} 的端口 {port} 被 NAT 占用"),
         },
         cause: Cause::new(PORT_TAKEN, message, hint),
         harm: taken.harm,

@@ -149,7 +149,7 @@ impl Opening {
         };
         let to = listed(&self.destinations, ", ");
         let from = if self.sources.is_empty() {
-            choose("everywhere", "任意地址").to_owned()
+            choose("anywhere", "任意地址").to_owned()
         } else {
             listed(&self.sources, ", ")
         };

@@ -82,16 +82,16 @@ pub(super) fn untested<'f>(paths: &'f Paths<'f>, public_port: &Connection<'f>) -
 
     let socket = SocketAddr::new(public_port.address, public_port.port?);
     let rules = if paths.passages(public_port).iter().all(Passage::passes_for_certain) {
-        choose("The rules of the host admit them", "主机的规则允许用户访问")
+        choose("The host's firewall rules allow them", "主机的规则允许用户访问")
     } else {
-        choose("The rules of the host may admit only some of them", "主机的规则可能只允许部分用户访问")
+        choose("The host's firewall rules may allow only some of them", "主机的规则可能只允许部分用户访问")
     };
     let message = tr!(
-        "No machine could test whether users reach {socket}. {rules}, and a firewall in the network is not known.",
+        "No machine could test whether users can reach {socket}. {rules}, but it is unknown whether a firewall in the network blocks them.",
         "没有机器能测试用户是否能访问 {socket}。{rules}，网络中的防火墙情况未知。"
     );
     let hint = tr!(
-        "while Kuboard runs, test it on the machine of a user:\n  curl -i http://{socket}/",
+        "while Kuboard is running, test it from a user's machine:\n  curl -i http://{socket}/",
         "Kuboard 运行时，请在用户的机器上测试：\n  curl -i http://{socket}/"
     );
     Some(Finding::on(host, Severity::Note, "firewall.untested", message).hint(hint))

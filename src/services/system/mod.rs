@@ -160,8 +160,8 @@ fn report_pidof(job: &mut JobBuilder<'_, '_>) {
     }
 
     let message = tr!(
-        "Your own Keepalived runs here, and `pidof haproxy` also finds a proxy of kuboard-ha. If Keepalived checks your HAProxy in this way, it never notices that HAProxy has stopped.",
-        "这里运行着你自己的 Keepalived，而 `pidof haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这种方式检查你的 HAProxy，就发现不了 HAProxy 已停止。"
+        "Your own Keepalived is running on this host, and `pidof haproxy` also finds one of kuboard-ha's proxies. If Keepalived checks your HAProxy in this way, it will never notice that HAProxy has stopped.",
+        "这台主机上运行着你自己的 Keepalived，而 `pidof haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这种方式检查你的 HAProxy，就发现不了 HAProxy 已停止。"
     );
     let hint = tr!(
         "in its `vrrp_script`, use `systemctl is-active --quiet haproxy` instead",
@@ -191,7 +191,7 @@ fn allow_haproxy(job: &mut JobBuilder<'_, '_>) {
     ];
     let procedure = Procedure::new(SET_BOOLEAN, r#"setsebool -P "$boolean" 1"#, args);
     let reason =
-        Reason::Needed(tr!("HAProxy may not use its ports without it", "否则 HAProxy 不能使用它的端口"));
+        Reason::Needed(tr!("HAProxy cannot use its ports without it", "否则 HAProxy 不能使用它的端口"));
     job.call(ResourceId::new("selinux", HAPROXY_BOOLEAN), procedure, reason, Risk::None, limits::READY);
 }
 

@@ -90,7 +90,7 @@ fn transaction(installations: &[Step], adds_curl: bool) -> Step {
     Step {
         resource: ResourceId::new("package", names.join("+")),
         action: Action::Package { names },
-        reason: Reason::Needed(tr!("the services of this host need them", "这台主机上的服务需要它们")),
+        reason: Reason::Needed(tr!("the services on this host need them", "这台主机上的服务需要它们")),
         risk: Risk::None,
         limit: installations.iter().map(|step| step.limit).sum(),
     }

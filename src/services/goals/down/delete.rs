@@ -72,7 +72,7 @@ fn data_directories(job: &mut JobBuilder<'_, '_>) -> Vec<DataDirectory> {
         }
         EtcdData::Elsewhere => {
             let message = tr!(
-                "This host had a member of etcd, but {path} does not contain its data. That directory is left as it is.",
+                "This host used to run an etcd member, but {path} does not contain the member's data. That directory will not be touched.",
                 "这台主机曾有 etcd 成员，但 {path} 中没有它的数据。该目录保持不动。"
             );
             let hint = choose(
@@ -165,7 +165,7 @@ fn delete_state(job: &mut JobBuilder<'_, '_>) {
             TITLE,
             tr!(
                 "delete the backups, secrets and records in {state}{}",
-                "删除 {state} 中的备份、密钥和记录{}",
+                "删除 {state} 中的备份、敏感信息和记录{}",
                 named(job, "backups", &state)
             ),
         ),

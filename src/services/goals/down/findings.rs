@@ -51,16 +51,16 @@ impl DownPlanner<'_, '_> {
         let severity = if is_any_reached { Severity::Warning } else { Severity::Unknown };
         let left = match self.extent {
             DownExtent::Stop => choose(
-                "Its services may still run, and start at its next boot",
+                "Its services may still be running, and will start at its next boot",
                 "它的服务可能仍在运行，下次开机时也会启动",
             ),
             DownExtent::Uninstall => choose(
-                "Its services stay installed, and start at its next boot",
+                "Its services will stay installed, and will start at its next boot",
                 "它的服务不会被卸载，下次开机时会启动",
             ),
             DownExtent::DeleteData => choose(
-                "It keeps its services, data, secrets and backups",
-                "它的服务、数据、密钥和备份都会保留",
+                "Its services, data, secrets and backups will remain",
+                "它的服务、数据、敏感信息和备份都会保留",
             ),
         };
         let message = tr!("This host is unreachable: {why}. {left}.", "这台主机无法连接：{why}。{left}。");
@@ -80,7 +80,7 @@ impl DownPlanner<'_, '_> {
         } else if is_restoring {
             choose("A restore", "恢复")
         } else if etcd::has_unsettled_members(inventory, facts) {
-            choose("A change of the etcd members", "etcd 成员的变更")
+            choose("A change of etcd's membership", "etcd 成员的变更")
         } else {
             return None;
         };
@@ -91,7 +91,7 @@ impl DownPlanner<'_, '_> {
         let finding = Finding::cluster(Severity::Blocked, "down.unfinished-operation", message);
         Some(finding.hint(choose(
             "run `kuboard-ha up` first, then the same command again",
-            "先执行 `kuboard-ha up`，再次执行同一条命令",
+            "先执行 `kuboard-ha up`，然后再次执行同一条命令",
         )))
     }
 
@@ -116,12 +116,12 @@ impl DownPlanner<'_, '_> {
         let severity =
             if self.extent == DownExtent::DeleteData { Severity::Blocked } else { Severity::Warning };
         let message = tr!(
-            "This inventory lacks hosts of the cluster: {}. They would keep their services and secrets.",
-            "这份清单缺少集群的一些主机：{}。它们的服务和密钥会被留下。",
+            "Some of the cluster's hosts are missing from this inventory: {}. They would keep their services and secrets.",
+            "这份清单缺少集群的一些主机：{}。它们的服务和敏感信息会被遗留下来。",
             missing.join(", ")
         );
         let hint = tr!(
-            "add them to `hosts`, even if they are gone. To see the inventory that was applied last, on {witness}:\n  cat {}/inventory.yaml",
+            "add them to `hosts`, even if they no longer exist. To see the last applied inventory, run this on {witness}:\n  cat {}/inventory.yaml",
             "即使它们已不存在，也请加入 `hosts`。查看最近一次应用的清单，在 {witness} 上执行：\n  cat {}/inventory.yaml",
             manual::state(inventory)
         );
@@ -133,25 +133,25 @@ impl DownPlanner<'_, '_> {
         let mut findings = Vec::from_iter(hand_edits::left_secrets(host, observed));
         if self.extent >= DownExtent::Uninstall && kuboard::keeps_docker(observed) {
             let message = tr!(
-                "kuboard-ha installed Docker here, and leaves it for these containers: {}.",
-                "这里的 Docker 是 kuboard-ha 安装的，但为了这些容器而保留：{}。",
+                "kuboard-ha installed Docker on this host, but will keep it because these containers use it: {}.",
+                "这台主机上的 Docker 是 kuboard-ha 安装的，但这些容器还在使用它，所以会保留：{}。",
                 observed.leftovers.containers.join(", ")
             );
             let finding = Finding::on(host, Severity::Warning, "down.kept", message);
             findings.push(finding.hint(choose(
-                "to remove Docker too, remove them first",
+                "to remove Docker too, remove these containers first",
                 "要同时删除 Docker，请先删除这些容器",
             )));
         }
         if self.extent == DownExtent::DeleteData && !observed.leftovers.foreign.is_empty() {
             let message = tr!(
-                "These files stay, because kuboard-ha did not create them: {}.",
+                "These files will be kept, because kuboard-ha did not create them: {}.",
                 "这些文件不是 kuboard-ha 创建的，所以保留：{}。",
                 observed.leftovers.foreign.join(", ")
             );
             let finding = Finding::on(host, Severity::Warning, "down.kept", message);
             findings.push(finding.hint(choose(
-                "check whether they contain data of Kuboard, and delete them yourself",
+                "check whether they contain Kuboard data, and delete them yourself",
                 "请检查其中是否有 Kuboard 的数据，再自行删除",
             )));
         }
@@ -162,27 +162,27 @@ impl DownPlanner<'_, '_> {
         let balancer = self.builder.inventory.load_balancer.as_ref()?;
         let ports: Vec<String> = balancer.forward.keys().map(ToString::to_string).collect();
         let message = tr!(
-            "{} also forwards other ports: {}. Their clients, such as the nodes of a Kubernetes cluster, lose this address.",
+            "{} also forwards other ports: {}. Their clients, such as the nodes of a Kubernetes cluster, will no longer be able to use this address.",
             "{} 还转发其他端口：{}。它们的客户端（例如 Kubernetes 集群的节点）将无法再使用这个地址。",
             balancer.address,
             ports.join(", ")
         );
         let finding = Finding::cluster(Severity::Warning, DOWN_FORWARDED_PORTS, message);
         (!ports.is_empty()).then(|| {
-            finding.hint(choose("give these clients another address first", "请先让这些客户端改用其他地址"))
+            finding.hint(choose("point these clients at a different address first", "请先让这些客户端改用其他地址"))
         })
     }
 
     fn no_backup(&self) -> Option<Finding> {
         let message = choose(
-            "No new backup is taken, because etcd does not work. Its data and the earlier backups stay.",
+            "No new backup will be taken, because etcd is not working. Its data and the earlier backups will be kept.",
             "etcd 不可用，所以不会做新的备份。它的数据和之前的备份都会保留。",
         );
         let finding = Finding::cluster(Severity::Warning, DOWN_NO_BACKUP, message);
         let is_missing = self.extent == DownExtent::Uninstall && !self.has_backup();
         is_missing.then(|| {
             finding.hint(choose(
-                "to get one, run `kuboard-ha up` first",
+                "if you need a new backup, run `kuboard-ha up` first",
                 "如果需要新的备份，请先执行 `kuboard-ha up`",
             ))
         })
@@ -210,12 +210,12 @@ impl DownPlanner<'_, '_> {
         let stay = if outside.is_empty() {
             String::new()
         } else {
-            tr!(" These stay: {}.", "这些会保留：{}。", outside.join("; "))
+            tr!(" These will be kept: {}.", "这些会保留：{}。", outside.join(choose("; ", "；")))
         };
 
         let message = tr!(
-            "This deletes the data, the secrets and all backups on the hosts.{stay}",
-            "这会删除主机上的数据、密钥和全部备份。{stay}"
+            "This will delete the data, the secrets and all backups on the hosts.{stay}",
+            "这会删除主机上的数据、敏感信息和全部备份。{stay}"
         );
         let finding = Finding::cluster(Severity::Warning, DOWN_DELETES_DATA, message);
         let hint = choose(
@@ -236,11 +236,12 @@ pub(crate) fn report_start(builder: &mut PlanBuilder<'_>) {
             .any(|code| [ETCD_DATA_MISSING, ETCD_LOST_QUORUM, QUESTDB_DATA_MISSING].contains(&code));
         let severity = if lacks_data { Severity::Blocked } else { Severity::Warning };
         let message = tr!(
-            "{who} began to delete the data of this cluster, and was interrupted.",
+            "{who} started to delete this cluster's data, but was interrupted.",
             "{who} 已开始删除这个集群的数据，但被中断了。"
         );
-        Finding::cluster(severity, "down.deletion-unfinished", message).hint(tr!("to finish it, so that `up` builds an empty cluster:\n  kuboard-ha down --delete-data {}\nto return to a backup \
-             that is left:\n  kuboard-ha up --restore newest", "完成删除，之后 `up` 会部署空集群：\n  kuboard-ha down --delete-data {}\n回到剩下的备份：\n  kuboard-ha up --restore newest",
+        Finding::cluster(severity, "down.deletion-unfinished", message).hint(tr!("to finish the deletion, so that `up` builds an empty \
+                                                                                  cluster:\n  kuboard-ha down --delete-data {}\nto restore a \
+                                                                                  remaining backup instead:\n  kuboard-ha up --restore newest", "完成删除，之后 `up` 会部署空集群：\n  kuboard-ha down --delete-data {}\n或者从剩余的备份恢复：\n  kuboard-ha up --restore newest",
             builder.inventory.cluster
         ))
     } else {
@@ -248,7 +249,7 @@ pub(crate) fn report_start(builder: &mut PlanBuilder<'_>) {
             Severity::Note,
             STOPPED,
             tr!(
-                "{who} stopped this cluster. `up` starts it again.",
+                "{who} stopped this cluster. `up` will start it again.",
                 "{who} 停止了这个集群。`up` 会重新启动它。"
             ),
         )
@@ -268,7 +269,7 @@ pub(crate) fn refuse_backup(builder: &mut PlanBuilder<'_>) -> bool {
         shutdown.who_and_when()
     );
     let hint = choose(
-        "start it with `kuboard-ha up`. To see the backups that it has:\n  kuboard-ha backup --list",
+        "start it with `kuboard-ha up`. To see the existing backups:\n  kuboard-ha backup --list",
         "用 `kuboard-ha up` 启动它。查看已有的备份：\n  kuboard-ha backup --list",
     );
     builder.find(Finding::cluster(Severity::Blocked, STOPPED, message).hint(hint));
@@ -278,8 +279,8 @@ pub(crate) fn refuse_backup(builder: &mut PlanBuilder<'_>) -> bool {
 /// The finding that blocks `exec --rolling`, which would wait for services that are stopped.
 pub(crate) fn refuse_rolling(facts: &Facts) -> Option<Finding> {
     let message = tr!(
-        "{} stopped this cluster, so no service would work again.",
-        "{} 停止了这个集群，所以服务都不会恢复。",
+        "{} stopped this cluster, so a rolling run cannot wait for its services to come back.",
+        "{} 停止了这个集群，所以滚动执行时等不到服务恢复。",
         Shutdown::of(facts)?.who_and_when()
     );
     let hint = choose(

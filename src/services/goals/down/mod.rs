@@ -109,7 +109,7 @@ fn record_author(job: &mut JobBuilder<'_, '_>, shutdown: &Shutdown) {
     let author = shutdown.author();
     if job.predicted().is_some_and(|predicted| predicted.manifest.get(STOPPED_BY) != Some(&author)) {
         let action = Action::Record { entries: [(STOPPED_BY.to_owned(), author)].into() };
-        let reason = Reason::Needed(tr!("`status` shows it", "`status` 会显示它"));
+        let reason = Reason::Needed(tr!("so that `status` can show it", "供 `status` 显示"));
         job.step(ResourceId::new("manifest", "stopped/by"), action, reason, Risk::None, limits::QUICK);
     }
 }

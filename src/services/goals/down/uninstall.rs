@@ -80,7 +80,7 @@ fn remove_files(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
         // A packaged Docker may have taken the place of ours.
         let is_ours = unit != kuboard::DOCKER_UNIT;
         if is_ours && !stays(inventory, observed, &format!("/etc/systemd/system/{unit}")) {
-            stop_unit(job, &unit, false, choose("its files are deleted", "它的文件将被删除"));
+            stop_unit(job, &unit, false, choose("its files will be deleted", "它的文件将被删除"));
         }
     }
     questdb::remember_limits(job);
@@ -117,7 +117,7 @@ fn tidy(job: &mut JobBuilder<'_, '_>, observed: &HostFacts) {
         (
             TITLE,
             tr!(
-                "delete links and empty directories, and restore the files of packages",
+                "delete links and empty directories, and restore the packages' original files",
                 "删除链接和空目录，并还原软件包的文件"
             ),
         ),

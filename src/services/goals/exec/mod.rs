@@ -96,25 +96,25 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
     if let Some(log) = inventory.audit_log().filter(|log| request.hosts.contains(&log.host)) {
         let message = if inventory.strict_audit_log().is_some() {
             choose(
-                "If the command reboots this host or stops QuestDB, the audit log pauses. Users get error 503 during that time, because kuboard.audit is `strict`.",
+                "If the command reboots this host or stops QuestDB, the audit log will pause. Users will get error 503 during that time, because kuboard.audit is `strict`.",
                 "如果命令会重启这台主机或停止 QuestDB，审计日志会暂停。因为 kuboard.audit 为 `strict`，这段时间用户会看到 503 错误。",
             )
         } else {
             choose(
-                "If the command reboots this host or stops QuestDB, the audit log pauses. Kuboard keeps working, but does not record what users do.",
+                "If the command reboots this host or stops QuestDB, the audit log will pause. Kuboard will keep working, but will not record what users do.",
                 "如果命令会重启这台主机或停止 QuestDB，审计日志会暂停。Kuboard 仍可使用，但不记录用户的操作。",
             )
         };
         let finding = Finding::on(&log.host, Severity::Warning, "exec.audit-log-pauses", message);
         findings.push(finding.hint(choose(
-            "to leave this host for later, name the others with --on",
+            "to leave this host for later, list the other hosts with --on",
             "要稍后再处理这台主机，请用 --on 指定其他主机",
         )));
     }
 
     if let Some(own) = &request.own_host {
         let message = choose(
-            "kuboard-ha runs on this host, so its turn is the last. If the command reboots it, this run ends there, and its services return by themselves.",
+            "kuboard-ha is running on this host, so this host comes last. If the command reboots the host, this run will end there, and the host's services will start again on their own.",
             "kuboard-ha 正运行在这台主机上，所以它排在最后。如果命令重启了它，本次运行到此结束，它的服务会自行恢复。",
         );
         findings.push(Finding::on(own, Severity::Warning, "exec.own-host", message).hint(choose(
@@ -127,9 +127,10 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
     let has_balancers = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.hosts.is_empty());
     if has_replica && !has_balancers && inventory.kuboard.hosts.len() > 1 {
         let message = choose(
-            "kuboard-ha manages no load balancer here, so it cannot drain the replicas. \
-                       Requests to a replica that stops fail until the health check of your load balancer notices it.",
-            "这里的负载均衡不由 kuboard-ha 管理，所以无法摘除副本的流量。在你的负载均衡的健康检查发现之前，发往已停止副本的请求会失败。",
+            "kuboard-ha does not manage this cluster's load balancer, so it cannot drain the replicas. \
+             Requests to a stopped replica will fail until your load balancer's health check notices that \
+             it is down.",
+            "这个集群的负载均衡不由 kuboard-ha 管理，所以无法摘除副本的流量。在你的负载均衡的健康检查发现之前，发往已停止副本的请求会失败。",
         );
         findings.push(Finding::cluster(Severity::Warning, "exec.not-drained", message));
     }
@@ -148,14 +149,14 @@ pub(crate) fn not_applied(inventory: &Inventory, facts: &Facts, host: &HostName)
     let why = match missing {
         Some(service) => tr!("{} is not installed", "{} 没有安装", service.title()),
         None if is_elsewhere && inventory.kuboard.hosts.contains(host) => {
-            tr!("the replica has other addresses", "副本的地址不同")
+            tr!("the replica still uses different addresses", "副本的地址不同")
         }
         None => return None,
     };
     let message =
-        tr!("The inventory is not applied to this host yet: {why}.", "清单还没有应用到这台主机：{why}。");
+        tr!("The inventory has not been applied to this host yet: {why}.", "清单还没有应用到这台主机：{why}。");
     let hint = choose(
-        "run `kuboard-ha up` first, or use the inventory that was applied last",
+        "run `kuboard-ha up` first, or use the last applied inventory",
         "先执行 `kuboard-ha up`，或者使用最近一次应用的清单",
     );
     Some(Finding::on(host, Severity::Blocked, "exec.not-applied", message).hint(hint))
@@ -170,7 +171,7 @@ pub(crate) fn shutting_down(host: &HostName) -> Finding {
         choose("A shutdown of this host is scheduled or has begun.", "这台主机已计划关机，或者正在关机。"),
     )
     .hint(choose(
-        "wait until it is back, or cancel the shutdown on the host:\n  shutdown -c",
+        "wait until the host is back, or cancel the shutdown on the host:\n  shutdown -c",
         "等它恢复，或者在主机上取消关机：\n  shutdown -c",
     ))
 }

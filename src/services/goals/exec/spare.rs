@@ -2,7 +2,7 @@
 
 use crate::facts::Facts;
 use crate::inventory::{Inventory, Service};
-use crate::language::{choose, tr};
+use crate::language::{choose, spaced, tr};
 use crate::plan::availability::{Need, State, quorum};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, Severity};
@@ -15,19 +15,20 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let needs = [
         (choose("etcd member", "etcd 成员"), availability.can_spare(Service::Etcd, host).err()),
         (choose("etcd member", "etcd 成员"), external_quorum(builder.inventory, builder.observed, host)),
-        ("replica", availability.can_spare(Service::Kuboard, host).err()),
+        (choose("replica", "副本"), availability.can_spare(Service::Kuboard, host).err()),
         (choose("load balancer", "负载均衡"), availability.can_spare(Service::LoadBalancer, host).err()),
     ];
 
     let mut only = Vec::new();
     let mut reasons = Vec::new();
     for (what, need) in needs {
+        let what = spaced(what);
         match need {
             Some(Need::Only) => only.push(what),
-            Some(Need::NoOtherWorks) => reasons.push(tr!("no other {what} works", "没有其他可用的{what}")),
+            Some(Need::NoOtherWorks) => reasons.push(tr!("no other {what} is working", "没有其他可用的{what}")),
             Some(Need::Quorum { needed, healthy }) => {
                 reasons.push(tr!(
-                    "etcd needs {needed} healthy members for its quorum, and would have {healthy}",
+                    "etcd needs {needed} healthy members for its quorum, but would have only {healthy}",
                     "etcd 的 quorum 需要 {needed} 个健康成员，届时只有 {healthy} 个"
                 ));
             }
@@ -47,15 +48,15 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
             tr!("it runs the only {}", "它运行着唯一的{}", only.join(choose(" and the only ", "和唯一的"))),
         );
         tr!(
-            "name the other hosts with --on. If you accept an outage, use --on {host} without --rolling",
+            "list the other hosts with --on. If you accept an outage, use --on {host} without --rolling",
             "用 --on 指定其他主机。如果可以接受中断，用 --on {host} 且不带 --rolling"
         )
     };
     if !reasons.is_empty() {
         let message = tr!(
-            "The cluster cannot spare this host: {}.",
+            "The cluster cannot do without this host: {}.",
             "集群现在离不开这台主机：{}。",
-            reasons.join("; ")
+            reasons.join(choose("; ", "；"))
         );
         builder.find(Finding::on(host, Severity::Blocked, "exec.not-spare", message).hint(hint));
     }
@@ -85,7 +86,7 @@ fn audit_log(builder: &PlanBuilder<'_>, host: &HostName) -> Option<String> {
     let is_at_risk = is_down && log != host && builder.inventory.kuboard.hosts.contains(host);
     is_at_risk.then(|| {
         tr!(
-            "its replica may not start again while QuestDB on {log} is down",
+            "its replica might not be able to restart while QuestDB on {log} is down",
             "{log} 上的 QuestDB 宕机期间，它的副本可能无法再启动"
         )
     })

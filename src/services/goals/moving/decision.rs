@@ -69,8 +69,8 @@ pub(crate) fn decide(
             "集群中已有数据，它们会被替换。",
         );
         let hint = choose(
-            "to replace it, run the same command again with `--yes`. The present data is saved as a backup first",
-            "要替换它们，加上 `--yes` 再次执行同一条命令。现在的数据会先保存为备份",
+            "to replace it, run the same command again with `--yes`. The current data will be saved as a backup first",
+            "要替换它们，加上 `--yes` 再次执行同一条命令。当前的数据会先保存为备份",
         );
         MigrationDecision::Refuse(Finding::cluster(Severity::Blocked, "moving.in-use", message).hint(hint))
     }
@@ -78,11 +78,11 @@ pub(crate) fn decide(
 
 fn done(host: &HostName) -> MigrationDecision {
     let message = tr!(
-        "The data of {host} was migrated before. The cluster keeps its present data.",
-        "{host} 的数据已经迁移过。集群保留现在的数据。"
+        "The data from {host} has already been migrated. The cluster will keep its current data.",
+        "{host} 的数据已经迁移过。集群保留当前的数据。"
     );
     let hint = choose(
-        "to replace it with that of the old Kuboard once more, run the same command with `--again --yes`",
+        "to replace it with the old Kuboard's data again, run the same command with `--again --yes`",
         "要再次用旧 Kuboard 的数据替换，加上 `--again --yes` 执行同一条命令",
     );
     MigrationDecision::Done(Finding::cluster(Severity::Warning, MOVING_DONE, message).hint(hint))
@@ -90,12 +90,12 @@ fn done(host: &HostName) -> MigrationDecision {
 
 fn refuse_repetition(host: &HostName) -> MigrationDecision {
     let message = tr!(
-        "The cluster may have got its data from a migration already. The data of {host} would replace all changes since then.",
+        "The cluster's data may already come from a migration. The data from {host} would overwrite all changes made since then.",
         "集群的数据可能已经来自一次迁移。{host} 的数据会替换此后的全部变更。"
     );
     let hint = choose(
-        "to replace them, run the same command with `--again --yes`. The present data is saved as a backup first",
-        "要替换它们，加上 `--again --yes` 执行同一条命令。现在的数据会先保存为备份",
+        "to overwrite them, run the same command with `--again --yes`. The current data will be saved as a backup first",
+        "要替换它们，加上 `--again --yes` 执行同一条命令。当前的数据会先保存为备份",
     );
     MigrationDecision::Refuse(Finding::cluster(Severity::Blocked, "moving.in-use", message).hint(hint))
 }

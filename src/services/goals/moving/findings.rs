@@ -32,12 +32,12 @@ pub(super) fn usable<'o>(
             return Err(not_found(host));
         }
         let message = tr!(
-            "Kuboard on this host does not store its data itself: it is a replica of a cluster.",
+            "Kuboard on this host does not store its own data: it is a replica in a cluster.",
             "这台主机上的 Kuboard 自己不保存数据：它是某个集群的副本。"
         );
         let hint = tr!(
-            "save the inventory of that cluster in a new folder, and take it over in place from there:\n  kuboard-ha init HOST\n  \
-                    kuboard-ha up --adopt",
+            "save that cluster's inventory in a new directory, then adopt the cluster in place from that \
+             directory:\n  kuboard-ha init HOST\n  kuboard-ha up --adopt",
             "在新目录中保存该集群的清单，再从那里原地接管：\n  kuboard-ha init HOST\n  kuboard-ha up --adopt"
         );
         return blocked("moving.not-single", message, hint);
@@ -45,7 +45,7 @@ pub(super) fn usable<'o>(
 
     let Some(folder) = &found.folder else {
         let message = tr!(
-            "The folder with the data of Kuboard was not found, or its name has unusual characters.",
+            "Kuboard's data directory was not found, or its name contains unusual characters.",
             "没有找到 Kuboard 的数据目录，或者目录名含有特殊字符。"
         );
         let hint = choose(
@@ -58,16 +58,16 @@ pub(super) fn usable<'o>(
 
     if inventory.kuboard.hosts.contains(host) && inventory.kuboard.data_dir == *folder {
         let message = tr!(
-            "kuboard.data_dir is {folder}, the folder of the present Kuboard, which is only read.",
-            "kuboard.data_dir 是 {folder}，即现有 Kuboard 的目录，而该目录只会被读取。"
+            "kuboard.data_dir is {folder}, but that is the existing Kuboard's directory, which kuboard-ha never writes to.",
+            "kuboard.data_dir 是 {folder}，即现有 Kuboard 的目录，而 kuboard-ha 不会写入该目录。"
         );
-        let hint = tr!("set kuboard.data_dir to another directory", "把 kuboard.data_dir 设为其他目录");
+        let hint = tr!("set kuboard.data_dir to a different directory", "把 kuboard.data_dir 设为其他目录");
         return blocked("moving.same-folder", message, hint);
     }
 
     if let Some(version) = old_version(found) {
         let message = tr!(
-            "Kuboard {version} is too old: its data has another form.",
+            "Kuboard {version} is too old: it stores its data in a different format.",
             "Kuboard {version} 太旧：它的数据格式不同。"
         );
         return blocked("moving.too-old", message, upgrade_hint(found, &inventory.kuboard.image));
@@ -82,7 +82,7 @@ pub(super) fn usable<'o>(
             size(needed),
             size(found.free_bytes)
         );
-        let hint = tr!("free some space on this host", "请在这台主机上腾出空间");
+        let hint = tr!("free up some space on this host", "请在这台主机上腾出空间");
         return blocked("moving.no-space", message, hint);
     }
 
@@ -91,18 +91,18 @@ pub(super) fn usable<'o>(
         && let Some(pod) = &found.pod
     {
         let message = tr!(
-            "Kuboard is a static pod of Kubernetes here, which kuboard-ha never stops.",
-            "这里的 Kuboard 是 Kubernetes 的静态 Pod，kuboard-ha 不会停止它。"
+            "Kuboard runs as a Kubernetes static pod on this host, and kuboard-ha never stops static pods.",
+            "这台主机上的 Kuboard 是 Kubernetes 的静态 Pod，kuboard-ha 不会停止它。"
         );
         let hint = tr!(
-            "stop it on the host, then run the same command again, which continues:\n  mv {pod} /root/\nto start it again, move the \
-             file back",
+            "stop the pod on the host, then run the same command again to continue:\n  mv {pod} /root/\nto \
+             start the pod again, move the file back",
             "在主机上停止它，再次执行同一条命令即可继续：\n  mv {pod} /root/\n要重新启动它，把文件移回原处"
         );
         return blocked("moving.static-pod", message, hint);
     }
     if found.running && found.container.is_none() {
-        let message = tr!("The static pod of Kuboard still runs.", "Kuboard 的静态 Pod 仍在运行。");
+        let message = tr!("Kuboard's static pod is still running.", "Kuboard 的静态 Pod 仍在运行。");
         let hint = tr!("wait a moment, then run the same command again", "稍等片刻，再次执行同一条命令");
         return blocked("moving.static-pod", message, hint);
     }
@@ -111,12 +111,12 @@ pub(super) fn usable<'o>(
 
 fn not_found(host: &HostName) -> Finding {
     let message = choose(
-        "This host has no data of a Kuboard that was started with `docker run` or as a static pod.",
+        "This host has no data from a Kuboard that was started with `docker run` or as a static pod.",
         "这台主机上没有以 `docker run` 或静态 Pod 方式启动的 Kuboard 的数据。",
     );
     let hint = choose(
-        "use the host on which this prints a container:\n  docker ps -a | grep kuboard\nif you have stopped a static pod, move its \
-                manifest to /root",
+        "use the host on which this command lists a container:\n  docker ps -a | grep kuboard\nif you have \
+         stopped a static pod, move its manifest to /root",
         "请使用执行这条命令能看到容器的主机：\n  docker ps -a | grep kuboard\n如果你停止了静态 Pod，请把它的 manifest 移到 /root",
     );
     Finding::on(host, Severity::Blocked, "moving.not-found", message).hint(hint)
@@ -144,7 +144,7 @@ pub(crate) fn other_installation(host: &HostName, found: &ExistingKuboard) -> Op
         "Kuboard 运行{place}，所以 kuboard-ha 无法读取或停止它的容器。"
     );
     let hint = choose(
-        "stop the container, copy the FOLDER that it mounts as /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard",
+        "stop the container, copy the FOLDER that it has mounted at /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard",
         "停止容器，复制它挂载为 /data 的目录 FOLDER，再次执行同一条命令：\n  cp -aT FOLDER /usr/share/kuboard",
     );
     Some(Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint))
@@ -152,7 +152,7 @@ pub(crate) fn other_installation(host: &HostName, found: &ExistingKuboard) -> Op
 
 fn inside_kubernetes(host: &HostName) -> Finding {
     let message = choose(
-        "Kuboard is installed inside Kubernetes, with its etcd in other pods. kuboard-ha cannot migrate this kind.",
+        "Kuboard is installed inside Kubernetes, with its etcd in other pods. kuboard-ha cannot migrate this kind of installation.",
         "Kuboard 安装在 Kubernetes 内部，它的 etcd 在其他 Pod 中。kuboard-ha 无法迁移这种安装。",
     );
     let hint = choose(
@@ -164,7 +164,7 @@ fn inside_kubernetes(host: &HostName) -> Finding {
 
 fn managed(host: &HostName, cluster: &str) -> Finding {
     let message = tr!(
-        "kuboard-ha already manages this host, in the cluster {cluster}.",
+        "kuboard-ha already manages this host, as part of the cluster {cluster}.",
         "这台主机已由 kuboard-ha 管理，属于集群 {cluster}。"
     );
     let hint = tr!(
@@ -177,7 +177,7 @@ fn managed(host: &HostName, cluster: &str) -> Finding {
 fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {
     if let Some(pod) = &found.pod_settings {
         return tr!(
-            "upgrade it first: write the image {image} into {}, let the pod start, and log in once. Then run the same command again",
+            "upgrade it first: set the image to {image} in {}, wait for the pod to start, and log in once. Then run the same command again",
             "请先升级：把镜像 {image} 写入 {}，等 Pod 启动后登录一次，再次执行同一条命令",
             pod.manifest
         );
@@ -202,7 +202,7 @@ fn old_version(found: &ExistingKuboard) -> Option<&str> {
 }
 
 pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding {
-    let mut message = tr!("The data of Kuboard", "Kuboard 的数据");
+    let mut message = tr!("Kuboard's data", "Kuboard 的数据");
     if let Some(container) = &found.container {
         let version = found.version.as_ref().map(|version| format!(", {version}")).unwrap_or_default();
         message.push_str(&tr!(
@@ -213,7 +213,7 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
         ));
     }
 
-    message.push_str(choose(" moves to the new cluster: ", "将迁移到新集群："));
+    message.push_str(choose(" will be migrated to the new cluster: ", "将迁移到新集群："));
     if let (Some(users), Some(clusters)) = (found.users, found.clusters) {
         message.push_str(&tr!("{users} users, {clusters} clusters, ", "{users} 个用户，{clusters} 个集群，"));
     }
@@ -225,17 +225,17 @@ pub(super) fn announcement(host: &HostName, found: &ExistingKuboard) -> Finding 
     ));
 
     if found.running {
-        message.push_str(choose(" Nobody can log in from the moment when the container stops until the new cluster serves, about 2 min.", "从容器停止到新集群提供服务，约 2 分钟内无法登录。"));
+        message.push_str(choose(" Logins will fail for about 2 min, from when the container stops until the new cluster is ready.", "从容器停止到新集群提供服务，约 2 分钟内无法登录。"));
     }
     if found.needs_copy {
         message.push_str(choose(
-            " The container is kept, and its data is only read.",
+            " The container will be kept, and its data will only be read.",
             "容器会保留，它的数据只会被读取。",
         ));
     } else {
         let folder = found.folder.as_deref().unwrap_or_default();
         message.push_str(&tr!(
-            " The container and its folder {folder} are kept, and the folder is only read.",
+            " The container and its directory {folder} will be kept, and the directory will only be read.",
             "容器及其目录 {folder} 会保留，该目录只会被读取。"
         ));
     }

@@ -32,11 +32,11 @@ pub fn inventory(machines: &[ObservedMachine<'_>], ssh: &[(&str, String)]) -> Op
     if let Some((machine, found)) = single {
         text.single(machine, &found, ssh);
         let login = machine.login;
-        let title = format!("Three hosts that continue the Kuboard of {login}.");
+        let title = format!("Three hosts that replace the Kuboard on {login}.");
         let command = format!("kuboard-ha up --restore {login}");
         let steps = [
-            format!("Run `{command} --dry-run`: it shows what moves, and changes nothing."),
-            format!("Run `{command}`: it moves all users, clusters and the audit log to these hosts."),
+            format!("Run `{command} --dry-run`: it shows what would be migrated, and changes nothing."),
+            format!("Run `{command}`: it migrates all users, clusters and the audit log to these hosts."),
         ];
         return Some(text.with_steps(&title, &steps));
     }
@@ -45,7 +45,7 @@ pub fn inventory(machines: &[ObservedMachine<'_>], ssh: &[(&str, String)]) -> Op
         text.cluster(&cluster, ssh);
         let steps = [
             "Run `kuboard-ha up --adopt --dry-run`: it shows what would change, and changes nothing.",
-            "Run `kuboard-ha up --adopt`: it takes over one host after another, with all data.",
+            "Run `kuboard-ha up --adopt`: it takes over the hosts one at a time, including all data.",
         ];
         text.with_steps("The cluster that was built by hand.", &steps.map(str::to_owned))
     })
@@ -216,11 +216,11 @@ impl InventoryText {
         } else {
             self.row(
                 &format!("  url: {}", quoted(endpoint)),
-                "KUBOARD_ENDPOINT; let this name point to the load balancer",
+                "KUBOARD_ENDPOINT; point this name at the load balancer",
             );
         }
         if found.folder.as_deref() == Some("/var/lib/kuboard") {
-            self.row("  data_dir: /var/lib/kuboard-replica", "the old Kuboard has the default directory");
+            self.row("  data_dir: /var/lib/kuboard-replica", "the old Kuboard uses the default directory");
         }
         self.kuboard(login, found);
 
@@ -265,7 +265,7 @@ impl InventoryText {
         if !endpoint.is_empty() {
             self.row(
                 &format!("  url: {}", quoted(&endpoint)),
-                "KUBOARD_ENDPOINT; agents know it, so it must not change",
+                "KUBOARD_ENDPOINT; agents use it, so it must not change",
             );
         }
         if cluster.questdb.is_none() {
@@ -276,9 +276,9 @@ impl InventoryText {
         self.line("\netcd:");
         self.row(&format!("  hosts: {}", cluster.list(&cluster.members)), "etcd's member list");
         if let Some(version) = &cluster.etcd_version {
-            self.row(&format!("  version: {version}"), "the version that runs");
+            self.row(&format!("  version: {version}"), "the version that is running");
         }
-        self.row("  # tls: all", "set it after the adoption: it keeps other users from the kubeconfigs");
+        self.row("  # tls: all", "set it after the adoption: it stops other users from reading the kubeconfigs");
 
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");

@@ -65,7 +65,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 
 /// Adds the jobs that stop an existing Kuboard and save its data as a backup.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
-    builder.stage(STAGE, choose("The present Kuboard", "现有的 Kuboard"));
+    builder.stage(STAGE, choose("The existing Kuboard", "现有的 Kuboard"));
     for host in builder.inventory.hosts.keys() {
         let Some(observed) = builder.observed.host(host) else { continue };
         match findings::usable(builder.inventory, host, observed) {
@@ -144,7 +144,7 @@ fn move_out(builder: &mut PlanBuilder<'_>, host: &HostName, observed: &HostFacts
         (TITLE, tr!("copy its data into a backup", "把它的数据复制为备份")),
     ];
     let save = Procedure::new("moving.save", include_str!("save.sh"), args);
-    let reason = Reason::Needed(tr!("the new cluster continues with it", "新集群将继续使用这些数据"));
+    let reason = Reason::Needed(tr!("the new cluster will use this data", "新集群将继续使用这些数据"));
     job.call(ResourceId::new("etcd", "backup"), save, reason, Risk::None, limits::DATA);
     job.done();
 }
