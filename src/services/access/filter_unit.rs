@@ -45,7 +45,7 @@ impl FilterUnit {
         let lacks_loop = has_exited && !predicted.keeps(file);
 
         if runs_earlier_unit || may_use_edit || lacks_loop {
-            let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
+            let reason = Reason::Needed(tr!("to apply its new settings", "使新设置生效"));
             job.unit(name, UnitChange::Restart, &files, reason, Risk::None, limits::QUICK);
         }
     }

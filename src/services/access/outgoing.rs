@@ -296,7 +296,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
 
 fn report_other_cluster(job: &mut JobBuilder<'_, '_>) {
     let message = choose(
-        "Containers on this host can reach etcd or QuestDB, because the rules against that belong to another cluster here.",
+        "Containers on this host can reach etcd or QuestDB, because the rules that should block them belong to a \
+         different cluster on the same host.",
         "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
     );
     let hint = tr!(
@@ -322,7 +323,7 @@ fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Re
     if !job.predicted().is_some_and(is_loaded) {
         let args = [
             ("unit", OUTGOING.name.to_owned()),
-            (TITLE, tr!("keep other containers from etcd and QuestDB", "阻止其他容器访问 etcd 和 QuestDB")),
+            (TITLE, tr!("block other containers from reaching etcd and QuestDB", "阻止其他容器访问 etcd 和 QuestDB")),
         ];
         let load = Procedure::new(
             LOAD,
@@ -330,7 +331,7 @@ fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Re
             args,
         );
         let reason = Reason::Needed(tr!(
-            "after NAT, they have the address of this host",
+            "after NAT, their traffic comes from this host's address",
             "经过 NAT 后，它们使用这台主机的地址"
         ));
         job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, limits::QUICK);
@@ -360,13 +361,13 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: boo
         job.packages(
             &[package],
             choose(
-                "for the rules that keep others from etcd and QuestDB",
+                "for the rules that block others from etcd and QuestDB",
                 "用于阻止他人访问 etcd 和 QuestDB 的规则",
             ),
         );
     } else if is_open {
         let message = choose(
-            "Every user of this host can reach etcd without a certificate, because it has neither nftables nor iptables.",
+            "Any user on this host can reach etcd without a certificate, because the host has neither nftables nor iptables.",
             "这台主机既没有 nftables 也没有 iptables，所以它的每个用户都能不用证书访问 etcd。",
         );
         let hint = tr!("install one of them:\n  {install}", "请安装其中之一：\n  {install}");
@@ -385,7 +386,7 @@ fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
-    let why = choose("neither etcd nor QuestDB admits this host", "etcd 和 QuestDB 都不接受这台主机");
+    let why = choose("neither etcd nor QuestDB accepts connections from this host", "etcd 和 QuestDB 都不接受来自这台主机的连接");
     job.no_unit(OUTGOING.name, OUTGOING.file, why);
     for path in FILES {
         job.no_file(path, why);

@@ -207,8 +207,8 @@ fn undo(service: Service, observed: &HostFacts) -> Vec<Step> {
         resource,
         action,
         reason: Reason::Needed(tr!(
-            "{} rejects a client that needs it",
-            "{} 拒绝了需要它的客户端",
+            "{} rejects a client that needs access",
+            "{} 拒绝了需要访问它的客户端",
             service.title()
         )),
         risk: Risk::None,
@@ -244,7 +244,7 @@ fn check(builder: &mut PlanBuilder<'_>, service: Service, client: &HostName, res
         after_services(&mut job);
     }
     let reason = Reason::Needed(tr!(
-        "if a client is rejected, the previous list is restored",
+        "if a client is rejected, the previous list will be restored",
         "如果有客户端被拒绝，就恢复原来的列表"
     ));
     job.wait(ResourceId::new(service.section(), "clients"), probe, reason, limits::CHECK);

@@ -77,7 +77,7 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
     let Some(questdb) = wanted(builder.inventory) else { return };
     if builder.predicted(&questdb.host).is_some_and(is_set_up) {
         let mut job = builder.job("backup.take-audit-log", STAGE, &questdb.host);
-        run_script(&mut job, SCRIPT, "", choose("it was requested", "已要求备份"));
+        run_script(&mut job, SCRIPT, "", choose("it was requested", "按要求备份"));
         off_site::copy_now(&mut job, "audit-log");
         job.done();
     }

@@ -72,11 +72,12 @@ fn unknown_authority(system: &System) -> Cause {
     Cause::new(
         "backup.storage-tls",
         choose(
-            "The host does not know the CA that has signed the certificate of the storage.",
-            "主机不信任为存储签发证书的 CA。",
+            "The host does not trust the CA that signed the storage server's certificate.",
+            "主机不信任为存储服务签发证书的 CA。",
         ),
         tr!(
-            "copy the certificate of that CA as storage-ca.crt to each host with backups. Run this there, then `kuboard-ha backup`:\n  cp storage-ca.crt {folder}/ && {update}",
+            "copy that CA's certificate to each host that keeps backups, as storage-ca.crt. Run this on those hosts, \
+             then run `kuboard-ha backup`:\n  cp storage-ca.crt {folder}/ && {update}",
             "把该 CA 的证书以 storage-ca.crt 为名复制到每台保存备份的主机。在那里执行下面的命令，再执行 `kuboard-ha backup`：\n  cp storage-ca.crt {folder}/ && {update}"
         ),
     )
@@ -86,11 +87,12 @@ fn wrong_certificate() -> Cause {
     Cause::new(
         "backup.storage-tls",
         choose(
-            "The certificate of the storage has expired, or is for another name.",
-            "存储的证书已过期，或者是为其他名称签发的。",
+            "The storage server's certificate has expired, or was issued for a different name.",
+            "存储服务的证书已过期，或者是为其他名称签发的。",
         ),
         choose(
-            "renew it, or use a name from it as `endpoint` in the configuration of rclone. Then run `kuboard-ha up` and `kuboard-ha backup`",
+            "renew the certificate, or set `endpoint` in the rclone configuration to a name that it covers. Then run \
+             `kuboard-ha up` and `kuboard-ha backup`",
             "请更新证书，或者在 rclone 的配置中把 `endpoint` 改为证书中的名称。然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
         ),
     )
@@ -100,11 +102,11 @@ fn wrong_clock() -> Cause {
     Cause::new(
         "backup.storage-denied",
         choose(
-            "The storage refuses the host, because their clocks differ.",
-            "主机与存储的时钟不一致，存储拒绝了请求。",
+            "The storage server rejects the host's requests, because their clocks differ.",
+            "主机与存储服务的时钟不一致，所以请求被拒绝。",
         ),
         choose(
-            "correct the clock that is wrong, then run `kuboard-ha backup`",
+            "correct whichever clock is wrong, then run `kuboard-ha backup`",
             "校正不准的时钟，再执行 `kuboard-ha backup`",
         ),
     )
@@ -114,12 +116,12 @@ fn no_bucket() -> Cause {
     Cause::new(
         "backup.storage",
         choose(
-            "The storage has no such bucket, and kuboard-ha creates none.",
-            "存储中没有这个 bucket，而 kuboard-ha 不会创建它。",
+            "The bucket does not exist on the storage server, and kuboard-ha does not create buckets.",
+            "存储服务中没有这个存储桶（bucket），而 kuboard-ha 不会创建存储桶。",
         ),
         choose(
             "create the bucket or correct backup.copy_to, then run `kuboard-ha up`",
-            "创建 bucket 或更正 backup.copy_to，再执行 `kuboard-ha up`",
+            "创建存储桶或更正 backup.copy_to，再执行 `kuboard-ha up`",
         ),
     )
 }
@@ -129,8 +131,8 @@ fn wrong_style() -> Cause {
     Cause::new(
         "backup.storage",
         choose(
-            "The storage needs the bucket in the host name, not in the path.",
-            "存储要求 bucket 写在域名中，而不是路径中。",
+            "The storage server expects the bucket name in the host name, not in the path.",
+            "存储服务要求把存储桶的名称写在域名中，而不是路径中。",
         ),
         choose(
             "set `force_path_style = false` in backup.copy_to.config. Then run `kuboard-ha up` and `kuboard-ha backup`",
@@ -143,11 +145,12 @@ fn denied() -> Cause {
     Cause::new(
         "backup.storage-denied",
         choose(
-            "The storage refuses the credentials, or they may not list, read and write the folder.",
-            "存储拒绝了凭据，或者凭据无权列出、读取和写入该目录。",
+            "The storage server rejects the credentials, or they lack permission to list, read and write the directory.",
+            "存储服务拒绝了凭据，或者凭据无权列出、读取和写入该目录。",
         ),
         choose(
-            "correct them in backup.copy_to.config, or give them these rights. Then run `kuboard-ha up` and `kuboard-ha backup`",
+            "correct the credentials in backup.copy_to.config, or grant them these permissions. Then run `kuboard-ha \
+             up` and `kuboard-ha backup`",
             "请在 backup.copy_to.config 中更正凭据，或者授予这些权限。然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
         ),
     )
@@ -156,9 +159,10 @@ fn denied() -> Cause {
 fn unreachable() -> Cause {
     Cause::new(
         "backup.storage-unreachable",
-        choose("The host cannot connect to the storage.", "主机无法连接存储。"),
+        choose("The host cannot connect to the storage server.", "主机无法连接存储服务。"),
         choose(
-            "check its address in backup.copy_to.config, and the firewalls. The hosts use no proxy. Then run `kuboard-ha up` and `kuboard-ha backup`",
+            "check the server's address in backup.copy_to.config, and the firewalls. The hosts do not use a proxy. Then \
+             run `kuboard-ha up` and `kuboard-ha backup`",
             "请检查 backup.copy_to.config 中的地址和沿途的防火墙。主机不使用代理。然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
         ),
     )
@@ -169,7 +173,7 @@ fn other() -> Cause {
         "backup.storage",
         choose("rclone cannot use the storage.", "rclone 无法使用这个存储。"),
         choose(
-            "test it on the host, as this page shows:\n  kuboard-ha explain backup.storage",
+            "test the storage from the host, as described in:\n  kuboard-ha explain backup.storage",
             "请按这里的说明在主机上测试：\n  kuboard-ha explain backup.storage",
         ),
     )

@@ -67,13 +67,13 @@ fn future_date(inventory: &Inventory, names: &[(&HostName, &str)]) -> Option<Fin
         more => tr!("The backup {first} and {more} more have", "备份 {first} 和另外 {more} 个备份"),
     };
     let message = tr!(
-        "{subject} a date in the future. A clock was wrong then, or that of {host} is wrong now.",
-        "{subject}的日期在未来。当时有时钟不准，或者 {host} 的时钟现在不准。"
+        "{subject} a date in the future. Either a clock was wrong at the time of the backup, or the clock on {host} is wrong now.",
+        "{subject}的日期在未来。可能是备份时的时钟不准，也可能是 {host} 的时钟现在不准。"
     );
     let commands: String =
         names.iter().map(|(_, name)| format!("\n  {}", delete_command(inventory, name))).collect();
     let hint = tr!(
-        "check the clock of {host}. If it is right, run `kuboard-ha backup`, then these commands on {host}, then `kuboard-ha backup` \
+        "check the clock on {host}. If it is right, run `kuboard-ha backup`, then these commands on {host}, then `kuboard-ha backup` \
          again:{commands}",
         "检查 {host} 的时钟。如果它是准的，先执行 `kuboard-ha backup`，再在 {host} 上执行下面的命令，最后再次执行 `kuboard-ha backup`：{commands}"
     );
@@ -94,12 +94,12 @@ fn foreign_copy(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     let copies = facts.hosts.keys().filter_map(|host| facts.host(host)?.backups.foreign_copy.as_ref());
     let newest = copies.filter(|copy| is_in_folder(inventory, &copy.name)).min_by_key(|copy| copy.age)?;
     let message = tr!(
-        "Another installation wrote the off-site copy {}. The newest file in that folder may not hold the data of this cluster.",
+        "Another installation wrote the off-site copy {}. The newest file in that directory may not hold this cluster's data.",
         "异地备份 {} 是另一套安装写入的。该目录中最新的文件可能不是这个集群的数据。",
         newest.name
     );
     let hint = choose(
-        "set another folder in backup.copy_to of the other installation, and run there:\n  kuboard-ha up",
+        "in the other installation, set backup.copy_to to a different directory, then run this for that installation:\n  kuboard-ha up",
         "为另一套安装的 backup.copy_to 设置别的目录，并在那里执行：\n  kuboard-ha up",
     );
     Some(Finding::cluster(Severity::Warning, "backup.foreign-copy", message).hint(hint))

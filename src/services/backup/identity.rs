@@ -58,7 +58,7 @@ impl DataIdentity {
         }
         let args = [
             ("entry", INSTALLATION.to_owned()),
-            (TITLE, tr!("record the id of this installation", "记录这套安装的 ID")),
+            (TITLE, tr!("record this installation's ID", "记录这套安装的 ID")),
         ];
         let procedure = Procedure::new(NAME_INSTALLATION, r#"record "$entry" "$RUN""#, args);
         job.call(
@@ -103,7 +103,7 @@ pub(super) fn read_baseline(job: &mut JobBuilder<'_, '_>, generation: u64) {
         (TITLE, tr!("the lineage of the data is recorded", "已记录数据的来源")),
     ];
     let procedure = Procedure::new(READ_BASELINE, include_str!("baseline.sh"), args);
-    let reason = Reason::Needed(tr!("a later loss of the data must be noticed", "以便日后发现数据丢失"));
+    let reason = Reason::Needed(tr!("so that a later data loss can be detected", "以便日后发现数据丢失"));
     job.wait(ResourceId::new("manifest", "data/baseline"), procedure, reason, limits::UNIT);
 }
 

@@ -93,7 +93,7 @@ fn audit_log_host(builder: &PlanBuilder<'_>) -> Option<HostName> {
 
 fn take(job: &mut JobBuilder<'_, '_>, service: &'static str, procedure: Procedure, is_required: bool) {
     let procedure = if is_required { procedure } else { procedure.optional() };
-    let reason = Reason::Needed(tr!("no replica writes any more", "已没有副本在写入"));
+    let reason = Reason::Needed(tr!("no replica is writing any more", "已没有副本在写入"));
     job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
 }
 

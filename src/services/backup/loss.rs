@@ -22,7 +22,7 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
     let history = data_history(inventory, builder.observed);
     if let Some(used) = other_store(builder) {
         builder.find(exchanged(&used));
-        let why = choose("the replicas change to another etcd", "副本改用另一个 etcd");
+        let why = choose("the replicas switch to a different etcd", "副本改用另一个 etcd");
         return accept(builder, &history, why, Risk::Replace, &[]);
     }
 
@@ -50,8 +50,8 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
     if *builder.goal == Goal::AcceptDataLoss {
         let reset = reset_replicas(builder, is_emptied);
         let why = choose(
-            "Kuboard continues without the data that it lost",
-            "Kuboard 在没有已丢失数据的情况下继续运行",
+            "Kuboard continues without the lost data",
+            "Kuboard 放弃已丢失的数据，继续运行",
         );
         accept(builder, &history, why, Risk::Replace, &reset);
         builder.end_part(Rest::CheckedLater);
@@ -72,7 +72,7 @@ fn other_store(builder: &PlanBuilder<'_>) -> Option<String> {
 pub(crate) fn refuse_other_store(builder: &mut PlanBuilder<'_>) -> bool {
     let Some(used) = other_store(builder) else { return false };
     let message = tr!(
-        "The inventory names another etcd than the one with Kuboard's data ({used}).",
+        "The inventory points to a different etcd from the one that holds Kuboard's data ({used}).",
         "清单指定的 etcd 不是存有 Kuboard 数据的那一个（{used}）。"
     );
     builder.find(
@@ -116,7 +116,7 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
     let restore = match history.newest() {
         Some((_, backup)) => tr!(
             "restore the last backup before the loss, taken {} ago ({}):\n  kuboard-ha up --restore newest",
-            "恢复丢失前的最后一个备份，它是 {}前的（{}）：\n  kuboard-ha up --restore newest",
+            "恢复丢失前的最后一个备份，它创建于 {}前（{}）：\n  kuboard-ha up --restore newest",
             age(backup.age),
             backup.content()
         ),
@@ -128,14 +128,14 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
 
     let finding = if is_emptied {
         let message = choose(
-            "etcd has no user of Kuboard any more, although Kuboard has worked. Its data was deleted, so all logins fail.",
-            "Kuboard 曾经正常运行，但 etcd 中已没有它的用户。数据被删除了，所有登录都会失败。",
+            "etcd no longer contains any Kuboard users, although Kuboard used to work. The data was deleted, so all logins fail.",
+            "Kuboard 曾经正常运行，但 etcd 中已没有任何 Kuboard 用户。数据被删除了，所有登录都会失败。",
         );
         Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message)
     } else {
         let message = choose(
-            "Kuboard lost its data: etcd has none of the earlier users any more. Kuboard starts empty after such a loss, so \
-                       it may look healthy.",
+            "Kuboard has lost its data: none of the earlier users are in etcd any more. Kuboard starts empty after such a loss, so \
+                       it may still look healthy.",
             "Kuboard 的数据已丢失：etcd 中没有之前的任何用户。丢失后 Kuboard 会从空数据开始，所以看起来可能正常。",
         );
         Finding::cluster(Severity::Warning, DATA_LOST, message)
@@ -149,13 +149,13 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
 
 fn exchanged(used: &str) -> Finding {
     let message = tr!(
-        "The replicas change to another etcd (so far {used}). kuboard-ha does not copy users and clusters, so Kuboard starts empty unless \
-         the new etcd already has them.",
+        "The replicas will switch to a different etcd (currently {used}). kuboard-ha does not copy users and clusters, \
+         so Kuboard will start empty unless the new etcd already has them.",
         "副本将改用另一个 etcd（此前是 {used}）。kuboard-ha 不会复制用户和集群，所以除非新的 etcd 中已有这些数据，Kuboard 会从空数据开始。"
     );
     let hint = tr!(
-        "to keep them, {}, or copy them first:\n  kuboard-ha explain etcd.exchanged",
-        "要保留它们，{}，或者先复制数据：\n  kuboard-ha explain etcd.exchanged",
+        "to keep the users and clusters, {}, or copy them first:\n  kuboard-ha explain etcd.exchanged",
+        "要保留用户和集群，{}，或者先复制数据：\n  kuboard-ha explain etcd.exchanged",
         WayOut::PutBack("etcd")
     );
     Finding::cluster(Severity::Warning, ETCD_EXCHANGED, message).hint(hint)

@@ -148,8 +148,8 @@ fn retry_failed(builder: &mut PlanBuilder<'_>) {
 
 fn retry(job: &mut JobBuilder<'_, '_>, script: &str, service: &str) {
     let procedure =
-        script_call("backup.take", script, "", choose("try the failed backup again", "重试失败的备份"));
-    let reason = Reason::Needed(tr!("this run may have removed the cause", "本次运行可能已排除了原因"));
+        script_call("backup.take", script, "", choose("retry the failed backup", "重试失败的备份"));
+    let reason = Reason::Needed(tr!("this run may have fixed the cause", "本次运行可能已排除了原因"));
     job.call(ResourceId::new(service, "backup"), procedure.optional(), reason, Risk::None, limits::DATA);
 }
 
@@ -188,7 +188,7 @@ pub fn before_adoption(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[
     let mut job = builder.job(BEFORE_CHANGE, STAGE, host);
     job.after(after);
     write_script(&mut job);
-    run_before(&mut job, "up --adopt", choose("before anything is taken over", "在接管之前"));
+    run_before(&mut job, "up --adopt", choose("before anything is adopted", "在接管之前"));
     job.done()
 }
 
@@ -214,14 +214,14 @@ fn run_before(job: &mut JobBuilder<'_, '_>, change: &str, why: &str) {
 fn backup_before(change: &str) -> Procedure {
     let arguments = format!("take {}", BackupReason::BeforeChange.as_str());
     let mut procedure =
-        script_call("backup.take", SCRIPT, &arguments, choose("take a backup and prove it", "备份并校验"));
+        script_call("backup.take", SCRIPT, &arguments, choose("take and verify a backup", "备份并校验"));
     procedure.args.insert("precedes", change.to_owned());
     procedure
 }
 
 fn run_script(job: &mut JobBuilder<'_, '_>, script: &str, arguments: &str, why: &str) {
     let procedure =
-        script_call("backup.take", script, arguments, choose("take a backup and prove it", "备份并校验"));
+        script_call("backup.take", script, arguments, choose("take and verify a backup", "备份并校验"));
     let reason = Reason::Needed(why.to_owned());
     let service = if script == SCRIPT { "etcd" } else { "questdb" };
     job.call(ResourceId::new(service, "backup"), procedure, reason, Risk::None, limits::DATA);
@@ -287,7 +287,7 @@ fn schedule(
     if inventory.external_etcd.is_some() {
         job.packages(
             &["curl"],
-            choose("it reads the objects of Kuboard from etcd", "用它从 etcd 读取 Kuboard 的对象"),
+            choose("needed to read Kuboard's objects from etcd", "用于从 etcd 读取 Kuboard 的对象"),
         );
     }
     install(&mut job, files, [SERVICE, TIMER]);

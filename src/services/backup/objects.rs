@@ -45,7 +45,7 @@ pub fn check(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after: 
         &tr!("check {name} and etcd", "检查 {name} 和 etcd"),
     );
     let reason = Reason::Needed(tr!(
-        "Kuboard keeps running if the restore cannot work",
+        "so that Kuboard keeps running if the restore is not possible",
         "如果无法恢复，Kuboard 会继续运行"
     ));
     job.call(ResourceId::new("etcd", "backup"), check, reason, Risk::None, limits::DATA);
@@ -57,9 +57,9 @@ pub fn replace(builder: &mut PlanBuilder<'_>, host: &HostName, name: &str, after
     let mut job = builder.job("restore.objects", "restore", host);
     job.after(after);
     let title =
-        tr!("replace the objects of Kuboard with those of {name}", "用 {name} 中的对象替换 Kuboard 的对象");
+        tr!("replace Kuboard's objects with those from {name}", "用 {name} 中的对象替换 Kuboard 的对象");
     let replace = script_call("backup.replace-objects", SCRIPT, &format!("restore {name}"), &title);
-    let reason = Reason::Needed(tr!("the backup replaces them", "由备份替换它们"));
+    let reason = Reason::Needed(tr!("they are restored from the backup", "从备份恢复这些对象"));
     job.call(ResourceId::new("etcd", "data"), replace, reason, Risk::Replace, limits::DATA);
     job.done()
 }
@@ -73,6 +73,6 @@ pub fn not_set_up() -> Finding {
     let finding = Finding::cluster(Severity::Blocked, "backup.not-found", message);
     finding.hint(choose(
         "set up Kuboard, then run the same command again:\n  kuboard-ha up",
-        "先部署 Kuboard，再次执行同一条命令：\n  kuboard-ha up",
+        "先部署 Kuboard，然后再次执行同一条命令：\n  kuboard-ha up",
     ))
 }

@@ -52,7 +52,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let members = members(builder.inventory);
     if !builder.observed.supplied.contains_key(&id) && builder.holders(&id, members, false).is_empty() {
         let message = choose(
-            "The configuration of rclone is neither on this machine nor on a host with backups.",
+            "The rclone configuration is neither on this machine nor on any host that keeps backups.",
             "本机和保存备份的主机上都没有 rclone 的配置。",
         );
         let hint = choose(
@@ -84,7 +84,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
 
         let mut job = builder.job(OFF_SITE_JOB, STAGE, host);
         job.after(secrets.get(host)).after([&JobId::new(SCHEDULE_JOB, host)]);
-        job.packages(&PACKAGES, choose("they copy backups to another place", "用于异地备份"));
+        job.packages(&PACKAGES, choose("needed for off-site copies", "用于异地备份"));
         job.file(script);
         if sender.as_ref() == Some(host) && (is_first || changed.contains(host)) {
             test_storage(&mut job, new_backup.as_ref());
@@ -170,7 +170,7 @@ pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) 
     let args = [("script", SCRIPT.to_owned()), ("what", what.to_owned()), (TITLE, title)];
     let procedure = Procedure::new(COPY, include_str!("copy.sh"), args);
     let procedure = if is_required { procedure } else { procedure.optional() };
-    let reason = Reason::Needed(tr!("for the loss of all hosts", "以防全部主机丢失"));
+    let reason = Reason::Needed(tr!("in case all hosts are lost", "以防全部主机丢失"));
     job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::COPY);
 }
 

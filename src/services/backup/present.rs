@@ -53,11 +53,11 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 /// The finding for a decision that depends on the data, if no host could read it.
 pub(super) fn unread() -> Finding {
     let message = choose(
-        "etcd did not say which data it has, so up cannot tell whether any was lost.",
-        "etcd 没有告知它有哪些数据，所以 up 无法判断数据是否丢失。",
+        "etcd did not report which data it holds, so `up` cannot tell whether any was lost.",
+        "etcd 没有返回它存有哪些数据，所以 `up` 无法判断数据是否丢失。",
     );
     Finding::cluster(Severity::Unknown, "etcd.unseen", message).hint(choose(
-        "run the command again. If this stays:\n  kuboard-ha explain etcd.unseen",
+        "run the command again. If the problem persists:\n  kuboard-ha explain etcd.unseen",
         "请重新执行命令。如果问题依旧：\n  kuboard-ha explain etcd.unseen",
     ))
 }

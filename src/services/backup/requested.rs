@@ -21,7 +21,7 @@ pub fn take(builder: &mut PlanBuilder<'_>) {
     for host in able {
         let mut job = builder.job("backup.take", STAGE, &host);
         write_script(&mut job);
-        run(&mut job, BackupReason::Manual, choose("it was requested", "已要求备份"));
+        run(&mut job, BackupReason::Manual, choose("it was requested", "按要求备份"));
         if copying.as_ref() == Some(&host) {
             off_site::copy_now(&mut job, off_site::DATA);
         } else {
@@ -61,12 +61,12 @@ fn report_skipped(builder: &mut PlanBuilder<'_>, able: &[HostName]) {
 
     let severity = if able.is_empty() { Severity::Blocked } else { Severity::Warning };
     let message = tr!(
-        "No backup is taken on {}: etcd is not set up there, is stopped, or has no quorum.",
+        "No backup will be taken on {}: etcd is not set up there, is stopped, or has no quorum.",
         "不会在 {} 上备份：那里的 etcd 没有部署、已停止或没有 quorum。",
         skipped.join(", ")
     );
     builder.find(
         Finding::cluster(severity, SKIPPED, message)
-            .hint(choose("to repair it:\n  kuboard-ha up", "修复它：\n  kuboard-ha up")),
+            .hint(choose("to repair etcd:\n  kuboard-ha up", "修复 etcd：\n  kuboard-ha up")),
     );
 }

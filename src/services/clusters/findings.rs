@@ -40,8 +40,8 @@ fn record<'b>(builder: &'b PlanBuilder<'_>, name: &str) -> Option<(&'b HostName,
 /// The finding for an import that would stop the last replica that works.
 pub(super) fn import_waits() -> Finding {
     let message = choose(
-        "Clusters are not imported: the import restarts a replica, and no other one works.",
-        "没有导入集群：导入需要重启一个副本，而没有其他可用的副本。",
+        "Clusters will not be imported: the import restarts a replica, and no other replica is working.",
+        "不会导入集群：导入需要重启一个副本，而没有其他可用的副本。",
     );
     let hint = choose(
         "repair another replica, then run `kuboard-ha up`",
@@ -124,7 +124,7 @@ pub(super) fn lacks_rights(builder: &PlanBuilder<'_>, name: &str) -> bool {
 
 fn no_rights(name: &str) -> Finding {
     let message = tr!(
-        "The user in the kubeconfig of {name} may not create ClusterRoleBindings, so the cluster cannot be imported.",
+        "The user in the kubeconfig of {name} is not allowed to create ClusterRoleBindings, so the cluster cannot be imported.",
         "{name} 的 kubeconfig 中的用户无权创建 ClusterRoleBinding，所以无法导入该集群。"
     );
     let hint = new_credentials(name, false, "kubernetes.credentials");
@@ -182,11 +182,13 @@ fn changed(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Opti
     }
 
     let message = tr!(
-        "clusters.{name} has changed since its import. That has no effect: Kuboard keeps the apiservers and credentials that it got.",
+        "clusters.{name} has changed since it was imported. The change has no effect, because Kuboard keeps the \
+         apiservers and credentials from the import.",
         "clusters.{name} 在导入后有改动，但不会生效：Kuboard 仍使用导入时的 apiserver 和凭据。"
     );
     let hint = tr!(
-        "edit {name} on Kuboard's web page, or remove it there for a new import. Then run this on {}, and `kuboard-ha up`:\n  {}",
+        "edit {name} in Kuboard's web UI, or remove it there so that it is imported again. Then run this on {}, \
+         followed by `kuboard-ha up`:\n  {}",
         "请在 Kuboard 页面上修改 {name}，或将它移除以便重新导入。然后在 {} 上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
         joined(&hosts),
         manual::forget(inventory, &[&entry(name)])
@@ -223,19 +225,19 @@ fn problem(
                 "{name} 的 apiserver {url} 的证书对 {hosts} 无效：{why}。"
             ),
             tr!(
-                "set clusters.{name}.apiservers to addresses in the certificate, or add this address to it. How to do this:\n  kuboard-ha \
-                 explain kubernetes.certificate",
+                "set clusters.{name}.apiservers to addresses that the certificate covers, or add this address to the \
+                 certificate. For the steps, see:\n  kuboard-ha explain kubernetes.certificate",
                 "把 clusters.{name}.apiservers 设为证书中的地址，或者把这个地址加入证书。方法见：\n  kuboard-ha explain kubernetes.certificate"
             ),
         ),
         ApiserverAnswer::Failure(why) => (
             "kubernetes.unreachable",
             tr!(
-                "The apiserver {url} of {name} does not answer {hosts}: {why}.",
-                "{name} 的 apiserver {url} 不响应 {hosts}：{why}。"
+                "The apiserver {url} of {name} does not answer requests from {hosts}: {why}.",
+                "{name} 的 apiserver {url} 不响应来自 {hosts} 的请求：{why}。"
             ),
             tr!(
-                "start the apiserver, open its port for all replicas, or correct clusters.{name}.apiservers",
+                "start the apiserver, open its port to all replicas, or correct clusters.{name}.apiservers",
                 "启动 apiserver，对所有副本开放它的端口，或者更正 clusters.{name}.apiservers"
             ),
         ),
@@ -264,15 +266,15 @@ fn unsupported(name: &str, version: &str) -> Option<Finding> {
 /// Reports a cluster that Kuboard does not have after an import.
 fn refused(builder: &PlanBuilder<'_>, name: &str, apiservers: &[String]) -> Finding {
     let message = tr!(
-        "Kuboard does not have the cluster {name}, although a replica has read its import file. Kuboard rejected it, or someone has \
-         removed the cluster.",
+        "The cluster {name} is missing from Kuboard, although a replica has read its import file. Either Kuboard \
+         rejected the file, or someone has removed the cluster.",
         "副本已读取 {name} 的导入文件，但 Kuboard 中没有这个集群。Kuboard 拒绝了它，或者有人删除了它。"
     );
     let host = record(builder, name).map_or_else(String::new, |(host, _)| host.to_string());
     let hint = tr!(
-        "import it on Kuboard's web page: choose \"kubeconfig\", and as the address of the apiserver write\n  {}\nto try the import file \
-         again, run this on {host}, then `kuboard-ha up`:\n  sed -i '/^{} /d' {}/manifest",
-        "在 Kuboard 的页面上导入：选择“kubeconfig”，apiserver 的地址填写\n  {}\n要重试导入文件，先在 {host} 上执行下面的命令，再执行 `kuboard-ha up`：\n  sed -i '/^{} /d' {}/manifest",
+        "import the cluster in Kuboard's web UI: choose \"kubeconfig\", and enter this as the apiserver address:\n  \
+         {}\nto try the import file again, run this on {host}, then `kuboard-ha up`:\n  sed -i '/^{} /d' {}/manifest",
+        "在 Kuboard 的页面上导入：选择“kubeconfig”，apiserver 的地址填写：\n  {}\n要重试导入文件，先在 {host} 上执行下面的命令，再执行 `kuboard-ha up`：\n  sed -i '/^{} /d' {}/manifest",
         apiservers.join(","),
         entry(name),
         manual::state(builder.inventory)
@@ -296,7 +298,7 @@ fn left_inventory(builder: &mut PlanBuilder<'_>, imported: &BTreeSet<String>) {
         left.join(", ")
     );
     let hint = choose(
-        "if you no longer need them, remove them on Kuboard's web page",
+        "if you no longer need them, remove them in Kuboard's web UI",
         "如果不再需要，请在 Kuboard 的页面上删除",
     );
     builder.find(Finding::cluster(Severity::Note, "kubernetes.left-inventory", message).hint(hint));
@@ -318,7 +320,7 @@ fn expiring_login(inventory: &Inventory, facts: &Facts, name: &str, now: Duratio
     let verb = if end >= now { "expires" } else { "expired" };
 
     let message = tr!(
-        "The client certificate in the kubeconfig of {name} {verb} on {date}. Then Kuboard cannot use the cluster.",
+        "The client certificate in the kubeconfig of {name} {verb} on {date}. Kuboard cannot use the cluster after that date.",
         "{name} 的 kubeconfig 中的客户端证书于 {date} 到期。到期后 Kuboard 无法使用该集群。"
     );
     let hint = new_credentials(name, stored(facts, name).is_some(), KUBERNETES_CLIENT_CERTIFICATE);
@@ -329,13 +331,15 @@ fn expiring_login(inventory: &Inventory, facts: &Facts, name: &str, now: Duratio
 fn new_credentials(name: &str, is_imported: bool, code: &str) -> String {
     if is_imported {
         tr!(
-            "paste a new kubeconfig on Kuboard's web page of {name}, and write it to the file of clusters.{name}. The file alone has no effect. How to get one:\n  kuboard-ha explain {code}",
-            "把新的 kubeconfig 粘贴到 Kuboard 中 {name} 的页面上，并写入 clusters.{name} 的文件。只改文件不会生效。获取方法见：\n  kuboard-ha explain {code}"
+            "paste a new kubeconfig into the page for {name} in Kuboard's web UI, and save it in the file that \
+             clusters.{name} points to. Changing only the file has no effect. To get a new kubeconfig, see:\n  \
+             kuboard-ha explain {code}",
+            "把新的 kubeconfig 粘贴到 Kuboard 中 {name} 的页面上，并写入 clusters.{name} 指定的文件。只改文件不会生效。获取方法见：\n  kuboard-ha explain {code}"
         )
     } else {
         tr!(
-            "write a new kubeconfig to the file of clusters.{name}. How to do this:\n  kuboard-ha explain {code}",
-            "把新的 kubeconfig 写入 clusters.{name} 的文件。方法见：\n  kuboard-ha explain {code}"
+            "save a new kubeconfig in the file that clusters.{name} points to. For the steps, see:\n  kuboard-ha explain {code}",
+            "把新的 kubeconfig 写入 clusters.{name} 指定的文件。方法见：\n  kuboard-ha explain {code}"
         )
     }
 }

@@ -115,7 +115,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
 
     let mut job = builder.job("clusters.import", STAGE, host);
     job.after(&turn.after);
-    job.packages(&["curl"], choose("it connects to the apiservers", "用它连接 apiserver"));
+    job.packages(&["curl"], choose("needed to connect to the apiservers", "用于连接 apiserver"));
     for name in names {
         let apiservers =
             inventory.clusters.get(*name).map(|cluster| cluster.apiservers.join(" ")).unwrap_or_default();
@@ -151,7 +151,7 @@ fn import(builder: &mut PlanBuilder<'_>, host: &HostName, names: &[&String], tur
             TITLE,
             tr!(
                 "restart the replica with the import file of {}",
-                "带着 {} 的导入文件重启副本",
+                "重启副本，加载 {} 的导入文件",
                 list.join(", ")
             ),
         ),
@@ -200,7 +200,7 @@ fn undo(job: &JobBuilder<'_, '_>, names: &[&String], restarts: Vec<String>) -> V
         action,
         reason: Reason::Needed(tr!(
             "the replica does not start with the import file",
-            "副本带着导入文件无法启动"
+            "副本加载导入文件后无法启动"
         )),
         risk: Risk::None,
         limit,

@@ -132,7 +132,7 @@ fn answer(exit: &str, status: &str, text: &str) -> ApiserverAnswer {
                     ApiserverAnswer::Version(version.chars().filter(char::is_ascii_graphic).collect())
                 }
                 _ => ApiserverAnswer::Failure(tr!(
-                    "it is not an apiserver of Kubernetes",
+                    "it is not a Kubernetes apiserver",
                     "它不是 Kubernetes 的 apiserver"
                 )),
             }

@@ -36,9 +36,9 @@ fn importers<'i>(inventory: &'i Inventory, facts: &Facts, name: &str) -> Vec<&'i
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     for name in with_decoded_tokens(builder.inventory, builder.observed) {
         let message = tr!(
-            "An earlier kuboard-ha imported {name} with decoded tokens. Kuboard's own installer stores them in Base64, so Kuboard \
-             probably cannot open this cluster.",
-            "较早的 kuboard-ha 导入 {name} 时解码了 token。Kuboard 自己的安装程序以 Base64 保存它们，所以 Kuboard 很可能打不开这个集群。"
+            "An earlier release of kuboard-ha imported {name} with decoded tokens. Kuboard's own installer stores them \
+             in Base64, so Kuboard probably cannot open this cluster.",
+            "较早版本的 kuboard-ha 导入 {name} 时解码了 token。Kuboard 自己的安装程序以 Base64 保存它们，所以 Kuboard 很可能打不开这个集群。"
         );
         let hint = import_again(builder.inventory, builder.observed, name);
         builder.find(Finding::cluster(Severity::Warning, DECODED_TOKENS, message).hint(hint));
@@ -48,8 +48,8 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
         builder.inventory.clusters.keys().filter(|name| accepts_token(builder.observed, name) == Some(false))
     {
         let message = tr!(
-            "Kubernetes refuses the token that Kuboard has for {name}, so users cannot open this cluster. The namespace kuboard or its \
-             Secrets were probably deleted there.",
+            "Kubernetes rejects Kuboard's token for {name}, so users cannot open this cluster. The namespace kuboard or its \
+             Secrets were probably deleted from that cluster.",
             "Kubernetes 拒绝了 Kuboard 持有的 {name} 的 token，用户无法打开这个集群。可能是其中的命名空间 kuboard 或它的 Secret 被删除了。"
         );
         let hint = import_again(builder.inventory, builder.observed, name);
@@ -62,7 +62,7 @@ fn import_again(inventory: &Inventory, facts: &Facts, name: &str) -> String {
     let delete = format!("etcdctl --endpoints=127.0.0.1:{} del --prefix", inventory.etcd.client_port);
     let mut lines = vec![
         tr!(
-            "to import it again, run `kuboard-ha backup`, then this on one etcd host:",
+            "to import the cluster again, run `kuboard-ha backup`, then run this on one etcd host:",
             "要重新导入，先执行 `kuboard-ha backup`，再在一台 etcd 主机上执行："
         ),
         tr!("  # without that backup, this cannot be undone", "  # 没有这份备份，此操作将无法撤销"),
@@ -71,7 +71,7 @@ fn import_again(inventory: &Inventory, facts: &Facts, name: &str) -> String {
     ];
     let importers = importers(inventory, facts, name);
     if !importers.is_empty() {
-        lines.push(tr!("and this on {}:", "并在 {} 上执行：", importers.join(choose(" and ", "、"))));
+        lines.push(tr!("and run this on {}:", "并在 {} 上执行：", importers.join(choose(" and ", "、"))));
         lines.push(format!("  {}", manual::forget(inventory, &[&entry(name)])));
     }
     if !inventory.clusters.contains_key(name) {

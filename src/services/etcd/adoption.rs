@@ -71,7 +71,8 @@ fn finding(host: Option<&HostName>, why: &str) -> Finding {
     let message =
         tr!("`up --adopt` cannot take over this etcd: {why}.", "`up --adopt` 无法接管这个 etcd：{why}。");
     let hint = choose(
-        "it takes over only an installation that follows Kuboard's manual. Others: `kuboard-ha explain etcd.cannot-adopt`",
+        "only an installation that follows Kuboard's manual can be adopted. For other installations, see `kuboard-ha \
+         explain etcd.cannot-adopt`",
         "它只接管按 Kuboard 手册部署的安装。其他情况见 `kuboard-ha explain etcd.cannot-adopt`",
     );
     let finding = match host {
@@ -88,14 +89,14 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
     };
     if settings.contains("written by kuboard-ha") {
         return Some(tr!(
-            "kuboard-ha has installed it, and only its records are lost. Run up without --adopt",
+            "kuboard-ha installed this etcd, and only its records were lost. Run `up` without --adopt",
             "它是 kuboard-ha 安装的，只是记录丢失了。请不带 --adopt 执行 `up`"
         ));
     }
     if view.etcd?.kubernetes == Observed::Known(true) {
         return Some(tr!(
-            "it belongs to a Kubernetes, because it has keys below /registry",
-            "它在 /registry 下有键，属于某个 Kubernetes"
+            "it has keys under /registry, so it belongs to a Kubernetes cluster",
+            "它在 /registry 下有键，属于某个 Kubernetes 集群"
         ));
     }
 
@@ -105,9 +106,9 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
             Some(found) if found == value => {}
             None if name == "User" => {}
             found => {
-                let found = found.map_or("nothing", String::as_str);
+                let found = found.map_or(choose("nothing", "空"), String::as_str);
                 return Some(tr!(
-                    "{UNIT_FILE} has {found} for {name}, and the manual has {value}",
+                    "{UNIT_FILE} sets {name} to {found}, but Kuboard's manual sets it to {value}",
                     "{UNIT_FILE} 中 {name} 的值是 {found}，而手册中是 {value}"
                 ));
             }
@@ -118,13 +119,13 @@ fn refusal(inventory: &Inventory, view: &MemberView<'_>) -> Option<String> {
         |name: &&String| FREE.contains(&name.as_str()) || MANUAL_UNIT.iter().any(|(known, _)| known == name);
     if let Some(name) = unit.keys().find(|name| !is_known(name)) {
         return Some(tr!(
-            "{UNIT_FILE} has the setting {name}, which the manual does not have",
+            "{UNIT_FILE} contains the setting {name}, which is not in Kuboard's manual",
             "{UNIT_FILE} 中有手册里没有的设置 {name}"
         ));
     }
 
     let Some(process) = view.live_cluster().and(view.process()) else {
-        return Some(tr!("its member does not run. Start it first", "它的成员没有运行，请先启动"));
+        return Some(tr!("its member is not running. Start the member first", "它的成员没有运行，请先启动"));
     };
     let wanted = config::environment(inventory, view.host, Listeners::default());
     other_setting(inventory, &process.environment, &wanted)
@@ -139,11 +140,11 @@ fn other_setting(
     let (name, value) = running.iter().find(|(name, value)| !is_decided(inventory, wanted, name, value))?;
     Some(match wanted.get(name) {
         Some(wanted) => tr!(
-            "it runs with {name}={value}, but the inventory results in {wanted}",
+            "it runs with {name}={value}, but the inventory would set this to {wanted}",
             "它以 {name}={value} 运行，而按清单应为 {wanted}"
         ),
         None => tr!(
-            "it runs with {name}={value}, which the manual does not have. Add it to etcd.settings to keep it",
+            "it runs with {name}={value}, which is not in Kuboard's manual. To keep this setting, add it to etcd.settings",
             "它以 {name}={value} 运行，手册中没有这项设置。要保留它，请加入 etcd.settings"
         ),
     })
@@ -161,7 +162,7 @@ fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<
     let inventory = builder.inventory;
     if let Some(view) = views.iter().find(|view| view.reached.is_none()) {
         return Some(tr!(
-            "{} is not reachable. All members must be healthy",
+            "{} is unreachable, and all members must be healthy",
             "{} 无法连接，而所有成员都必须健康",
             view.host
         ));
@@ -183,15 +184,15 @@ fn other_members(builder: &PlanBuilder<'_>, views: &[MemberView<'_>]) -> Option<
             Some(member) if member.name == host.as_str() && !member.learner => {}
             Some(member) => {
                 return Some(tr!(
-                    "its member at {url} has the name {:?}, but the inventory has {host}",
+                    "its member at {url} is named {:?}, but the inventory calls that host {host}",
                     "它在 {url} 的成员名为 {:?}，而清单中是 {host}",
                     member.name
                 ));
             }
             None => {
                 return Some(tr!(
-                    "{host} is in the inventory, but its member list has no {url}",
-                    "清单中有 {host}，但它的成员列表中没有 {url}"
+                    "{host} is in the inventory, but etcd's member list does not contain {url}",
+                    "清单中有 {host}，但etcd 的成员列表中没有 {url}"
                 ));
             }
         }
@@ -211,7 +212,7 @@ pub fn install_beside(builder: &mut PlanBuilder<'_>) -> Option<(HostName, JobId)
     let views = MemberView::all(builder.inventory, builder.observed);
     let running = views.iter().filter(|view| view.live_cluster().is_some());
     let Some(host) = running.max_by_key(|view| view.is_healthy()).map(|view| view.host.clone()) else {
-        builder.find(finding(None, choose("no member runs", "没有成员在运行")));
+        builder.find(finding(None, choose("no member is running", "没有成员在运行")));
         return None;
     };
     let artifact = release_for(builder, &host)?;
@@ -252,7 +253,7 @@ pub(super) fn has_root_data(job: &JobBuilder<'_, '_>) -> bool {
 
 /// Adds the steps that stop the member and give its data to etcd's user.
 pub(super) fn own_data(job: &mut JobBuilder<'_, '_>, risk: Risk) {
-    let reason = Reason::Needed(tr!("the owner of its data changes", "它的数据要更换属主"));
+    let reason = Reason::Needed(tr!("the owner of its data will change", "它的数据要更换属主"));
     job.unit(UNIT, UnitChange::Stop, &[], reason, risk, limits::START);
     let data_dir = job.inventory().etcd.data_dir.clone();
     let args = [
@@ -267,6 +268,6 @@ pub(super) fn own_data(job: &mut JobBuilder<'_, '_>, risk: Risk) {
         ),
     ];
     let own = Procedure::new(OWN_DATA, include_str!("sh/own_data.sh"), args);
-    let reason = Reason::Needed(tr!("etcd no longer runs as root", "etcd 不再以 root 运行"));
+    let reason = Reason::Needed(tr!("etcd will no longer run as root", "etcd 不再以 root 运行"));
     job.call(ResourceId::new("directory", data_dir), own, reason, Risk::None, limits::START);
 }

@@ -181,7 +181,7 @@ fn intact_settings(observed: &HostFacts) -> Option<Settings> {
 pub(crate) fn edit_in_restore(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     if let Some(put_back) = immutable_settings::earlier_values(inventory, facts) {
         let why = tr!(
-            "the inventory changes the name, the address or a port of a member",
+            "the inventory changes a member's name, address or port",
             "清单修改了成员的名称、地址或端口"
         );
         return Some(repair_refused(&why, &put_back));
@@ -201,11 +201,11 @@ pub(crate) fn edit_in_restore(inventory: &Inventory, facts: &Facts) -> Option<Fi
 /// The finding that an urgent repair would have to apply an edit.
 pub(crate) fn repair_refused(why: &str, undo: &impl Display) -> Finding {
     let message = tr!(
-        "etcd cannot be restored or repaired while other findings block: {why}.",
+        "etcd cannot be restored or repaired while other findings block the run: {why}.",
         "在其他问题阻止变更期间，无法恢复或修复 etcd：{why}。"
     );
     let hint = tr!(
-        "to repair etcd first, {undo}\nthen repeat your command. Or follow the hints of the other findings first",
+        "to repair etcd first, {undo}\nthen repeat your command. Or resolve the other findings first",
         "如果要先修复 etcd，请{undo}\n然后再次执行命令。也可以先按其他问题的提示处理"
     );
     Finding::cluster(Severity::Blocked, REPAIR_REFUSED, message).hint(hint)

@@ -22,11 +22,13 @@ pub(crate) fn is_on(inventory: &Inventory) -> Cause {
     Cause::new(
         "etcd.authentication",
         choose(
-            "etcd's authentication is turned on, so it refuses Kuboard and the backups. kuboard-ha does not support it.",
-            "etcd 启用了用户认证，所以会拒绝 Kuboard 和备份。kuboard-ha 不支持这种认证。",
+            "etcd has user authentication turned on, so it refuses requests from Kuboard and from the backups. \
+             kuboard-ha does not support etcd's authentication.",
+            "etcd 启用了用户认证，所以会拒绝 Kuboard 和备份任务的请求。kuboard-ha 不支持这种认证。",
         ),
         tr!(
-            "turn it off on one etcd host, with the password of etcd's user root:\n  {etcdctl} --user root auth disable\nthe access lists and `etcd.tls: all` keep other clients out",
+            "turn authentication off on one etcd host. You need the password of etcd's root user:\n  \
+             {etcdctl} --user root auth disable\nto keep other clients out, rely on the access lists and `etcd.tls: all`",
             "在一台 etcd 主机上，用 etcd 的 root 用户的密码关闭它：\n  {etcdctl} --user root auth disable\n访问列表和 `etcd.tls: all` 可以阻止其他客户端",
         ),
     )

@@ -19,12 +19,12 @@ enum Bound {
     AtMost(&'static str),
 }
 
-const REFUSES: Text = Text("etcd refuses requests of Kuboard", "etcd 会拒绝 Kuboard 的请求");
-const DROPS: Text = Text("etcd closes the connections of Kuboard", "etcd 会断开 Kuboard 的连接");
-const BUSY: Text = Text("the members are too busy to answer in time", "成员会忙得无法及时响应");
-const MEMORY: Text = Text("all members run out of memory at the same time", "所有成员会同时耗尽内存");
-const SPACE: Text = Text("all members run out of space at the same time", "所有成员会同时耗尽空间");
-const LATE: Text = Text("the members notice a dead peer late", "成员很晚才会发现其他成员宕机");
+const REFUSES: Text = Text("etcd will refuse Kuboard's requests", "etcd 会拒绝 Kuboard 的请求");
+const DROPS: Text = Text("etcd will close Kuboard's connections", "etcd 会断开 Kuboard 的连接");
+const BUSY: Text = Text("the members will be too busy to answer in time", "成员会忙得无法及时响应");
+const MEMORY: Text = Text("all members will run out of memory at the same time", "所有成员会同时耗尽内存");
+const SPACE: Text = Text("all members will run out of space at the same time", "所有成员会同时耗尽空间");
+const LATE: Text = Text("the members will be slow to notice that a peer has failed", "成员很晚才会发现其他成员宕机");
 
 /// Without `ETCD_` and `EXPERIMENTAL_`. Settings that are not listed do no harm, or etcd corrects them or does not start.
 const BOUNDS: [(&str, Bound, Text); 16] = [
@@ -86,7 +86,7 @@ fn against_tls(builder: &PlanBuilder<'_>) -> Option<Finding> {
 fn harmful(severity: Severity, name: &str, value: &str, better: &str, harm: Text) -> Finding {
     let message = tr!("With {name}: {value}, {harm}.", "设置 {name}: {value} 后，{harm}。");
     let hint = tr!(
-        "remove it from etcd.settings, or write {better}",
+        "remove it from etcd.settings, or set it to {better}",
         "把它从 etcd.settings 中删除，或者改为 {better}"
     );
     Finding::cluster(severity, HARMFUL, message).hint(hint)

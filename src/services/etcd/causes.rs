@@ -27,7 +27,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
 fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let dir = &inventory.etcd.data_dir;
     let mount = tr!(
-        "mount its disk:\n  {}\nthen run up again",
+        "mount its disk:\n  {}\nthen run `up` again",
         "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
         recovery_commands::mount_disk(dir)
     );
@@ -36,7 +36,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.already-bootstrapped",
             tr!(
-                "This member has served the cluster before, but {dir} is empty now.",
+                "This member has served in the cluster before, but {dir} is now empty.",
                 "这个成员曾在集群中服务，但 {dir} 现在是空的。"
             ),
             mount,
@@ -47,11 +47,11 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             ETCD_AMNESIAC,
             tr!(
-                "The member restarted with an empty or older {dir} and lost its Raft log.",
+                "The member lost its Raft log, because {dir} was empty or outdated when it restarted.",
                 "成员在 {dir} 为空或较旧的情况下重启，丢失了 Raft 日志。"
             ),
             choose(
-                "`kuboard-ha up` replaces the member if the others have quorum",
+                "`kuboard-ha up` will replace the member if the others have quorum",
                 "如果其他成员有 quorum，`kuboard-ha up` 会替换这个成员",
             ),
         ));
@@ -61,11 +61,11 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.member-removed",
             tr!(
-                "{dir} has the data of a member that was removed from the cluster, so etcd exits after each start.",
+                "{dir} contains the data of a member that was removed from the cluster, so etcd exits after each start.",
                 "{dir} 中的数据属于已从集群移除的成员，所以 etcd 每次启动后都会退出。"
             ),
             tr!(
-                "move the data aside:\n  {}\nthen run up again",
+                "move the data aside:\n  {}\nthen run `up` again",
                 "把数据移开：\n  {}\n然后再次执行 `up`",
                 recovery_commands::move_member_aside(dir)
             ),
@@ -76,11 +76,12 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.member-count-unequal",
             choose(
-                "The cluster has other members than the configuration of this member lists, so it cannot join.",
+                "This member cannot join, because the members in its configuration do not match those of the cluster.",
                 "集群的成员与这个成员配置中列出的不同，所以它无法加入。",
             ),
             tr!(
-                "compare etcd.hosts with the list of a healthy member:\n  etcdctl --endpoints=127.0.0.1:{} member list -w table\nthen run `kuboard-ha plan`",
+                "compare etcd.hosts with the member list that a healthy member reports:\n  \
+                 etcdctl --endpoints=127.0.0.1:{} member list -w table\nthen run `kuboard-ha plan`",
                 "把 etcd.hosts 与健康成员的列表对照：\n  etcdctl --endpoints=127.0.0.1:{} member list -w table\n再执行 `kuboard-ha plan`",
                 inventory.etcd.client_port
             ),
@@ -91,7 +92,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.member-list",
             choose(
-                "The member is missing in its own list of initial members, or the list is invalid.",
+                "The member is missing from its own list of initial members, or the list is invalid.",
                 "这个成员不在它自己的初始成员列表中，或者该列表无效。",
             ),
             choose(
@@ -120,7 +121,7 @@ fn other_cluster(evidence: &Evidence) -> Option<Cause> {
             "这个成员与其他成员属于不同的集群{ids}，所以互相拒绝。"
         ),
         choose(
-            "run `kuboard-ha plan`: it lists the clusters and the commands that keep the right one",
+            "run `kuboard-ha plan`: it lists the clusters, and the commands to keep the right one",
             "执行 `kuboard-ha plan`：它会列出各个集群，以及保留正确集群的命令",
         ),
     );
@@ -137,7 +138,7 @@ fn logged_field(line: &str, name: &str) -> Option<String> {
 
 fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
     let replace = tr!(
-        "if the other members have quorum, move the damaged data aside:\n  {}\nthen run up again: it replaces the member. \
+        "if the other members have quorum, move the damaged data aside:\n  {}\nthen run `up` again to replace the member. \
          Without quorum, restore a backup:\n  kuboard-ha up --restore newest",
         "如果其他成员有 quorum，把损坏的数据移开：\n  {}\n然后再次执行 `up`，它会替换该成员。如果没有 quorum，请恢复备份：\n  kuboard-ha up --restore newest",
         recovery_commands::move_member_aside(dir)
@@ -177,11 +178,11 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             ETCD_FOREIGN_DATA,
             tr!(
-                "{dir} contains old data of an etcd proxy, and etcd refuses to start with it.",
+                "{dir} contains old data from an etcd proxy, and etcd refuses to start with it.",
                 "{dir} 中有 etcd proxy 的旧数据，etcd 因此拒绝启动。"
             ),
             tr!(
-                "move it aside:\n  mv {dir}/proxy /root/etcd-proxy\nthen run up again",
+                "move it aside:\n  mv {dir}/proxy /root/etcd-proxy\nthen run `up` again",
                 "把它移开：\n  mv {dir}/proxy /root/etcd-proxy\n然后再次执行 `up`"
             ),
         ));
@@ -191,11 +192,11 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             ETCD_DATA_MISSING,
             tr!(
-                "{dir} has no data, but this member has served a cluster. Its unit refuses to start without data.",
+                "{dir} contains no data, although this member has served in a cluster. Its systemd unit refuses to start without data.",
                 "这个成员曾在集群中服务，但 {dir} 中没有数据。它的单元拒绝在没有数据时启动。"
             ),
             tr!(
-                "mount its disk:\n  {}\nthen run up again",
+                "mount its disk:\n  {}\nthen run `up` again",
                 "挂载它的磁盘：\n  {}\n然后再次执行 `up`",
                 recovery_commands::mount_disk(dir)
             ),
@@ -212,7 +213,7 @@ pub(super) fn no_space() -> Cause {
             "etcd's database is full (alarm NOSPACE), so it rejects all writes and Kuboard logins fail.",
             "etcd 的数据库已满（告警 NOSPACE），它拒绝所有写入，Kuboard 无法登录。",
         ),
-        choose("run `kuboard-ha up`, which makes room", "执行 `kuboard-ha up`，它会腾出空间"),
+        choose("run `kuboard-ha up` to free up space in the database", "执行 `kuboard-ha up`，它会腾出空间"),
     )
 }
 
@@ -231,11 +232,11 @@ pub(super) fn corrupt(inventory: &Inventory, kind: &str) -> Cause {
     Cause::new(
         "etcd.alarm",
         tr!(
-            "The data of the etcd members differs (alarm {kind}), so etcd has stopped serving.",
+            "The etcd members hold inconsistent data (alarm {kind}), so etcd has stopped serving.",
             "各 etcd 成员的数据不一致（告警 {kind}），etcd 已停止服务。"
         ),
         tr!(
-            "find the member with another hash:\n  {} endpoint hashkv -w table\nthen replace it: \
+            "find the member whose hash differs from the others:\n  {} endpoint hashkv -w table\nthen replace it: \
              `kuboard-ha explain etcd.alarm`",
             "找出哈希值不同的成员：\n  {} endpoint hashkv -w table\n再替换它：`kuboard-ha explain etcd.alarm`",
             super::tls::etcdctl(&endpoints.join(","))
@@ -255,12 +256,12 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.v2-data",
             choose(
-                "The member has keys of etcd's v2 API, with which etcd 3.6 does not start. Kuboard does not use them.",
+                "The member contains keys from etcd's v2 API, which prevent etcd 3.6 from starting. Kuboard does not use these keys.",
                 "这个成员有 etcd v2 API 的键，etcd 3.6 因此无法启动。Kuboard 不使用这些键。",
             ),
             choose(
-                "set etcd.version back to 3.5 and run up. Then drop these keys, because a backup does not have them:\n  \
-             kuboard-ha backup\n  kuboard-ha up --restore newest",
+                "set etcd.version back to 3.5 and run `up`. Then get rid of these keys by taking and restoring a backup, \
+                 which leaves them out:\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
                 "把 etcd.version 改回 3.5 并执行 `up`。备份中不含这些键，可以借此去掉它们：\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
             ),
         ));
@@ -275,8 +276,8 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.version",
             tr!(
-                "This version of etcd is older than the data: {}.",
-                "这个 etcd 的版本比数据旧：{}。",
+                "This etcd is older than the version that wrote its data: {}.",
+                "这个 etcd 的版本低于写入数据的版本：{}。",
                 plain(line)
             ),
             choose(
@@ -317,15 +318,17 @@ fn stalled_learner(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> 
         evidence.lines(&["i/o timeout", "no route to host"]).filter_map(dialled).collect();
     let silent: Vec<String> = silent.iter().map(SocketAddr::to_string).collect();
     let mut message = tr!(
-        "The new member receives no data from etcd's leader, so it stays a learner.",
+        "The new member is not receiving data from etcd's leader, so it stays a learner.",
         "新成员没有从 etcd 的 leader 收到数据，所以它仍是 learner。"
     );
     if !silent.is_empty() {
         message += &tr!(" Its log shows no answer from {}.", "它的日志显示 {} 没有响应。", silent.join(", "));
     }
     let hint = tr!(
-        "find the id of the leader and its address, on another member:\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\n\
-         check that no firewall drops TCP port {1} from the leader to this host, then run `kuboard-ha up`",
+        "on another member, look up the leader's ID and address:\n  \
+         etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  \
+         etcdctl --endpoints=127.0.0.1:{0} member list -w fields\ncheck that no firewall drops TCP port {1} from the \
+         leader to this host, then run `kuboard-ha up`",
         "在其他成员上查找 leader 的 ID 和地址：\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\n\
          确认没有防火墙丢弃从 leader 到这台主机 TCP 端口 {1} 的数据包，再执行 `kuboard-ha up`",
         inventory.etcd.client_port,
@@ -377,7 +380,8 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         )
     } else {
         tr!(
-            "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nand that no firewall drops tcp {port} between the hosts",
+            "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nalso check that no firewall blocks TCP \
+             port {port} between the hosts",
             "在 {} 上检查：\n  systemctl status etcd; ss -ltn 'sport = :{port}'\n并确认主机之间没有防火墙丢弃 TCP 端口 {port} 的数据包",
             first.host
         )

@@ -22,13 +22,15 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
 
     if process.environment.get(FORCE).is_some_and(|value| value != "false") {
         let message = tr!(
-            "The member on {host} runs with {FORCE}. With this setting, each start forms a new cluster without the other \
-             members.",
+            "The member on {host} runs with {FORCE}. With this setting, it forms a new cluster without the other \
+             members every time it starts.",
             "{host} 上的成员以 {FORCE} 运行。有这项设置时，每次启动都会抛开其他成员组建新集群。"
         );
         let files: String = files.iter().map(|path| format!("{path} ")).collect();
         let hint = tr!(
-            "remove the setting from the files that this lists on {host}:\n  grep -l {FORCE} {files}{ENV_FILE}\nthen load that, and run up again:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl daemon-reload; systemctl restart etcd",
+            "on {host}, remove the setting from the files that this command lists:\n  \
+             grep -l {FORCE} {files}{ENV_FILE}\nthen restart the member, and run `up` again:\n  \
+             # the other members must be healthy, or etcd will lose its quorum\n  systemctl daemon-reload; systemctl restart etcd",
             "在 {host} 上，从下面的命令列出的文件中删除这项设置：\n  grep -l {FORCE} {files}{ENV_FILE}\n然后使它生效，并再次执行 `up`：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl daemon-reload; systemctl restart etcd"
         );
         return Some(Finding::on(host, Severity::Blocked, "etcd.force-new-cluster", message).hint(hint));
@@ -51,13 +53,15 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
 
     let message = tr!(
         "The member on {host} runs with settings that are neither in etcd.settings nor in {ENV_FILE}: {}. Its unit has \
-         drop-ins: {}. With them, `up` would restart the member in every run.",
+         drop-ins: {}. While these settings remain, every run of `up` would restart the member.",
         "{host} 上成员的一些设置既不在 etcd.settings 中，也不在 {ENV_FILE} 中：{}。它的单元有 drop-in：{}。这样 `up` 每次运行都会重启该成员。",
         unknown.join(", "),
         additions.join(", ")
     );
     let hint = tr!(
-        "move these settings from the drop-ins to etcd.settings. To find them on {host}:\n  grep -n Environment {}\nthen load that, and run up again:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl daemon-reload; systemctl restart etcd",
+        "move these settings from the drop-ins to etcd.settings. To find them on {host}:\n  \
+         grep -n Environment {}\nthen restart the member, and run `up` again:\n  \
+         # the other members must be healthy, or etcd will lose its quorum\n  systemctl daemon-reload; systemctl restart etcd",
         "请把这些设置从 drop-in 移到 etcd.settings 中。在 {host} 上查找：\n  grep -n Environment {}\n然后使它生效，并再次执行 `up`：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl daemon-reload; systemctl restart etcd",
         files.join(" ")
     );
@@ -74,12 +78,13 @@ pub(super) fn hint_for_setting(evidence: &Evidence, line: &str) -> String {
 
     match origin {
         Some((file, _)) => tr!(
-            "the setting comes from {file}, which kuboard-ha did not write. Remove it there, and use etcd.settings instead. Before the next `kuboard-ha up`, run on the host:\n  systemctl daemon-reload",
+            "the setting comes from {file}, which kuboard-ha did not write. Remove it from that file, and use \
+             etcd.settings instead. Before the next `kuboard-ha up`, run this on the host:\n  systemctl daemon-reload",
             "这项设置来自 {file}，该文件不是 kuboard-ha 写入的。请从中删除它，改用 etcd.settings。再次执行 `kuboard-ha up` 之前，请在主机上执行：\n  systemctl daemon-reload"
         ),
         None => {
             tr!(
-                "correct etcd.settings in the inventory, then run up again",
+                "correct etcd.settings in the inventory, then run `up` again",
                 "更正清单中的 etcd.settings，再次执行 `up`"
             ) + &evidence.suspect_additions()
         }

@@ -104,7 +104,7 @@ impl<'a> FindingContext<'a> {
             return None;
         }
         let message = tr!(
-            "Without {} this run observes only {} of {} etcd members, but a quorum needs {quorum}. Changes could cost the \
+            "Without {}, this run can observe only {} of {} etcd members, but a quorum needs {quorum}. Changes could cost the \
              cluster its quorum.",
             "排除 {0} 后，本次运行只能读取 {2} 个 etcd 成员中的 {1} 个，而 quorum 需要 {quorum} 个。此时变更可能使集群失去 quorum。",
             without.join(", "),
@@ -112,7 +112,7 @@ impl<'a> FindingContext<'a> {
             members.len()
         );
         let hint = tr!(
-            "leave out only members that are down, {} at most. If more are lost, replace them in the inventory or remove them from it",
+            "leave out only members that are down, {} at most. If more are lost, replace or remove them in the inventory",
             "只排除已宕机的成员，最多 {} 个。如果丢失的更多，请在清单中替换或删除它们",
             members.len() - quorum
         );
@@ -122,9 +122,9 @@ impl<'a> FindingContext<'a> {
     fn lost_quorum(&self) -> Finding {
         let (with, without) = (self.names(true), self.names(false));
         let message = tr!(
-            "etcd lost its quorum: data is left on {with}, but none on {without}. A start with empty members would hide \
-             what Kuboard stored.",
-            "etcd 失去了 quorum：{with} 上还有数据，{without} 上没有。用空成员启动会掩盖 Kuboard 已存的数据。"
+            "etcd has lost its quorum: there is still data on {with}, but none on {without}. Starting with empty \
+             members would hide Kuboard's existing data.",
+            "etcd 失去了 quorum：{with} 上还有数据，{without} 上没有。如果用空成员启动，Kuboard 将看不到已有的数据。"
         );
         let hint = self.recovery_without_disks(&without);
         Finding::cluster(Severity::Blocked, ETCD_LOST_QUORUM, message).hint(hint)
@@ -165,10 +165,10 @@ impl<'a> FindingContext<'a> {
         let find = if requests.is_empty() {
             choose("decide which cluster to keep", "决定保留哪个集群")
         } else {
-            choose("find the cluster with Kuboard's data:", "找出存有 Kuboard 数据的集群：")
+            choose("find the cluster that holds Kuboard's data:", "找出存有 Kuboard 数据的集群：")
         };
         let hint = tr!(
-            "{find}{requests}{choices}\nthen run up again",
+            "{find}{requests}{choices}\nthen run `up` again",
             "{find}{requests}{choices}\n然后再次执行 `up`"
         );
         Finding::cluster(Severity::Blocked, "etcd.split", message).hint(hint)
@@ -197,7 +197,7 @@ impl<'a> FindingContext<'a> {
             .iter()
             .map(|(command, hosts)| tr!("on {}:\n  {command}", "在 {} 上执行：\n  {command}", join(hosts)))
             .collect();
-        tr!("\nif it is {kept}, {}", "\n如果是 {kept}，{}", all.join(choose("\nand ", "\n并")))
+        tr!("\nto keep {kept}, run this {}", "\n如果保留 {kept}，{}", all.join(choose("\nand ", "\n并")))
     }
 
     fn data_missing(&self) -> Vec<Finding> {
@@ -208,12 +208,12 @@ impl<'a> FindingContext<'a> {
             .filter(is_empty)
             .filter(|view| self.assessment.members.get(view.host) != Some(&MemberState::DiskMissing))
             .map(|view| {
-                let message = tr!("{} was a member of the etcd cluster {}, but {dir} has no data now. Forming a new cluster would hide \
-                     what Kuboard stored.", "{} 曾是 etcd 集群 {} 的成员，但 {dir} 中现在没有数据。组建新集群会掩盖 Kuboard 已存的数据。",
+                let message = tr!("{} was a member of the etcd cluster {}, but {dir} now contains no data. Forming a new cluster would hide \
+                     Kuboard's existing data.", "{} 曾是 etcd 集群 {} 的成员，但 {dir} 中现在没有数据。如果组建新集群，Kuboard 将看不到已有的数据。",
                     view.host,
                     view.recorded_cluster().unwrap_or_default()
                 );
-                let hint = tr!("mount its disk:\n  {}\nthen run up again. If all members lost their data, restore the newest backup:\n  \
+                let hint = tr!("mount its disk:\n  {}\nthen run `up` again. If all members lost their data, restore the newest backup:\n  \
                      kuboard-ha up --restore newest", "挂载它的磁盘：\n  {}\n然后再次执行 `up`。如果所有成员都丢失了数据，请恢复最新的备份：\n  kuboard-ha up --restore newest",
                     recovery_commands::mount_disk(dir)
                 );
@@ -224,13 +224,13 @@ impl<'a> FindingContext<'a> {
 
     fn emptied(&self) -> Finding {
         let message = tr!(
-            "etcd has no user of Kuboard any more, although Kuboard has worked on {}. Its data was deleted in the running \
-             cluster, so no member has it and all logins fail.",
-            "Kuboard 曾在 {} 上正常运行，但 etcd 中已没有它的用户。数据是在集群运行时被删除的，所有成员都没有了，登录全部失败。",
+            "etcd no longer contains any Kuboard users, although Kuboard used to work on {}. The data was deleted while \
+             the cluster was running, so no member still has it and all logins fail.",
+            "Kuboard 曾在 {} 上正常运行，但 etcd 中已没有任何 Kuboard 用户。数据是在集群运行时被删除的，所有成员上都已不存在，登录全部失败。",
             join(&self.replicas)
         );
         let hint = choose(
-            "restore the newest backup with users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
+            "restore the newest backup that contains users:\n  kuboard-ha up --restore newest\nor start over with an empty Kuboard:\n  \
                     kuboard-ha up --accept-data-loss",
             "恢复最新的、含有用户的备份：\n  kuboard-ha up --restore newest\n或者从空的 Kuboard 重新开始：\n  kuboard-ha up --accept-data-loss",
         );
@@ -248,15 +248,15 @@ impl<'a> FindingContext<'a> {
         );
         let (severity, hint) = if unobserved.iter().all(|host| self.left_out.contains(*host)) {
             let hint = tr!(
-                "run up without --without: a quorum or a first start needs {names}. Put an empty host in the place of each \
-                 one that is lost",
+                "run `up` without --without: etcd needs {names} to reach quorum or to start for the first time. Replace \
+                 each lost host with an empty one",
                 "不带 --without 执行 `up`：形成 quorum 或首次启动需要 {names}。每台已丢失的主机，请用空主机代替"
             );
             (Severity::Blocked, hint)
         } else {
             (
                 Severity::Unknown,
-                tr!("make {names} reachable, then run up again", "恢复 {names} 的连接，再次执行 `up`"),
+                tr!("make {names} reachable, then run `up` again", "恢复 {names} 的连接，再次执行 `up`"),
             )
         };
         Finding::cluster(severity, "etcd.unreachable", message).hint(hint)
@@ -299,15 +299,15 @@ impl<'a> FindingContext<'a> {
             return None;
         }
         let message = tr!(
-            "The first start on {} used other members, and its data contains them: {}.",
+            "etcd on {} was first started with a different set of members, which its data still lists: {}.",
             "{} 首次启动时用的是另一组成员，它的数据中记录着：{}。",
             view.host,
             view.bootstrap().unwrap_or_default()
         );
         let hint = tr!(
-            "put these members back into the inventory. Or start over, as this cluster has never served: on every member \
-             host\n  {}\nthen run up again",
-            "把这些成员写回清单。这个集群从未提供过服务，也可以重新开始：在每台成员主机上执行\n  {}\n然后再次执行 `up`",
+            "put these members back into the inventory. Or, because this cluster has never served clients, start over \
+             by running this on every etcd host:\n  {}\nthen run `up` again",
+            "把这些成员写回清单。这个集群从未提供过服务，也可以重新开始：在每台成员主机上执行：\n  {}\n然后再次执行 `up`",
             recovery_commands::move_member_aside(&self.inventory.etcd.data_dir)
         );
         Some(Finding::on(view.host, Severity::Blocked, "etcd.bootstrap-differs", message).hint(hint))

@@ -155,7 +155,7 @@ pub(crate) fn report_changes(builder: &mut PlanBuilder<'_>, fixed: Fixed) -> boo
         let name = (old.name != new.name).then(|| tr!("name {} -> {}", "名称 {} -> {}", old.name, new.name));
         let values = member.values().map(|(key, old, new)| format!("{key} {old} -> {new}"));
         let message = tr!(
-            "The member was formed with other settings: {}. Its data and the member list depend on them.",
+            "The member was created with different settings: {}. Its data and the member list depend on these settings.",
             "这个成员创建时的设置与现在不同：{}。它的数据和成员列表都依赖这些设置。",
             name.into_iter().chain(values).collect::<Vec<_>>().join(", ")
         );
@@ -188,8 +188,8 @@ fn hint(builder: &PlanBuilder<'_>, member: &Changed<'_>, all: &[Changed<'_>]) ->
     if MemberView::all(inventory, builder.observed).iter().any(|view| view.host != host && view.is_healthy())
     {
         return tr!(
-            "{host} no longer has its old address. To replace its member, run this on the host, then run up again:\n  {}\n  {}",
-            "{host} 已不再有原来的地址。要替换它的成员，先在主机上执行下面的命令，再次执行 `up`：\n  {}\n  {}",
+            "{host} no longer has its old address. To replace its member, run this on the host, then run `up` again:\n  {}\n  {}",
+            "{host} 已不再有原来的地址。要替换它的成员，先在主机上执行下面的命令，然后再次执行 `up`：\n  {}\n  {}",
             recovery_commands::move_member_aside(&inventory.etcd.data_dir),
             recovery_commands::remove_records(inventory)
         );

@@ -152,7 +152,7 @@ impl EtcdPlanner<'_, '_> {
                         );
                         let hint = tr!(
                             "set etcd.download.sha256 to the digest of etcd {wanted}, or etcd.version to {version}, then run \
-                             up again",
+                             `up` again",
                             "把 etcd.download.sha256 设为 etcd {wanted} 的摘要，或者把 etcd.version 设为 {version}，再次执行 `up`"
                         );
                         let finding = Finding::on(host, Severity::Blocked, "etcd.wrong-version", message);
@@ -199,7 +199,7 @@ fn has_release_of_members(builder: &PlanBuilder<'_>) -> bool {
 
 fn other_release(host: &HostName, version: &str) -> Finding {
     let why = tr!(
-        "{host} needs the release of etcd {version} that the other members have, but the inventory has no source for it",
+        "{host} needs etcd {version}, which the other members run, but the inventory has no download source for that version",
         "{host} 需要其他成员正在使用的 etcd {version}，但清单中没有它的下载来源"
     );
     let (download, version) = (WayOut::PutBack("etcd.download"), WayOut::set("etcd.version", version));

@@ -313,7 +313,7 @@ impl EtcdPlanner<'_, '_> {
             let unpublished = ask("etcd.unpublished", include_str!("sh/guard_unpublished.sh"));
             let unpublished = unpublished.read_by(preconditions::UNPUBLISHED);
             job.guard(
-                choose("no member lists this one as having served", "没有成员记录这个成员曾经服务过"),
+                choose("no member lists this one as having served before", "没有成员记录这个成员曾经服务过"),
                 unpublished,
             );
         }
@@ -367,8 +367,8 @@ impl EtcdPlanner<'_, '_> {
                         Reason::Differs(tr!("not healthy ({why}) -> healthy", "不健康（{why}）-> 健康"))
                     }
                     _ => Reason::Needed(tr!(
-                        "all members must take part before the next change",
-                        "下一项变更之前，所有成员都必须参与"
+                        "all members must have joined before the next change",
+                        "下一项变更之前，所有成员都必须已加入"
                     )),
                 };
                 job.wait(ResourceId::new("etcd", "member"), probe, reason, limits::START);
@@ -408,7 +408,7 @@ pub(super) fn formed_probe(builder: &PlanBuilder<'_>, host: &HostName, hosts: &[
             ("names", names.join(" ")),
             (
                 TITLE,
-                tr!("the member is healthy and all others have taken part", "成员健康，且其他成员都已参与"),
+                tr!("the member is healthy and all others have joined", "成员健康，且其他成员都已加入"),
             ),
         ],
     )

@@ -19,9 +19,9 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
     let dir = &inventory.etcd.data_dir;
     let cluster = view.live_cluster().map_or(String::new(), |id| tr!(" (cluster {id})", "（集群 {id}）"));
     let message = tr!(
-        "etcd on {host}{cluster} was installed by hand from the manual. `up` does not change it, because its data may be \
-         the only copy. `up` would change: {}.",
-        "{host} 上的 etcd{cluster} 是按手册手工安装的。它的数据可能是唯一的一份，所以 `up` 不会改动它。`up` 本会改动：{}。",
+        "etcd on {host}{cluster} was installed by hand, following Kuboard's manual. `up` leaves it alone, because its \
+         data may be the only copy. Otherwise `up` would change: {}.",
+        "{host} 上的 etcd{cluster} 是按 Kuboard 手册手工安装的。它的数据可能是唯一的一份，所以 `up` 不会改动它。`up` 本会改动：{}。",
         differences.join("; ")
     );
     let data = format!("{dir}/*");
@@ -31,8 +31,10 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
         STOP_FIRST.to_string()
     } else {
         tr!(
-            "to start with an empty etcd instead, move it aside on this host:\n  # this member stops, and no longer counts for the quorum\n  systemctl disable --now etcd; mkdir -p \
-         /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\nthen run up again",
+            "to start with an empty etcd instead, move the existing one aside on this host:\n  \
+             # this member will stop and no longer count towards the quorum\n  \
+             systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl \
+             daemon-reload\nthen run `up` again",
             "如果要从空的 etcd 开始，在这台主机上把它移开：\n  # 这个成员会停止，不再计入 quorum\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\n然后再次执行 `up`",
             moved.join(" ")
         )
@@ -82,14 +84,14 @@ fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<Strin
     }
     if programs(view).next().is_some() {
         all.push(tr!(
-            "the programs (files in /usr/local/bin -> links into {HOME})",
+            "the binaries (files in /usr/local/bin -> links into {HOME})",
             "程序（/usr/local/bin 中的文件 -> 指向 {HOME} 的链接）"
         ));
     }
 
     all.push(if etcd.manual_token {
         tr!(
-            "the token (the manual's, which is public -> a generated one)",
+            "the token (the public one from the manual -> a generated one)",
             "token（手册中公开的值 -> 生成的值）"
         )
     } else {
@@ -108,7 +110,7 @@ fn differences(inventory: &Inventory, view: &MemberView<'_>) -> Option<Vec<Strin
     let wanted = config::unit(inventory, config::InitialState::Existing).ok()?.masked();
     let lines = changes(&assignments(unit), &assignments(&wanted));
     if !lines.is_empty() {
-        all.push(tr!("the unit's text ({})", "单元的内容（{}）", lines.join(", ")));
+        all.push(tr!("the unit file ({})", "单元文件（{}）", lines.join(", ")));
     }
     Some(all)
 }

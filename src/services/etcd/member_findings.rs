@@ -34,7 +34,7 @@ impl FindingContext<'_> {
                     self.view(host).and_then(|view| view.entry(DISK)).unwrap_or_default()
                 ),
                 tr!(
-                    "mount it:\n  findmnt {dir}; mount -a\nthen run up again. If the disk is lost: `kuboard-ha explain \
+                    "mount it:\n  findmnt {dir}; mount -a\nthen run `up` again. If the disk is lost: `kuboard-ha explain \
                      etcd.data-missing`",
                     "挂载它：\n  findmnt {dir}; mount -a\n然后再次执行 `up`。如果磁盘已丢失，见 `kuboard-ha explain etcd.data-missing`"
                 ),
@@ -46,14 +46,13 @@ impl FindingContext<'_> {
                 blocked(
                     "etcd.disk-changed",
                     tr!(
-                        "The data of the member on {host} is on {} now, but on {} according to the records. It may be an \
-                         old copy.",
+                        "The data of the member on {host} is now on {}, but the records say that it was on {}. It may be an old copy.",
                         "{host} 上成员的数据现在位于{}，而记录中是{}。它可能是一份旧数据。",
                         disk(view.disk_id().as_deref()),
                         disk(view.entry(DISK))
                     ),
                     tr!(
-                        "if you moved all data to this disk, on {host}:\n  {}\nelse mount the old disk. Then run up again",
+                        "if you moved all data to this disk, run this on {host}:\n  {}\notherwise, mount the old disk. Then run `up` again",
                         "如果你已把全部数据迁到这块磁盘，在 {host} 上执行：\n  {}\n否则请挂载原来的磁盘。然后再次执行 `up`",
                         recovery_commands::remove_disk_record(self.inventory)
                     ),
@@ -66,12 +65,12 @@ impl FindingContext<'_> {
                     Severity::Unknown,
                     "etcd.unseen",
                     tr!(
-                        "Cannot read {dir} and the etcd process on {host}.",
+                        "Cannot inspect {dir} and the etcd process on {host}.",
                         "无法读取 {host} 上的 {dir} 和 etcd 进程。"
                     ),
                 )
                 .hint(tr!(
-                    "check on {host}:\n  ls -la {dir}; systemctl status etcd\nthen run up again",
+                    "check on {host}:\n  ls -la {dir}; systemctl status etcd\nthen run `up` again",
                     "在 {host} 上检查：\n  ls -la {dir}; systemctl status etcd\n然后再次执行 `up`"
                 )),
             ),
@@ -140,19 +139,20 @@ impl FindingContext<'_> {
         let hint = if let Some(id) = self.cluster_without_record(view) {
             let folder = manual::state(self.inventory);
             tr!(
-                "if it is your cluster and only {folder} was lost, restore the record on each host that lost it:\n  mkdir -p -m \
-                 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\nthen run up again",
+                "if this is your cluster and only {folder} was lost, restore the record on each host that lost it:\n  mkdir -p -m \
+                 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\nthen run `up` again",
                 "如果这是你的集群，只是丢失了 {folder}，请在每台丢失它的主机上恢复记录：\n  mkdir -p -m 0700 {folder} && echo '{CLUSTER_ID} {id}' >>{folder}/manifest\n然后再次执行 `up`"
             )
         } else if !view.is_ours() && view.reached.is_some_and(runs_etcd) {
             tr!(
-                "an etcd runs on this host. Choose another host, or another etcd.data_dir with other ports\n{STOP_FIRST}",
+                "etcd is already running on this host. Choose a different host, or a different etcd.data_dir and \
+                 different ports\n{STOP_FIRST}",
                 "这台主机上有 etcd 在运行。请另选主机，或者另设 etcd.data_dir 和端口\n{STOP_FIRST}"
             )
         } else {
             let entries: Vec<&str> = etcd.entries.iter().map(String::as_str).collect();
             tr!(
-                "set another etcd.data_dir. Or, if you do not need this data:\n  {}\nthen run up again",
+                "choose a different etcd.data_dir. Or, if you do not need this data:\n  {}\nthen run `up` again",
                 "请另设 etcd.data_dir。如果不需要这些数据，也可以执行：\n  {}\n然后再次执行 `up`",
                 recovery_commands::move_aside(dir, &entries)
             )
@@ -163,7 +163,7 @@ impl FindingContext<'_> {
 
 /// In place of a command that would take the data from a running etcd of somebody else.
 pub(super) const STOP_FIRST: Text = Text(
-    "if you are sure that nothing uses that etcd, stop it. `kuboard-ha check` then says how to set it aside",
+    "if you are sure that nothing uses that etcd, stop it. `kuboard-ha check` will then tell you how to set it aside",
     "如果确定那个 etcd 已无人使用，请先停止它，之后 `kuboard-ha check` 会说明如何把它移开",
 );
 

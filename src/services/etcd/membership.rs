@@ -41,13 +41,14 @@ impl EtcdPlanner<'_, '_> {
             .is_some_and(|observed| observed.secrets.contains_key(&SecretId::new(SecretId::ETCD_CA)))
         {
             let message = tr!(
-                "{} keeps the key of etcd's CA in its backups. That key can issue certificates for this cluster.",
-                "{} 的备份中还有 etcd 的 CA 私钥。这个私钥能为本集群签发证书。",
+                "The backups on {} still contain etcd's CA key. Anyone who has that key can issue certificates for this cluster.",
+                "{} 的备份中还有 etcd 的 CA 私钥。持有这个私钥的人可以为本集群签发证书。",
                 display_name(member)
             );
             let hint = tr!(
-                "on that host, delete {}, which has its backups and secrets, and its data in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
-                "请在那台主机上删除 {}（备份和密钥）以及 {} 中的数据。如果做不到：\n  kuboard-ha explain etcd.ca-left",
+                "on that host, delete {}, which contains its backups and secrets, and the etcd data in {}. If you \
+                 cannot:\n  kuboard-ha explain etcd.ca-left",
+                "请在那台主机上删除 {}（备份和敏感信息）以及 {} 中的数据。如果做不到：\n  kuboard-ha explain etcd.ca-left",
                 manual::state(self.builder.inventory),
                 self.builder.inventory.etcd.data_dir
             );
@@ -170,7 +171,7 @@ impl EtcdPlanner<'_, '_> {
         }
 
         announce(&mut job);
-        let title = choose("the member has copied all data and votes", "成员已复制全部数据并参与投票");
+        let title = choose("the member has copied all data and can vote", "成员已复制全部数据并参与投票");
         let reason = Reason::Needed(tr!("a learner does not vote", "learner 不参与投票"));
         job.wait(
             member(),
@@ -237,7 +238,7 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
 
     let args = [
         ("port", port),
-        (TITLE, tr!("restart etcd if its announcement got lost", "如果 etcd 的通告丢失，就重启它")),
+        (TITLE, tr!("restart etcd if its announcement to the cluster was lost", "如果 etcd 发给集群的通告丢失，就重启 etcd")),
     ];
     let announce = Procedure::new("etcd.announce", include_str!("sh/announce.sh"), args);
     job.call(member(), announce, reason, Risk::None, limits::START);
@@ -275,12 +276,12 @@ pub(super) fn replacement_reason(state: &MemberState) -> String {
     match state {
         MemberState::Wiped => choose("its data is gone", "它的数据已丢失"),
         MemberState::LostRaftLog => choose(
-            "it restarted with empty or older data and lost its Raft log",
+            "it restarted with empty or outdated data and lost its Raft log",
             "它以空的或较旧的数据重启，丢失了 Raft 日志",
         ),
         MemberState::Removed => choose("its data belongs to a removed member", "它的数据属于已移除的成员"),
         MemberState::DiskChanged => {
-            choose("its data is on another disk than before", "它的数据所在的磁盘与之前不同")
+            choose("its data is now on a different disk", "它的数据所在的磁盘与之前不同")
         }
         _ => choose("it must be replaced", "它必须被替换"),
     }

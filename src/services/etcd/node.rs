@@ -54,7 +54,7 @@ pub(crate) fn report_collisions(builder: &mut PlanBuilder<'_>) -> bool {
     }
 
     let elsewhere = choose(
-        "choose other hosts for etcd.hosts, or let Kuboard use the etcd of Kubernetes with etcd.external",
+        "choose different hosts for etcd.hosts, or set etcd.external so that Kuboard uses the Kubernetes etcd",
         "请为 etcd.hosts 另选主机，或者通过 etcd.external 让 Kuboard 使用 Kubernetes 的 etcd",
     );
     let has_our_name = theirs.contains(&&KubernetesEtcd::Unit);
@@ -65,7 +65,7 @@ pub(crate) fn report_collisions(builder: &mut PlanBuilder<'_>) -> bool {
         )
     } else {
         choose(
-            "A second etcd needs other ports and another directory.",
+            "A second etcd needs different ports and a different directory.",
             "第二个 etcd 需要使用其他端口和目录。",
         )
     };
@@ -127,7 +127,7 @@ fn report_removed_unit(builder: &mut PlanBuilder<'_>) {
     }
 
     let message = tr!(
-        "A reset with KubeKey or kubespray removes the unit of etcd from {}. The data stays.",
+        "Resetting a node with KubeKey or kubespray will remove etcd's systemd unit from {}. The data is kept.",
         "用 KubeKey 或 kubespray 重置节点时，{} 上 etcd 的 systemd 单元会被删除，数据会保留。",
         hosts.join(", ")
     );
@@ -157,7 +157,7 @@ fn report_emptied_directory(builder: &mut PlanBuilder<'_>) {
 
     let hosts = views.iter().map(|view| view.host.as_str()).collect::<Vec<_>>().join(", ");
     let message = tr!(
-        "Kubernetes is installed on {hosts}. A reset of the node, as with `kubeadm reset`, deletes the data of etcd in {directory}.",
+        "Kubernetes is installed on {hosts}. Resetting the node, for example with `kubeadm reset`, will delete the etcd data in {directory}.",
         "{hosts} 上安装了 Kubernetes。重置节点（例如 `kubeadm reset`）会删除 {directory} 中 etcd 的数据。"
     );
     let exists = super::is_set_up(builder);
@@ -167,7 +167,7 @@ fn report_emptied_directory(builder: &mut PlanBuilder<'_>) {
         settings(builder, false).to_string()
     };
     let hint = tr!(
-        "{way}\nto keep the directory, write `accept: [{RESET}]` in the inventory",
+        "{way}\nto keep the directory, add `accept: [{RESET}]` to the inventory",
         "{way}\n如果要保留这个目录，请在清单中写上 `accept: [{RESET}]`"
     );
 

@@ -107,7 +107,7 @@ fn unpublished(asked: &Procedure, output: &str) -> Condition {
             Observed::Known(Some(view)) if !view.published.iter().any(|published| published == name) => {}
             Observed::Known(Some(_)) => {
                 let why = tr!(
-                    "{holder} lists {name} as a member that has served",
+                    "{holder} lists {name} as a member that has already served",
                     "{holder} 记录 {name} 是服务过的成员"
                 );
                 return Condition::Differs(why);
@@ -131,8 +131,8 @@ fn formed(asked: &Procedure, output: &str) -> Condition {
     let missing: Vec<&str> = argument(asked, "names").split_whitespace().filter(absent).collect();
     if !missing.is_empty() {
         return Condition::Differs(tr!(
-            "members that have not taken part yet: {}",
-            "还没有参与的成员：{}",
+            "members that have not joined yet: {}",
+            "还没有加入的成员：{}",
             missing.join(" ")
         ));
     }

@@ -30,7 +30,8 @@ pub(super) fn report_outdated_data(builder: &mut PlanBuilder<'_>) -> bool {
     }
 
     let message = tr!(
-        "The data of etcd is on {}, which left `etcd.hosts`. The new members have only the older data of an earlier membership.",
+        "The etcd data is on {}, which `etcd.hosts` no longer lists. The new members have only outdated data from when \
+         they were last in the cluster.",
         "etcd 的数据在 {} 上，而它们已不在 `etcd.hosts` 中。新成员只有以前担任成员时留下的旧数据。",
         join(&leaving)
     );
@@ -62,21 +63,21 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
         ));
     }
     if !replicas.is_empty() {
-        known.push(tr!("Kuboard has worked on {}", "Kuboard 曾在 {} 上正常运行", join(&replicas)));
+        known.push(tr!("Kuboard used to work on {}", "Kuboard 曾在 {} 上正常运行", join(&replicas)));
     }
 
     let now: Vec<&HostName> = inventory.etcd.hosts.iter().collect();
     let has = if now.len() == 1 { "has" } else { "have" };
     let message = tr!(
-        "{}, but {} {has} neither etcd data nor records of it. Forming a new cluster would hide what Kuboard stored.",
-        "{}，但 {} 上既没有 etcd 数据，也没有相关记录。组建新集群会掩盖 Kuboard 已存的数据。",
+        "{}, but {} {has} neither etcd data nor any record of it. Forming a new cluster would hide Kuboard's existing data.",
+        "{}，但 {} 上既没有 etcd 数据，也没有相关记录。如果组建新集群，Kuboard 将看不到已有的数据。",
         known.join("; "),
         join(&now)
     );
 
     let keep = if members.is_empty() {
         tr!(
-            "if the disk of an old member still exists, put it back and run up again",
+            "if the disk of an old member still exists, put it back and run `up` again",
             "如果旧成员的磁盘还在，把它装回去，再次执行 `up`"
         )
     } else {
@@ -92,7 +93,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
 
 fn keep_one_of(members: &[&HostName]) -> String {
     tr!(
-        "{}. If you keep at least one of {} there, up replaces the others one by one",
+        "{}. If you keep at least one of {} in that list, `up` will replace the others one by one",
         "{}。只要保留 {} 中的至少一台，`up` 就会逐个替换其余的",
         WayOut::PutBack("etcd.hosts"),
         join(members)

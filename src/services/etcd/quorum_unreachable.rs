@@ -53,7 +53,7 @@ impl FindingContext<'_> {
             tr!("only {}", "只有 {} 上的成员", join(&able))
         };
         let message = tr!(
-            "etcd cannot get quorum: it needs {needed} of {} members, and {able} can start. {}.",
+            "etcd cannot reach quorum: it needs {needed} of {} members, and {able} can start. {}.",
             "etcd 无法形成 quorum：{} 个成员中需要 {needed} 个，而{able}能启动。{}。",
             assessment.voters,
             others.join("; ")
@@ -71,7 +71,7 @@ impl FindingContext<'_> {
     /// Says what to do if the disks of `hosts` are lost.
     pub(super) fn recovery_without_disks(&self, hosts: &str) -> String {
         tr!(
-            "if the old disks of {hosts} still exist, mount them and run up again. If they are lost, {}",
+            "if the old disks of {hosts} still exist, mount them and run `up` again. If they are lost, {}",
             "如果 {hosts} 原来的磁盘还在，挂载后再次执行 `up`。如果已丢失，{}",
             self.recovery()
         )
@@ -96,7 +96,7 @@ impl FindingContext<'_> {
 
         match &sources[..] {
             [] => tr!(
-                "no data and no backup with users is left on the reachable hosts. Restore a copy from elsewhere:\n  kuboard-ha \
+                "the reachable hosts have neither etcd data nor a backup that contains users. Restore an off-site copy:\n  kuboard-ha \
                    up --restore FILE",
                 "能连接的主机上既没有数据，也没有含有用户的备份。请恢复异地备份：\n  kuboard-ha up --restore FILE"
             ),
@@ -111,7 +111,7 @@ impl FindingContext<'_> {
                 };
                 let lines: String = sources.iter().map(line).collect();
                 tr!(
-                    "continue with one of these, the newest data first:{lines}",
+                    "continue with one of these (newest data first):{lines}",
                     "从下面选一个继续，最新的数据排在前面：{lines}"
                 )
             }
@@ -126,7 +126,7 @@ impl FindingContext<'_> {
         if !copies.is_empty() && !unobserved.is_empty() {
             let without: Vec<String> = unobserved.iter().map(|host| format!("--without {host}")).collect();
             return Err(tr!(
-                "make {} reachable: newer data may be there. Then run up again; for lost hosts add {}",
+                "make {} reachable, because newer data may be there. Then run `up` again. For hosts that are lost, add {}",
                 "恢复 {} 的连接：那里可能有更新的数据。然后再次执行 `up`；如果主机已丢失，加上 {}",
                 join(&unobserved),
                 without.join(" ")
@@ -136,7 +136,7 @@ impl FindingContext<'_> {
             copies.iter().filter(|view| view.status().is_none()).map(|view| view.host).collect();
         if !silent.is_empty() && copies.len() > 1 {
             return Err(tr!(
-                "start etcd to find out which data is the newest, on {}:\n  systemctl start --no-block etcd\nthen run up \
+                "to find out which data is the newest, start etcd on {}:\n  systemctl start --no-block etcd\nthen run `up` \
                  again",
                 "启动 etcd 以确定哪份数据最新，在 {} 上执行：\n  systemctl start --no-block etcd\n然后再次执行 `up`",
                 join(&silent)
@@ -158,10 +158,10 @@ impl FindingContext<'_> {
 
 fn start_obstacle(state: &MemberState) -> String {
     match state {
-        MemberState::Unreachable { why } => tr!("not reachable ({why})", "无法连接（{why}）"),
+        MemberState::Unreachable { why } => tr!("unreachable ({why})", "无法连接（{why}）"),
         MemberState::Unhealthy { why } => why.clone(),
         MemberState::NotObserved => tr!("not observed", "状态未读取"),
         state if needs_replacement(state) => replacement_reason(state),
-        _ => tr!("does not vote yet", "还不参与投票"),
+        _ => tr!("cannot vote yet", "还不参与投票"),
     }
 }

@@ -133,13 +133,13 @@ pub(super) fn nearly_full(builder: &PlanBuilder<'_>) -> Option<Finding> {
         return None;
     }
     let message = tr!(
-        "The database of etcd uses {percent} % of its quota. When it is full, logins to Kuboard fail.",
+        "The etcd database uses {percent} % of its quota. Once it is full, logins to Kuboard will fail.",
         "etcd 的数据库已用掉配额的 {percent} %。写满后将无法登录 Kuboard。"
     );
     let finding = Finding::on(host, Severity::Warning, "etcd.nearly-full", message);
     let endpoint = client_url(builder.inventory, host);
     Some(finding.hint(tr!(
-        "set a larger ETCD_QUOTA_BACKEND_BYTES in etcd.settings, or make room on {host}:\n  {}",
+        "increase ETCD_QUOTA_BACKEND_BYTES in etcd.settings, or free up space in the database on {host}:\n  {}",
         "在 etcd.settings 中调大 ETCD_QUOTA_BACKEND_BYTES，或者在 {host} 上腾出空间：\n  {}",
         causes::make_room(&endpoint)
     )))

@@ -85,7 +85,7 @@ pub(super) fn peers(answer: &HttpAnswer<'_>) -> Observed<Option<PeerView>> {
         .find(|(name, _)| name.eq_ignore_ascii_case("x-etcd-cluster-id"))
         .and_then(|(_, id)| hexadecimal(id.trim()));
     let Some(cluster_id) = cluster_id else {
-        return Observed::Unknown(tr!("the peer port returned no cluster id", "peer 端口没有返回集群 ID"));
+        return Observed::Unknown(tr!("the peer port returned no cluster ID", "peer 端口没有返回集群 ID"));
     };
 
     let published = list
@@ -126,7 +126,7 @@ pub(super) fn members(answer: &HttpAnswer<'_>) -> Observed<Vec<Member>> {
             Some(list) if !list.is_empty() => list.iter().map(member).collect::<Option<_>>().map_or_else(
                 || {
                     unknown(choose(
-                        "the member list has an entry without an id or with an invalid address",
+                        "the member list has an entry without an ID or with an invalid address",
                         "成员列表中有一项缺少 ID 或地址无效",
                     ))
                 },

@@ -14,7 +14,7 @@ pub(super) fn move_member_aside(dir: &str) -> String {
 /// Like [`move_member_aside`], for any entries of the data directory.
 pub(super) fn move_aside(dir: &str, entries: &[&str]) -> String {
     let stop = choose(
-        "# this member stops, and no longer counts for the quorum\n  systemctl disable --now etcd",
+        "# this member will stop and no longer count towards the quorum\n  systemctl disable --now etcd",
         "# 这个成员会停止，不再计入 quorum\n  systemctl disable --now etcd",
     );
     if entries.is_empty() {

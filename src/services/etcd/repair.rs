@@ -246,12 +246,13 @@ impl VotingMembers {
         let (_, url) = self.urls.iter().find(|(name, _)| name == host)?;
 
         let message = tr!(
-            "etcd lists the member on {host} with the peer URL {}, but it must be {url}. Until then, no other member can join.",
+            "etcd lists the member on {host} with the peer URL {}, but the URL must be {url}. Until it is corrected, no \
+             other member can join.",
             "etcd 记录的 {host} 上成员的 peer URL 是 {}，但应为 {url}。更正之前，其他成员无法加入。",
             member.peer_urls.join(" ")
         );
         let hint = tr!(
-            "correct the URL, on {host}:\n  {} member update {} --peer-urls={url}\nthen run up again",
+            "correct the URL on {host}:\n  {} member update {} --peer-urls={url}\nthen run `up` again",
             "更正这个 URL，在 {host} 上执行：\n  {} member update {} --peer-urls={url}\n然后再次执行 `up`",
             tls::etcdctl(client),
             member.id
@@ -274,7 +275,7 @@ impl VotingMembers {
                     tr!(
                         "The member on {host} cannot be replaced now: without it, the cluster of {} members would lose \
                          quorum.",
-                        "现在不能替换 {host} 上的成员：没有它，这个 {} 成员的集群会失去 quorum。",
+                        "现在不能替换 {host} 上的成员：没有它，这个有 {} 个成员的集群会失去 quorum。",
                         self.listed.iter().filter(|member| !member.learner).count()
                     ),
                     if self.listed.len() == 1 {
@@ -297,7 +298,7 @@ impl VotingMembers {
                         down.join(", ")
                     ),
                     tr!(
-                        "start {}, or remove it from etcd.hosts if it is lost. Then run up again",
+                        "start {}, or remove it from etcd.hosts if it is lost. Then run `up` again",
                         "启动 {}；如果它已丢失，把它从 etcd.hosts 中删除。然后再次执行 `up`",
                         down.join(", ")
                     ),
@@ -309,7 +310,7 @@ impl VotingMembers {
 
         for member in &assessment.extras {
             let message = tr!(
-                "etcd has a member that is not in the inventory: {} ({}, id {}). It cannot be removed now, because the cluster \
+                "etcd has a member that is not in the inventory: {} ({}, ID {}). It cannot be removed now, because the cluster \
                  would lose quorum.",
                 "etcd 有一个不在清单中的成员：{}（{}，ID {}）。现在不能移除它，否则集群会失去 quorum。",
                 display_name(member),

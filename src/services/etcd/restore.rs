@@ -45,12 +45,12 @@ pub fn unpack(
         ("etcdutl", format!("{programs}/etcdutl")),
         ("member", source.to_string()),
         ("url", Listeners::wanted(inventory).peer_url(inventory, source)),
-        (TITLE, tr!("unpack the backup beside the present data", "在现有数据旁边解开备份")),
+        (TITLE, tr!("unpack the backup next to the current data", "在现有数据旁解压备份")),
     ];
     let unpack = Procedure::new("etcd.unpack", include_str!("sh/unpack_snapshot.sh"), args);
     let reason = Reason::Needed(tr!(
-        "the present data stays until the backup is unpacked",
-        "备份解开之前，现有数据保持不动"
+        "the current data is kept until the backup is unpacked",
+        "备份解压完成之前，现有数据保持不动"
     ));
     job.call(ResourceId::new("etcd", "snapshot"), unpack, reason, Risk::None, limits::INSTALL);
     Some(Unpacked { artifact, job: job.done() })
@@ -83,9 +83,9 @@ pub fn restore(
         links(&mut job, artifact);
     }
     let args =
-        [("data_dir", data_dir.clone()), (TITLE, tr!("put the unpacked backup in place", "换上解开的备份"))];
+        [("data_dir", data_dir.clone()), (TITLE, tr!("switch to the data from the backup", "改用备份中的数据"))];
     let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);
-    let reason = Reason::Needed(tr!("a restore was requested", "已要求恢复"));
+    let reason = Reason::Needed(tr!("a restore was requested", "按要求恢复"));
     job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, limits::START);
     files_with(&mut job, source, InitialState::Existing, Listeners::wanted(inventory));
     job.enabled(UNIT);
@@ -105,7 +105,7 @@ pub fn restore(
     );
     let healthy = Procedure::new(HEALTHY, text, args);
     let reason =
-        Reason::Needed(tr!("the other members copy the data from this one", "其他成员从这个成员复制数据"));
+        Reason::Needed(tr!("the other members will copy the data from this one", "其他成员从这个成员复制数据"));
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, limits::START);
     record_restored_cluster(&mut job);
     job.done()
@@ -127,12 +127,12 @@ fn stop_members(builder: &mut PlanBuilder<'_>, source: &HostName, after: &[JobId
 }
 
 fn reason() -> Reason {
-    Reason::Needed(tr!("a backup replaces its data", "它的数据由备份替换"))
+    Reason::Needed(tr!("a backup will replace its data", "它的数据将被备份替换"))
 }
 
 fn stop(job: &mut JobBuilder<'_, '_>) {
     if job.predicted().is_some_and(|predicted| predicted.runs(UNIT)) {
-        let args = [("unit", UNIT.to_owned()), (TITLE, tr!("end the process of etcd", "结束 etcd 的进程"))];
+        let args = [("unit", UNIT.to_owned()), (TITLE, tr!("terminate the etcd process", "终止 etcd 进程"))];
         let end = Procedure::new("etcd.end", include_str!("sh/end.sh"), args);
         job.call(ResourceId::new("etcd", "process"), end, reason(), Risk::Restart, limits::START);
     }

@@ -231,7 +231,7 @@ impl EtcdPlanner<'_, '_> {
 
     fn no_margin(&mut self, host: &HostName, why: &str) {
         let message = tr!(
-            "The member on {host} must restart ({why}), but without it the cluster would lose quorum: other members are down.",
+            "The member on {host} must restart ({why}), but other members are down, so the cluster would lose quorum during the restart.",
             "{host} 上的成员需要重启（{why}），但其他成员已宕机，没有它集群会失去 quorum。"
         );
         let hint = match self
@@ -256,7 +256,8 @@ impl EtcdPlanner<'_, '_> {
 
 fn restart_without_margin() -> Finding {
     let message = choose(
-        "The database is full or nearly full, and a larger quota needs a restart of each member. Another member is down, so etcd has no quorum during each restart.",
+        "The database is full or nearly full, and each member must restart to apply a larger quota. Another member is \
+         down, so etcd will have no quorum during each restart.",
         "数据库已满或即将写满，调大配额需要重启每个成员。由于另有成员宕机，每次重启期间 etcd 都没有 quorum。",
     );
     Finding::cluster(Severity::Warning, ETCD_NO_MARGIN, message)
@@ -267,7 +268,7 @@ pub(super) fn record_cluster(inventory: &Inventory, host: &HostName) -> Procedur
     let args = [
         ("address", inventory.address(host).to_string()),
         ("peer_port", inventory.etcd.peer_port.to_string()),
-        (TITLE, tr!("record the id of the cluster", "记录集群的 ID")),
+        (TITLE, tr!("record the cluster ID", "记录集群的 ID")),
     ];
     Procedure::new(RECORD_CLUSTER, include_str!("sh/record_cluster.sh"), args)
 }
@@ -310,7 +311,7 @@ fn settle_records(job: &mut JobBuilder<'_, '_>, records: &Records) {
         Reason::Needed(tr!("the data belongs to {USER}", "数据已属于 {USER}")),
     );
     for entry in [super::upgrade::UNINSTALLED, super::stopped_cluster::MEMBERS] {
-        job.forget(entry, Reason::Needed(tr!("the member runs again", "成员已重新运行")));
+        job.forget(entry, Reason::Needed(tr!("the member is running again", "成员已重新运行")));
     }
     if job.predicted().is_some_and(|predicted| !predicted.manifest.contains_key(CLUSTER_ID)) {
         let resource = ResourceId::new("manifest", CLUSTER_ID.replace(' ', "/"));

@@ -102,11 +102,12 @@ pub(super) fn findings(builder: &PlanBuilder<'_>, assessment: &Assessment) -> Ve
 
         if has_disk && let Some(evidence) = evidence {
             let message = tr!(
-                "The disk of {data_dir} is slow: {evidence}. etcd needs 99 % of its syncs within {LIMIT_MS} ms, or requests can time out.",
+                "The disk that holds {data_dir} is slow: {evidence}. etcd needs 99 % of its syncs to finish within \
+                 {LIMIT_MS} ms, or requests can time out.",
                 "{data_dir} 所在的磁盘较慢：{evidence}。etcd 要求 99% 的同步在 {LIMIT_MS} ms 内完成，否则请求可能超时。"
             );
             let hint = tr!(
-                "mount an SSD at {data_dir}, or move other programs that write much to another disk",
+                "mount an SSD at {data_dir}, or move other write-heavy programs to a different disk",
                 "请在 {data_dir} 挂载 SSD，或把其他写入量大的程序移到别的磁盘"
             );
             findings.push(Finding::on(host, Severity::Warning, ETCD_SLOW_DISK, message).hint(hint));
@@ -142,7 +143,7 @@ fn test_evidence(micros: &[u64], timed_out: bool) -> Option<String> {
     let count = micros.len();
     if timed_out && count < FEWEST_SLOW_WRITES {
         return Some(tr!(
-            "{FEWEST_SLOW_WRITES} test writes did not end within 1.5 s",
+            "{FEWEST_SLOW_WRITES} test writes did not finish within 1.5 s",
             "{FEWEST_SLOW_WRITES} 次测试写入未能在 1.5 秒内完成"
         ));
     }
@@ -150,7 +151,7 @@ fn test_evidence(micros: &[u64], timed_out: bool) -> Option<String> {
     let slowest = micros.iter().max()?.div_ceil(1000);
     (slow >= FEWEST_SLOW_WRITES).then(|| {
         tr!(
-            "{slow} of {count} test writes took longer than {LIMIT_MS} ms, the slowest {slowest} ms",
+            "{slow} of {count} test writes took longer than {LIMIT_MS} ms, and the slowest took {slowest} ms",
             "{count} 次测试写入中有 {slow} 次超过 {LIMIT_MS} ms，最慢 {slowest} ms"
         )
     })

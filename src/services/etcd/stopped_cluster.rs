@@ -122,11 +122,11 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let put_back = WayOut::Set(hosts.chain([("etcd.hosts".to_owned(), format!("[{names}]"))]).collect());
 
     let message = tr!(
-        "etcd has stopped with other members: {names}. Its members can change only while it has quorum.",
+        "etcd is stopped, and it last ran with a different set of members: {names}. Members can be changed only while etcd has quorum.",
         "etcd 停止时的成员与现在不同：{names}。只有在有 quorum 时才能变更成员。"
     );
     let hint = tr!(
-        "to start with the old members first, {put_back}\nrun up, and change them afterwards. If they are lost, {}",
+        "to start with the old members first, {put_back}\nthen run `up`, and change the members afterwards. If the old members are lost, {}",
         "要先用原来的成员启动，{put_back}\n执行 `up`，之后再变更成员。如果它们已丢失，{}",
         WayOut::Restore(source.clone())
     );

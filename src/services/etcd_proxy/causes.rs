@@ -17,7 +17,7 @@ pub fn cause(evidence: &Evidence) -> Option<Cause> {
     );
     if tls_error(line).is_some() {
         let hint = choose(
-            "check that `ca` has signed the certificate of etcd, and that etcd accepts `certificate`. On this machine:\n  \
+            "check that etcd's certificate is signed by `ca`, and that etcd accepts `certificate`. On this machine:\n  \
                     curl --cacert CA --cert CERTIFICATE --key KEY https://ADDRESS:2379/health",
             "确认 etcd 的证书由 `ca` 签发，且 etcd 接受 `certificate`。在本机执行：\n  curl --cacert CA --cert CERTIFICATE --key KEY https://ADDRESS:2379/health",
         );
@@ -36,11 +36,11 @@ pub(crate) fn lost_bridge() -> Cause {
         "docker.bridge",
         tr!(
             "This host has lost the address {ETCD_PROXY_ADDRESS} on {BRIDGE}, so the replica is cut off.",
-            "这台主机的 {BRIDGE} 上没有了地址 {ETCD_PROXY_ADDRESS}，所以副本无法通信。"
+            "这台主机的 {BRIDGE} 丢失了地址 {ETCD_PROXY_ADDRESS}，所以副本无法通信。"
         ),
         choose(
-            "`kuboard-ha up` adds the address again. If the bridge itself is missing, restart Docker on the host first:\n  \
-             # this interrupts all containers of the host\n  systemctl restart docker",
+            "`kuboard-ha up` will restore the address. If the bridge itself is missing, restart Docker on the host first:\n  \
+             # this interrupts all containers on the host\n  systemctl restart docker",
             "`kuboard-ha up` 会重新添加该地址。如果网桥本身已不存在，请先在主机上重启 Docker：\n  # 这会中断主机上的所有容器\n  systemctl restart docker",
         ),
     )
@@ -56,7 +56,7 @@ pub(crate) fn managed_cause(evidence: &Evidence) -> Option<Cause> {
     let message = cause(evidence)?.message;
     let hint = if tls_error(&message).is_some() {
         choose(
-            "the connections work, but the TLS handshakes fail. This shows the error that each member logs:\n  kuboard-ha status",
+            "the connections work, but the TLS handshakes fail. To see the error that each member logs, run:\n  kuboard-ha status",
             "连接是通的，但 TLS 握手失败。下面的命令会显示各成员记录的错误：\n  kuboard-ha status",
         )
     } else {

@@ -66,7 +66,7 @@ fn reason(check: &str, status: &str, text: &str) -> String {
         "L4CON" if text.is_empty() => tr!("the connection fails", "连接失败"),
         "L4CON" => text.to_lowercase(),
         "L7STS" => {
-            tr!("it reports that it is not healthy (status {status})", "它报告自己不健康（状态码 {status}）")
+            tr!("it reports that it is unhealthy (status {status})", "它报告自己不健康（状态码 {status}）")
         }
         "L7TOUT" => tr!("it does not answer requests", "不响应请求"),
         // `SOCKERR` with `SSL fatal error` means that etcd rejects the client's certificate.
@@ -106,7 +106,7 @@ pub(super) fn is_used(asked: &Procedure, output: &str) -> Condition {
     match servers(output).remove(name) {
         Some(CheckedServer { why: None, is_up: true }) => Condition::Holds,
         Some(CheckedServer { why: Some(why), .. }) => Condition::Differs(format!("{name}: {why}")),
-        _ => Condition::Differs(tr!("the proxy still checks {name}", "代理仍在检查 {name}")),
+        _ => Condition::Differs(tr!("the proxy is still checking {name}", "代理仍在检查 {name}")),
     }
 }
 

@@ -34,12 +34,12 @@ pub(super) const STAGE: &str = "etcd-proxy";
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {
     let exists = builder.observed.host(host).is_some_and(has_network);
     let title = if builder.observed.host(host).is_some_and(has_lost_address) {
-        tr!("give the bridge of the replica its address again", "恢复副本网桥的地址")
+        tr!("restore the address of the replica's bridge", "恢复副本网桥的地址")
     } else {
-        tr!("create the Docker network of the replica", "创建副本的 Docker 网络")
+        tr!("create the replica's Docker network", "创建副本的 Docker 网络")
     };
     let mut job = if builder.inventory.uses_etcd_proxy() {
-        builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
+        builder.stage(STAGE, choose("etcd proxy", "etcd 代理"));
         builder.job(CREATE, STAGE, host)
     } else if why_default_bridge(builder.inventory, builder.observed.host(host)?).is_none() {
         builder.job(KUBOARD_NETWORK_JOB, Service::Kuboard.stage(), host)
@@ -216,12 +216,12 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
     let (reason, risk) = match state.filter(|state| state.active == Active::Active) {
         Some(_) if predicted.runs_with(UNIT, &STAMP) && !network_is_new => return false,
         Some(state) if !network_is_new && can_reload(predicted, &state.running) => {
-            let reason = Reason::Needed(tr!("so that it uses its new files", "使新文件生效"));
+            let reason = Reason::Needed(tr!("to load its new files", "使新文件生效"));
             job.unit(UNIT, UnitChange::Reload, &STAMP, reason, Risk::None, limits::UNIT);
             return true;
         }
-        Some(_) => (Reason::Needed(tr!("so that it uses its new settings", "使新设置生效")), Risk::Restart),
-        None => (Reason::Needed(tr!("it does not run", "没有运行")), Risk::None),
+        Some(_) => (Reason::Needed(tr!("to apply its new settings", "使新设置生效")), Risk::Restart),
+        None => (Reason::Needed(tr!("it is not running", "没有运行")), Risk::None),
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, reason, risk, limits::UNIT);
     true
@@ -265,12 +265,12 @@ fn sharing(etcd: &ExternalEtcd) -> Finding {
     let members: Vec<String> = etcd.endpoints.iter().map(ToString::to_string).collect();
     let message = tr!(
         "Kuboard stores its data in an etcd that kuboard-ha does not manage ({}). If Kubernetes uses it too, anyone who controls Kuboard \
-         controls that Kubernetes, and both share its size limit, its failures and its backups.",
-        "Kuboard 把数据存在不由 kuboard-ha 管理的 etcd（{}）中。如果 Kubernetes 也使用它，控制了 Kuboard 的人就能控制该 Kubernetes，而且两者共用它的容量上限、故障和备份。",
+         also controls that Kubernetes cluster, and the two share etcd's size limit, outages and backups.",
+        "Kuboard 把数据存在不由 kuboard-ha 管理的 etcd（{}）中。如果 Kubernetes 也使用它，控制了 Kuboard 的人就能控制该 Kubernetes 集群，而且两者共用它的容量上限、故障和备份。",
         members.join(", ")
     );
     let hint = choose(
-        "back up this etcd yourself: kuboard-ha saves only the objects of Kuboard",
+        "back up this etcd yourself: kuboard-ha backs up only Kuboard's objects",
         "请自行备份这个 etcd：kuboard-ha 只保存 Kuboard 的对象",
     );
     Finding::cluster(Severity::Note, "etcd.external", message).hint(hint)

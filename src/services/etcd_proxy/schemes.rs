@@ -38,7 +38,7 @@ fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
 pub(crate) fn reconfigure(builder: &mut PlanBuilder<'_>, tries_plain: bool, after: &[JobId]) -> Vec<JobId> {
     let mut last = after.to_vec();
     for host in hosts(builder) {
-        builder.stage(STAGE, choose("Proxy to etcd", "etcd 代理"));
+        builder.stage(STAGE, choose("etcd proxy", "etcd 代理"));
         let configuration = files::configuration(builder.inventory, tries_plain);
         let mut job = builder.job("etcd-proxy.schemes", STAGE, &host);
         job.after(&last);

@@ -40,24 +40,28 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         TableFault::Missing => (
             tr!("does not exist", "不存在"),
             tr!(
-                "Kuboard creates it when it starts, so `kuboard-ha up` restarts one replica. If that does not help, read its log:\n  docker logs kuboard",
-                "Kuboard 启动时会创建它，所以 `kuboard-ha up` 会重启一个副本。如果无效，请查看它的日志：\n  docker logs kuboard"
+                "Kuboard creates the table when it starts, so `kuboard-ha up` will restart one replica. If that does \
+                 not help, read the replica's log:\n  docker logs kuboard",
+                "Kuboard 启动时会创建这张表，所以 `kuboard-ha up` 会重启一个副本。如果无效，请查看副本的日志：\n  docker logs kuboard"
             ),
             Remedy::Warn,
         ),
         TableFault::Damaged(error) => (
             tr!("is damaged ({})", "已损坏（{}）", plain(error)),
             tr!(
-                "if old folders were deleted, set questdb.retention so that it covers them. Otherwise restore it (`kuboard-ha explain questdb.audit-table`). Or set it aside on the host, then run `kuboard-ha up`:\n  # nothing is recorded while QuestDB is stopped\n  \
+                "if some of the table's old directories were deleted, set questdb.retention so that their records count \
+                 as expired. Otherwise restore the table (`kuboard-ha explain questdb.audit-table`). Or set the table \
+                 aside on the host, then run `kuboard-ha up`:\n  # nothing is recorded while QuestDB is stopped\n  \
                  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)",
-                "如果删除过旧的目录，请设置能覆盖它们的 questdb.retention。否则请恢复它（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
+                "如果删除过这张表的旧目录，请设置 questdb.retention，使其中的记录超出保留期。否则请恢复这张表（`kuboard-ha explain questdb.audit-table`），或者在主机上把它移开，再执行 `kuboard-ha up`：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && mv -T {path} {data_dir}/aside-{TABLE}-$(date +%s)"
             ),
             Remedy::Confirm(table_probe(inventory, STEP)?),
         ),
         TableFault::NotWritable => (
-            tr!("is not writable for the user {USER}", "对用户 {USER} 不可写"),
+            tr!("is not writable by the user {USER}", "对用户 {USER} 不可写"),
             tr!(
-                "run this on the host:\n  # the present owner loses its access\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
+                "run this on the host:\n  # the current owner will lose access\n  \
+                 chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
                 "在主机上执行：\n  # 现在的属主会失去访问权限\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
                 restart_after_failed_write()
             ),
@@ -66,7 +70,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         TableFault::Unknown => (
             tr!("did not answer a query within 3 s", "在 3 秒内没有返回查询结果"),
             tr!(
-                "if this lasts, read the log on the host:\n  journalctl -u questdb -n 50 --no-pager",
+                "if this persists, read the log on the host:\n  journalctl -u questdb -n 50 --no-pager",
                 "如果持续如此，请在主机上查看日志：\n  journalctl -u questdb -n 50 --no-pager"
             ),
             Remedy::Warn,
@@ -81,7 +85,7 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
         cause: Cause::new(
             "questdb.audit-table",
             tr!(
-                "Kuboard's table {TABLE} {state}. Actions of users may not be recorded.",
+                "Kuboard's table {TABLE} {state}. User actions might not be recorded.",
                 "Kuboard 的表 {TABLE} {state}。用户的操作可能没有被记录。"
             ),
             hint,

@@ -44,18 +44,18 @@ fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault
         BalancerVerdict::Unanswered => return None,
         BalancerVerdict::Deaf => (
             tr!(
-                "the balancer on {host} misses the VRRP adverts of {holder}",
+                "the balancer on {host} receives no VRRP adverts from {holder}",
                 "{host} 上的负载均衡收不到 {holder} 的 VRRP 通告"
             ),
             load_balancer::no_adverts(holder),
         ),
         BalancerVerdict::Lossy => (
-            tr!("the balancer on {host} loses packets", "{host} 上的负载均衡在丢包"),
+            tr!("the balancer on {host} is losing packets", "{host} 上的负载均衡在丢包"),
             load_balancer::packet_loss(),
         ),
         BalancerVerdict::Blind | BalancerVerdict::Stale | BalancerVerdict::Unread => (
             tr!(
-                "the balancer on {host} cannot judge whether users reach it",
+                "the balancer on {host} cannot tell whether users can reach it",
                 "{host} 上的负载均衡无法判断用户能否访问它"
             ),
             load_balancer::unguarded(verdict, &observed.system),
@@ -70,7 +70,7 @@ fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
     }
 
     let effect = choose(
-        "If an etcd member fails, the replica keeps using it, and a part of the logins fails.",
+        "If an etcd member fails, the replica will keep using it, and some logins will fail.",
         "某个 etcd 成员故障时，副本仍会使用它，部分登录会因此失败。",
     );
     let (message, hint) = if observed.runs(ETCD_WATCH.name) {
@@ -78,24 +78,24 @@ fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
         let install = observed.system.install_command("iptables");
         (
             tr!(
-                "The watch cannot insert its rule in the container: {error}. {effect}",
-                "watch 服务无法在容器内插入规则：{error}。{effect}"
+                "The etcd watch service cannot add its firewall rule to the container: {error}. {effect}",
+                "watch 服务无法在容器内添加防火墙规则：{error}。{effect}"
             ),
             tr!(
-                "the watch tries again every 5 s. Install what it needs, on {host}:\n  {install}\n  modprobe -a ipt_REJECT xt_comment",
+                "the service retries every 5 s. Install what it needs on {host}:\n  {install}\n  modprobe -a ipt_REJECT xt_comment",
                 "watch 服务每 5 秒重试一次。请在 {host} 上安装它所需的组件：\n  {install}\n  modprobe -a ipt_REJECT xt_comment"
             ),
         )
     } else {
         let unit = ETCD_WATCH.name;
         (
-            tr!("{unit} does not run. {effect}", "{unit} 没有运行。{effect}"),
+            tr!("{unit} is not running. {effect}", "{unit} 没有运行。{effect}"),
             choose("`kuboard-ha up` starts it", "`kuboard-ha up` 会启动它").to_owned(),
         )
     };
 
     let reason = tr!(
-        "the watch on {host} cannot keep the replica from a failed etcd member",
+        "the etcd watch service on {host} cannot steer the replica away from a failed member",
         "{host} 上的 watch 服务无法让副本避开故障的 etcd 成员"
     );
     Some(warning(host, reason, Cause::new("kuboard.unguarded", message, hint)))

@@ -86,11 +86,11 @@ fn refusing_member(inventory: &Inventory, facts: &Facts, member: &HostName, erro
 /// The member accepts the handshake of its own host.
 fn refused_proxy(inventory: &Inventory, replica: &HostName, member: &HostName, error: &str) -> Fault {
     let message = tr!(
-        "The proxy on this host fails in the TLS handshake with the etcd member on {member}: {error}.",
+        "The TLS handshake between the proxy on this host and the etcd member on {member} fails: {error}.",
         "这台主机上的代理与 {member} 上的 etcd 成员 TLS 握手失败：{error}。"
     );
     let hint = choose(
-        "`kuboard-ha up` repairs the proxy's certificate. If the error remains, look for \"rejected connection\" on the member's host:\n  \
+        "`kuboard-ha up` repairs the proxy's certificate. If the error persists, look for \"rejected connection\" on the member's host:\n  \
          journalctl -u etcd -n 50 --no-pager",
         "`kuboard-ha up` 会修复代理的证书。如果错误仍然存在，请在成员所在的主机上查找 \"rejected connection\"：\n  journalctl -u etcd -n 50 --no-pager",
     );

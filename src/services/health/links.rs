@@ -26,7 +26,7 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
         breaks: None,
         subject: Subject::Host,
         reason: tr!(
-            "the balancer on {holder} holds {}, but {other} gets no answer there",
+            "the balancer on {holder} holds {}, but {other} gets no answer from that address",
             "{holder} 上的负载均衡持有 {}，但 {other} 访问该地址没有响应",
             wanted.address
         ),
@@ -50,19 +50,19 @@ pub(super) fn foreign_holder(inventory: &Inventory, facts: &Facts) -> Option<Fau
         breaks: None,
         subject: Subject::Host,
         reason: tr!(
-            "a foreign machine ({hardware}) also answers for {address}",
-            "一台外部机器（{hardware}）也在应答 {address}"
+            "another machine ({hardware}) also answers for {address}",
+            "另一台机器（{hardware}）也在应答 {address}"
         ),
         cause: Cause::new(
             CODE,
             tr!(
                 "The machine with the hardware address {hardware} also answers for the floating address {address}, so some \
-                 connections go there.",
+                 connections go to that machine.",
                 "硬件地址为 {hardware} 的机器也在应答浮动 IP {address}，部分连接会发往那里。"
             ),
             tr!(
-                "choose a free load_balancer.address, unless that machine has the address by mistake. This may show its own address:\n  ip \
-                 neigh show | grep {hardware}",
+                "choose a free load_balancer.address, unless that machine has the address by mistake. This command may \
+                 show that machine's own address:\n  ip neigh show | grep {hardware}",
                 "除非那台机器是误用了该地址，否则请另选一个空闲的 load_balancer.address。下面的命令可能显示它自己的地址：\n  ip neigh show \
                  | grep {hardware}"
             ),
@@ -134,11 +134,11 @@ fn cut_off(host: &HostName, port: u16) -> Fault {
         cause: Cause::new(
             ETCD_PEERS_UNREACHABLE,
             choose(
-                "This member runs, but is cut off from the others, which have quorum without it.",
+                "This member is running, but is cut off from the others, which have quorum without it.",
                 "这个成员在运行，但与其他成员不通；其他成员没有它也有 quorum。",
             ),
             tr!(
-                "allow TCP port {port} to and from {host}. The member then returns by itself",
+                "allow TCP port {port} to and from {host}. The member will then rejoin by itself",
                 "双向放行 {host} 的 TCP 端口 {port}。之后成员会自行恢复"
             ),
         ),

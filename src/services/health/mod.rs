@@ -241,7 +241,7 @@ fn frozen(facts: &Facts) -> Vec<Fault> {
     for (host, observed) in facts.hosts.keys().filter_map(|host| Some((host, facts.host(host)?))) {
         for (name, processes) in &observed.health.frozen {
             let processes = processes.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
-            let args = [("processes", processes), (TITLE, tr!("let {name} continue", "让 {name} 继续运行"))];
+            let args = [("processes", processes), (TITLE, tr!("resume {name}", "让 {name} 继续运行"))];
             faults.push(Fault {
                 host: host.clone(),
                 breaks: None,
@@ -250,10 +250,10 @@ fn frozen(facts: &Facts) -> Vec<Fault> {
                 cause: Cause::new(
                     UNIT_FROZEN,
                     tr!(
-                        "A signal has stopped processes of {name}, so they do no work.",
+                        "Processes of {name} were suspended by a signal, so they are not doing any work.",
                         "{name} 的进程被信号暂停了，没有在工作。"
                     ),
-                    choose("`kuboard-ha up` lets them continue", "`kuboard-ha up` 会让它们继续运行"),
+                    choose("`kuboard-ha up` resumes them", "`kuboard-ha up` 会让它们继续运行"),
                 ),
                 remedy: Remedy::Repair(Procedure::new(STEP, "kill -CONT $processes || true", args)),
             });

@@ -55,8 +55,9 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     let facts = builder.observed;
     if facts.reached().any(|observed| observed.capabilities.kuboard.has_public_password) {
         let message = choose(
-            "The user admin has the password from Kuboard's manual. Anyone who reaches Kuboard can control all imported clusters.",
-            "用户 admin 使用的是 Kuboard 手册中的密码。能访问 Kuboard 的人都能控制所有已导入的集群。",
+            "The user admin still has the default password from Kuboard's manual. Anyone who can reach Kuboard can \
+             control all imported clusters.",
+            "用户 admin 使用的是 Kuboard 手册中的默认密码。能访问 Kuboard 的人都能控制所有已导入的集群。",
         );
         builder.find(
             Finding::cluster(Severity::Warning, KUBOARD_PUBLIC_PASSWORD, message)

@@ -100,7 +100,7 @@ fn faults_of(inventory: &Inventory, facts: &Facts, host: &HostName, observed: &H
         return Vec::new();
     }
     if etcd_proxy::has_lost_address(observed) {
-        let reason = tr!("its bridge has lost its address", "它的网桥没有了地址");
+        let reason = tr!("its bridge has lost its address", "它的网桥丢失了地址");
         return vec![broken(host, reason, etcd_proxy::lost_bridge(), Remedy::Warn)];
     }
     if health.lacks_forwarding && inventory.address(host).is_ipv4() {
@@ -135,7 +135,8 @@ fn no_forwarding(host: &HostName) -> Fault {
             "net.ipv4.ip_forward 的值为 0，副本与其他所有机器都不通。",
         ),
         choose(
-            "`kuboard-ha up` sets it to 1, as Docker does at its start. Remove the setting that turns it off:\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+            "`kuboard-ha up` sets it to 1, as Docker does when it starts. Remove the setting that turns it off:\n  \
+             grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
             "`kuboard-ha up` 会把它设为 1，与 Docker 启动时一样。请删除关闭它的那项设置：\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
         ),
     );
@@ -160,17 +161,18 @@ fn unreachable(host: &HostName, observed: &HostFacts, target: &Neighbour<'_>) ->
             target.host
         )
     } else {
-        choose("check the network of the container, and the firewall of its host:\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S", "检查容器的网络和所在主机的防火墙：\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S").to_owned()
+        choose("check the container's network and its host's firewall:\n  \
+         docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S", "检查容器的网络和所在主机的防火墙：\n  docker inspect -f '{{json .NetworkSettings.Networks}}' kuboard\n  iptables -S").to_owned()
     };
     let message = tr!(
-        "The container of the replica cannot connect to {name} ({socket}), which answers on its own host.",
+        "The replica's container cannot connect to {name} ({socket}), although that service answers on its own host.",
         "副本的容器无法连接 {name}（{socket}），而后者在自己的主机上有响应。"
     );
     let args = [
         ("container", kuboard::CONTAINER.to_owned()),
         ("address", socket.ip().to_string()),
         ("port", socket.port().to_string()),
-        (TITLE, tr!("the replica reaches {name}", "副本能连接 {name}")),
+        (TITLE, tr!("the replica can reach {name}", "副本能连接 {name}")),
     ];
     let wait = Procedure::new(STEP, include_str!("from_container.sh"), args);
     let cause = Cause::new(KUBOARD_UNREACHABLE_NEIGHBOUR, message, hint);
@@ -205,13 +207,13 @@ fn untested(host: &HostName) -> Fault {
         breaks: None,
         subject: Subject::Host,
         reason: tr!(
-            "it is unknown whether the Kuboard replica on {host} reaches etcd and QuestDB",
+            "it is unknown whether the Kuboard replica on {host} can reach etcd and QuestDB",
             "无法确定 {host} 上的 Kuboard 副本能否连接 etcd 和 QuestDB"
         ),
         cause: Cause::new(
             "kuboard.untested",
             choose(
-                "The connections of the replica could not be tested from inside its container.",
+                "The replica's connections could not be tested from inside its container.",
                 "无法从容器内部测试副本的连接。",
             ),
             choose(
@@ -238,11 +240,11 @@ fn unused_by(inventory: &Inventory, facts: &Facts, replica: &HostName, balancer:
     let cause = Cause::new(
         BALANCER_REPLICA_UNUSED,
         tr!(
-            "HAProxy sends no requests to the replica on {replica} ({why}), which answers on its own host.",
+            "HAProxy sends no requests to the replica on {replica} ({why}), although the replica answers on its own host.",
             "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"
         ),
         tr!(
-            "open {socket} for the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy",
+            "open {socket} to the balancers. If the replica was disabled by hand, run this on the host:\n  systemctl reload haproxy",
             "对负载均衡开放 {socket}。如果副本是被手工禁用的，在主机上执行：\n  systemctl reload haproxy"
         ),
     );

@@ -16,11 +16,12 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
             let Some(count) = count.filter(|count| *count >= NOTICED) else { continue };
 
             let message = tr!(
-                "{unit} runs, but systemd has restarted it {count} times.",
+                "{unit} is running, but systemd has restarted it {count} times.",
                 "{unit} 正在运行，但已被 systemd 重启了 {count} 次。"
             );
             let hint = tr!(
-                "read on the host why it has ended, then reset the count:\n  journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}",
+                "check its log on the host to see why it exited, then reset the count:\n  \
+                 journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}",
                 "请在主机上查看它退出的原因，再把计数清零：\n  journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}"
             );
             builder.find(Finding::on(host, Severity::Warning, "unit.crash-loop", message).hint(hint));

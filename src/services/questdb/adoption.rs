@@ -32,12 +32,12 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
     };
     let why = if found.data_dir == questdb.data_dir {
         Some(tr!(
-            "questdb.data_dir is its own directory. Choose another one, because the data is copied",
-            "questdb.data_dir 就是它自己的目录。数据需要复制，请另选目录"
+            "questdb.data_dir is the directory that it already uses. Choose a different directory, because the data will be copied",
+            "questdb.data_dir 正是它现在使用的目录。数据需要复制，请另选目录"
         ))
     } else {
         is_newer.then(|| {
-            tr!("a newer version than {} wrote its data", "它的数据是比 {} 更新的版本写入的", questdb.version)
+            tr!("its data was written by a version newer than {}", "它的数据是比 {} 更新的版本写入的", questdb.version)
         })
     };
 
@@ -78,14 +78,14 @@ pub(super) fn copy_data(job: &mut JobBuilder<'_, '_>, questdb: &Questdb) {
         (
             TITLE,
             tr!(
-                "stop the QuestDB of the user, and copy its data from {from} to {}",
+                "stop the manually installed QuestDB, and copy its data from {from} to {}",
                 "停止手工安装的 QuestDB，并把它的数据从 {from} 复制到 {}",
                 questdb.data_dir
             ),
         ),
     ];
     let copy = Procedure::new(COPY, concat!(include_str!("manual.sh"), include_str!("copy_data.sh")), args);
-    let reason = Reason::Needed(tr!("the data stays in its old place too", "原处的数据也会保留"));
+    let reason = Reason::Needed(tr!("the original data is kept too", "原处的数据也会保留"));
     job.call(ResourceId::new("directory", &questdb.data_dir), copy, reason, Risk::Restart, limits::COPY);
 }
 

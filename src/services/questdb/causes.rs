@@ -19,7 +19,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "questdb.password",
             tr!(
-                "The server on port {QUESTDB_PORT} rejects the stored password: it was started with another one.",
+                "The server on port {QUESTDB_PORT} rejects the stored password, because it was started with a different one.",
                 "端口 {QUESTDB_PORT} 上的服务拒绝保存的密码：它是用另一个密码启动的。"
             ),
             tr!(
@@ -48,7 +48,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     ]) {
         return Some(Cause::new(
             "questdb.java-too-old",
-            choose("QuestDB was started with a Java older than 11.", "启动 QuestDB 的 Java 低于 11。"),
+            choose("QuestDB was started with a Java version older than 11.", "启动 QuestDB 的 Java 版本低于 11。"),
             choose(
                 "set questdb.flavour: rt, or choose a newer Java on the host:\n  update-alternatives --config java",
                 "设置 questdb.flavour: rt，或者在主机上选择较新的 Java：\n  update-alternatives --config java",
@@ -72,12 +72,12 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "questdb.version",
             tr!(
-                "Another version of QuestDB wrote this data: {}.",
+                "This data was written by a different version of QuestDB: {}.",
                 "这些数据是另一个版本的 QuestDB 写入的：{}。",
                 plain(line)
             ),
             choose(
-                "set questdb.version to the version that wrote it",
+                "set questdb.version to the version that wrote the data",
                 "把 questdb.version 设为写入数据的版本",
             ),
         ));

@@ -106,8 +106,8 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let (dir, format) = (at.dir(), at.observed.questdb.as_ref().and_then(|facts| facts.format.as_deref()));
     let format = format.map(|format| tr!(" (format {format})", "（格式 {format}）")).unwrap_or_default();
     let message = tr!(
-        "{dir}/db contains a database of {}{format} that kuboard-ha did not create. QuestDB {} would change it, so it is not \
-         started.",
+        "{dir}/db contains a database owned by {}{format} that kuboard-ha did not create. QuestDB {} would modify that \
+         database, so it will not be started.",
         "{dir}/db 中有属于 {} 的数据库{format}，不是 kuboard-ha 创建的。QuestDB {} 会修改它，所以不会启动。",
         at.owner(),
         at.questdb.version
@@ -117,13 +117,14 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         !format.is_empty() && at.observed.listeners.iter().all(|listener| listener.port != QUESTDB_PORT);
     if !is_unused {
         let hint = tr!(
-            "set another questdb.data_dir, because another program may use this one",
+            "choose a different questdb.data_dir, because another program may be using this directory",
             "请另设 questdb.data_dir，因为其他程序可能正在使用这个目录"
         );
         return Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint));
     }
     let hint = tr!(
-        "set another questdb.data_dir. Or, to set that QuestDB aside and start with an empty audit log, run this on the host, then `kuboard-ha up`:\n  {}",
+        "choose a different questdb.data_dir. Or, to set that QuestDB aside and start with an empty audit log, run this \
+         on the host, then `kuboard-ha up`:\n  {}",
         "请另设 questdb.data_dir。如果要移开那个 QuestDB 并从空的审计日志开始，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  {}",
         at.set_aside()
     );
@@ -141,7 +142,8 @@ fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     );
     let restart = if at.observed.runs(UNIT) { restart_after_failed_write() } else { String::new() };
     let hint = tr!(
-        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  # the present owner loses its access\n  chown -R {OWNER} {dir}/db{restart}",
+        "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  \
+         # the current owner will lose access\n  chown -R {OWNER} {dir}/db{restart}",
         "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 现在的属主会失去访问权限\n  chown -R {OWNER} {dir}/db{restart}"
     );
     Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint))
@@ -184,23 +186,24 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             )
         });
         let message = tr!(
-            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data of newer versions and may damage it.",
+            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data from newer versions, and may damage it.",
             "{dir}/db 是 {by} 写入的。QuestDB {wanted} 无法读取较新版本的数据，还可能损坏它。"
         );
         let hint =
-            tr!("set questdb.version to the version that wrote it", "把 questdb.version 设为写入数据的版本");
+            tr!("set questdb.version to the version that wrote the data", "把 questdb.version 设为写入数据的版本");
         return Some((Severity::Blocked, "questdb.newer-data", message, hint));
     }
 
     let served = served.filter(|served| numbers(served) < numbers(wanted))?;
     let message = tr!(
-        "QuestDB {wanted} may convert the audit log of version {served} at its first start. Version {served} cannot read it \
-         afterwards.",
+        "QuestDB {wanted} may convert the audit log from version {served} when it first starts. After that, version \
+         {served} will not be able to read it.",
         "QuestDB {wanted} 首次启动时可能转换 {served} 版的审计日志。之后 {served} 版将无法读取它。"
     );
     let hint = tr!(
-        "to be able to go back, copy it first on the host:\n  # nothing is recorded while QuestDB is stopped\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && \
-         systemctl start questdb",
+        "to be able to roll back, first copy the audit log on the host:\n  \
+         # nothing is recorded while QuestDB is stopped\n  systemctl stop questdb && cp -a {dir}/db \
+         {dir}/aside-{served} && systemctl start questdb",
         "为了能够回滚，请先在主机上复制一份：\n  # QuestDB 停止期间不会记录审计日志\n  systemctl stop questdb && cp -a {dir}/db {dir}/aside-{served} && systemctl start questdb"
     );
     Some((Severity::Warning, QUESTDB_UPGRADE, message, hint))
@@ -256,11 +259,11 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let (message, hint) = if let Some((old, old_dir)) = previous {
         (
             tr!(
-                "{host} starts with an empty audit log. The existing one is on {old}, in {old_dir}/db.",
+                "{host} will start with an empty audit log. The existing one is on {old}, in {old_dir}/db.",
                 "{host} 将从空的审计日志开始。现有的审计日志在 {old} 的 {old_dir}/db 中。"
             ),
             tr!(
-                "to keep it there, {}\nor copy it after this run. The steps: `kuboard-ha explain questdb.begins-empty`",
+                "to keep it there, {}\nor copy it after this run. For the steps, see `kuboard-ha explain questdb.begins-empty`",
                 "要把它留在那里，{}\n或者在本次运行之后复制它。步骤见 `kuboard-ha explain questdb.begins-empty`",
                 WayOut::set("questdb.host", old)
             ),
@@ -270,7 +273,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     } else if let Some(old) = unreachable {
         (
             tr!(
-                "{host} starts with an empty audit log. The existing one may be on {old}, which is unreachable.",
+                "{host} will start with an empty audit log. The existing one may be on {old}, which is unreachable.",
                 "{host} 将从空的审计日志开始。现有的审计日志可能在 {old} 上，但它无法连接。"
             ),
             tr!(
@@ -281,7 +284,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     } else {
         (
             tr!(
-                "{host} starts with an empty audit log. The existing one in {dir}/db is missing: the machine or disk was \
+                "{host} will start with an empty audit log. The existing one in {dir}/db is missing: the machine or disk was \
                  replaced, or the disk is not mounted.",
                 "{host} 将从空的审计日志开始。{dir}/db 中原有的审计日志不见了：机器或磁盘被更换，或者磁盘没有挂载。"
             ),
@@ -300,8 +303,9 @@ fn off_site_hint(inventory: &Inventory) -> &'static str {
         return "";
     }
     choose(
-        "\nto start with an off-site copy that has `audit-log` in its name:\n  kuboard-ha up --restore FILE --identity key.txt",
-        "\n要从名称中带 `audit-log` 的异地备份开始：\n  kuboard-ha up --restore FILE --identity key.txt",
+        "\nto start from an off-site copy instead, restore one that has `audit-log` in its name:\n  \
+         kuboard-ha up --restore FILE --identity key.txt",
+        "\n也可以恢复名称中带 `audit-log` 的异地备份：\n  kuboard-ha up --restore FILE --identity key.txt",
     )
 }
 

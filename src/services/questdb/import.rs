@@ -17,7 +17,7 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
         let is_imported = observed.manifest.contains_key(CLAIMED) && !observed.manifest.contains_key(SERVED);
         if !is_imported {
             let message = tr!(
-                "{}/db already contains an audit log, which stays. That of the old Kuboard is not copied.",
+                "{}/db already contains an audit log, which will be kept. The old Kuboard's audit log will not be copied.",
                 "{}/db 中已有审计日志，它会保留。旧 Kuboard 的审计日志不会被复制。",
                 questdb.data_dir
             );
@@ -35,10 +35,10 @@ pub fn import(builder: &mut PlanBuilder<'_>, database: &Artifact) -> Option<JobI
     let args = [
         ("sha256", database.sha256.to_string()),
         ("data_dir", questdb.data_dir.clone()),
-        (TITLE, tr!("unpack the audit log", "解开审计日志")),
+        (TITLE, tr!("unpack the audit log", "解压审计日志")),
     ];
     let import = Procedure::new("questdb.import", include_str!("import.sh"), args);
-    let reason = Reason::Needed(tr!("QuestDB continues it", "QuestDB 会继续使用它"));
+    let reason = Reason::Needed(tr!("QuestDB will append to it", "QuestDB 会继续使用它"));
     job.call(ResourceId::new("questdb", "data"), import, reason, Risk::None, limits::COPY);
     job.record(CLAIMED, &questdb.data_dir);
     Some(job.done())

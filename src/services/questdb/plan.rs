@@ -232,7 +232,7 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
             if host.runs_with(UNIT, &STAMP) {
                 return false;
             }
-            let reason = Reason::Needed(tr!("so that it uses its new settings", "使新设置生效"));
+            let reason = Reason::Needed(tr!("to apply its new settings", "使新设置生效"));
             (UnitChange::Restart, reason, Risk::Restart)
         }
         Some(unit) => {
@@ -241,7 +241,7 @@ fn run(job: &mut JobBuilder<'_, '_>, starts_empty: bool) -> bool {
             } else {
                 format!(" ({})", unit.sub)
             };
-            (UnitChange::Start, Reason::Needed(tr!("it does not run{how}", "没有运行{how}")), Risk::None)
+            (UnitChange::Start, Reason::Needed(tr!("it is not running{how}", "没有运行{how}")), Risk::None)
         }
         None => (UnitChange::Start, Reason::Missing, Risk::None),
     };

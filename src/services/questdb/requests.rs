@@ -51,11 +51,11 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
 /// The wait until QuestDB accepts the stored password and answers a query.
 pub fn ready(inventory: &Inventory) -> Option<Procedure> {
     let mut probe = probe(inventory, READY, include_str!("ready.sh"))?;
-    probe.args.insert(TITLE, "QuestDB works".to_owned());
+    probe.args.insert(TITLE, choose("QuestDB works", "QuestDB 可用").to_owned());
     let cause = Cause::new(
         "questdb.no-answer",
         choose(
-            "QuestDB does not answer, and its host shows no known cause.",
+            "QuestDB does not answer, and no known cause was found on its host.",
             "QuestDB 没有响应，主机上也没有发现已知的原因。",
         ),
         choose(

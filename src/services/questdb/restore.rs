@@ -73,7 +73,7 @@ fn unpack(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, archive: &AuditLogArc
         ("sha256", archive.artifact.sha256.to_string()),
         ("name", name.clone()),
         ("data_dir", questdb.data_dir.clone()),
-        (TITLE, tr!("unpack the backup {name}", "解开备份 {name}")),
+        (TITLE, tr!("unpack the backup {name}", "解压备份 {name}")),
     ];
     let procedure = Procedure::new("questdb.unpack", include_str!("unpack_backup.sh"), args);
     let reason = Reason::Needed(tr!("before QuestDB stops", "在 QuestDB 停止之前"));
@@ -90,13 +90,13 @@ fn exchange(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, id: &str, name: &st
         ("restored", RESTORED.to_owned()),
         ("value", format!("{id} {name}")),
         ("aside", format!("aside-{id}")),
-        (TITLE, tr!("give QuestDB the records of the backup", "让 QuestDB 使用备份中的记录")),
+        (TITLE, tr!("replace the audit log with the backup", "用备份替换审计日志")),
     ];
     let procedure = Procedure::new(EXCHANGE, include_str!("exchange.sh"), args);
     let (why, risk) = if has_data {
-        (choose("the present records are set aside", "现有的记录会被移到一边"), Risk::Replace)
+        (choose("the current records are set aside", "现有的记录会被移到一边"), Risk::Replace)
     } else {
-        (choose("it has none", "它还没有记录"), Risk::None)
+        (choose("it has no records yet", "它还没有记录"), Risk::None)
     };
 
     job.call(
@@ -115,7 +115,7 @@ fn lack_of_space(questdb: &Questdb, archive: &AuditLogArchive, observed: &HostFa
     let needed = archive.unpacked + RESERVE + if has_upload { archive.bytes } else { 0 };
 
     let message = tr!(
-        "The restore of the audit log needs {} MiB in {}, but only {} MiB are free.",
+        "Restoring the audit log needs {} MiB in {}, but only {} MiB are free.",
         "恢复审计日志需要 {1} 中有 {0} MiB 空间，但只剩 {2} MiB。",
         needed.div_ceil(MIB),
         questdb.data_dir,
@@ -199,8 +199,8 @@ fn announcement(
     let backup = &archive.backup;
     let (name, records) = (&backup.name, counted(backup.rows, "record", "条记录"));
     let mut message = tr!(
-        "The audit log is restored from {name}, which is {} old and lists {records}.",
-        "审计日志将恢复为备份 {name}，它是 {}前的，标明有 {records}。",
+        "The audit log will be restored from {name}, which is {} old and lists {records}.",
+        "审计日志将从备份 {name} 恢复。该备份创建于 {}前，标明有 {records}。",
         age(backup.age)
     );
     if builder
@@ -208,11 +208,11 @@ fn announcement(
         .reached()
         .any(|observed| observed.is_other_installation(archive.installation.as_deref()))
     {
-        message += choose(" This backup comes from another installation.", "这份备份来自另一套安装。");
+        message += choose(" This backup comes from a different installation.", "这份备份来自另一套安装。");
     }
     if has_data {
         message += &tr!(
-            " The present records move to {}/aside-…, so Kuboard no longer shows the later ones.",
+            " The current records will be moved to {}/aside-…, so Kuboard will no longer show records that are newer than the backup.",
             "现有的记录会移到 {}/aside-… 中，之后 Kuboard 不再显示备份之后的记录。",
             questdb.data_dir
         );
@@ -222,8 +222,8 @@ fn announcement(
 
 fn restored_before(name: &str) -> Finding {
     let message = tr!(
-        "Nothing is restored: {name} was already restored. A second restore would remove the later records.",
-        "没有恢复任何内容：审计日志之前已恢复过 {name}。再次恢复会移走之后的记录。"
+        "Nothing will be restored: {name} was already restored. A second restore would remove the records added since then.",
+        "不会执行恢复：{name} 已经恢复过。再次恢复会移走此后新增的记录。"
     );
     let hint = choose("to restore it anyway, add --again", "如果仍要恢复，请加上 --again");
     Finding::cluster(Severity::Warning, BACKUP_RESTORED_BEFORE, message).hint(hint)
@@ -233,8 +233,8 @@ fn unreachable(questdb: &Questdb) -> Finding {
     let message =
         choose("The audit log cannot be restored without this host.", "没有这台主机就无法恢复审计日志。");
     let hint = choose(
-        "start it, or set questdb.host to another host",
-        "请启动它，或者把 questdb.host 改为另一台主机",
+        "start the host, or set questdb.host to a different host",
+        "请启动这台主机，或者把 questdb.host 改为另一台主机",
     );
     Finding::on(&questdb.host, Severity::Blocked, QUESTDB_RESTORE, message).hint(hint)
 }

@@ -181,17 +181,17 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "confirmed") else { return };
     let Some(predicted) = job.predicted().cloned() else { return };
-    procedure.args.insert(TITLE, tr!("delete audit records after {days} days", "删除 {days} 天前的审计记录"));
+    procedure.args.insert(TITLE, tr!("delete audit records older than {days} days", "删除 {days} 天前的审计记录"));
     let which = match &predicted.capabilities.questdb.audit_records {
         Some(AuditRecords::Expired { before, count }) => {
             procedure.args.insert("bound", before.clone());
             procedure.args.extend(count.map(|count| (RECORDS, count.to_string())));
             match count {
-                Some(count) => tr!("the {count} before {before} UTC", "{before} UTC 之前的 {count} 条"),
-                None => tr!("all before {before} UTC", "{before} UTC 之前的全部记录"),
+                Some(count) => tr!("the {count} from before {before} UTC", "{before} UTC 之前的 {count} 条"),
+                None => tr!("all from before {before} UTC", "{before} UTC 之前的全部记录"),
             }
         }
-        _ => tr!("all older ones, which could not be counted", "全部更早的记录（无法统计条数）"),
+        _ => tr!("all older records, which could not be counted", "全部更早的记录（无法统计条数）"),
     };
     if expired(&predicted) != Some(0) {
         announce(job, &predicted, &which, saved);
@@ -207,11 +207,11 @@ fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, sav
     if observed.system.clock_offset > CLOCK_AHEAD_MS {
         let hours = observed.system.clock_offset / CLOCK_AHEAD_MS;
         let message = tr!(
-            "The clock of this host is {hours} h ahead of this machine, so the retention would delete audit records early.",
-            "这台主机的时钟比本机快 {hours} 小时，保留期会过早删除审计记录。"
+            "The clock on this host is {hours} h ahead of this machine's clock, so audit records would be deleted too early.",
+            "这台主机的时钟比本机快 {hours} 小时，审计记录会被过早删除。"
         );
         let hint = tr!(
-            "correct the clock that is wrong:\n  timedatectl set-ntp true",
+            "correct whichever clock is wrong:\n  timedatectl set-ntp true",
             "校正不准的时钟：\n  timedatectl set-ntp true"
         );
         return job.find(Severity::Blocked, NAME, message, hint);
@@ -219,26 +219,26 @@ fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, sav
 
     let returned = if observed.capabilities.questdb.audit_records_returned {
         choose(
-            "The audit log has records again that the retention had deleted, so the daily deletion pauses. ",
+            "Expired records that had been deleted are back in the audit log, so the daily deletion is paused. ",
             "审计日志中又出现了已按保留期删除的记录，所以每日删除已暂停。",
         )
     } else {
         ""
     };
     let backup = match saved {
-        Saved::First => choose("A backup is taken first.", "删除前会先备份。"),
-        Saved::No => choose("No backup is taken first.", "删除前不会备份。"),
+        Saved::First => choose("A backup will be taken first.", "删除前会先备份。"),
+        Saved::No => choose("No backup will be taken first.", "删除前不会备份。"),
         Saved::Impossible => choose(
             "No backup can be taken first, because the disk is nearly full or the table is damaged.",
             "磁盘将满或表已损坏，所以删除前无法备份。",
         ),
     };
     let message = tr!(
-        "{returned}This run deletes audit records: at most {which}. {backup}",
+        "{returned}This run will delete audit records: at most {which}. {backup}",
         "{returned}本次运行将删除审计记录：最多删除 {which}。{backup}"
     );
     let hint = tr!(
-        "to keep them, lengthen or remove questdb.retention",
+        "to keep these records, increase or remove questdb.retention",
         "要保留它们，请延长或删除 questdb.retention"
     );
     job.find(Severity::Warning, QUESTDB_DELETES, message, hint);
@@ -250,7 +250,7 @@ fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
     let unit = predicted.units.get(RETENTION.name).and_then(Option::as_ref);
     if let Some(AuditRecords::Lacks(what)) = &predicted.capabilities.questdb.audit_records {
         let message = tr!(
-            "QuestDB cannot delete old audit records, because the table {TABLE} lacks {what}.",
+            "QuestDB cannot delete old audit records, because the table {TABLE} does not have {what}.",
             "QuestDB 无法删除旧的审计记录，因为表 {TABLE} 缺少{what}。"
         );
         let hint = choose(
@@ -260,7 +260,7 @@ fn report(job: &mut JobBuilder<'_, '_>, severity: Severity) {
         job.find(severity, NAME, message, hint.to_owned());
     } else if unit.is_some_and(|unit| unit.sub == "auto-restart") {
         let message = tr!(
-            "The last deletion of old audit records failed. It is repeated every 5 min.",
+            "The last deletion of old audit records failed. It is retried every 5 min.",
             "上次删除旧审计记录失败。每 5 分钟会重试一次。"
         );
         let hint = tr!(

@@ -180,8 +180,8 @@ fn apply(job: &mut JobBuilder<'_, '_>, unit: &str, first_for: &[&str]) {
     ];
     let text = include_str!("apply.sh");
     let reason = Reason::Needed(tr!(
-        "so that services start again after a crash or a late disk",
-        "使服务在崩溃或磁盘迟到之后重新启动"
+        "so that services start again after a crash or a late disk mount",
+        "使服务在崩溃或磁盘延迟挂载后重新启动"
     ));
     job.call(
         ResourceId::new("unit", UNIT),

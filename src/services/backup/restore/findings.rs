@@ -20,7 +20,7 @@ use crate::services::backup::members;
 const LIST: Text =
     Text("list all backups:\n  kuboard-ha backup --list", "列出全部备份：\n  kuboard-ha backup --list");
 const ABANDON: Text = Text(
-    "to abandon the restore and keep the present data:\n  kuboard-ha up --abandon-restore",
+    "to abandon the restore and keep the current data:\n  kuboard-ha up --abandon-restore",
     "放弃恢复并保留现在的数据：\n  kuboard-ha up --abandon-restore",
 );
 
@@ -34,21 +34,21 @@ pub(super) fn announce(
     let inventory = builder.inventory;
     let mut message = match data.backup() {
         Some(backup) => tr!(
-            "The data in etcd is replaced with the backup {}, taken {} ago ({}).",
-            "etcd 中的数据将被备份 {} 替换，它是 {}前的（{}）。",
+            "The data in etcd will be replaced with the backup {}, taken {} ago ({}).",
+            "etcd 中的数据将被备份 {} 替换，该备份创建于 {}前（{}）。",
             backup.name,
             age(backup.age),
             backup.content()
         ),
         None => tr!(
-            "The data of {} is saved as a backup. Then this backup replaces the data of all etcd members.",
+            "The data on {} will be saved as a backup. That backup will then replace the data of all etcd members.",
             "先把 {} 的数据保存为备份，再用这个备份替换所有 etcd 成员的数据。",
             record.subject
         ),
     };
 
     if inventory.kuboard.is_present() {
-        message.push_str(choose(" Logins fail during the restore.", "恢复期间无法登录。"));
+        message.push_str(choose(" Logins will fail during the restore.", "恢复期间无法登录。"));
     }
     if let Some(backup) = data.backup()
         && let Some((_, other)) = all(builder.observed)
@@ -56,8 +56,8 @@ pub(super) fn announce(
             .find(|(_, other)| other.users > backup.users || other.clusters > backup.clusters)
     {
         message.push_str(&tr!(
-            " Another backup has more: {} ({}).",
-            "另一个备份的内容更多：{}（{}）。",
+            " Another backup contains more users or clusters: {} ({}).",
+            "另一个备份中的用户或集群更多：{}（{}）。",
             other.name,
             other.content()
         ));
@@ -66,11 +66,11 @@ pub(super) fn announce(
     let mut hints = Vec::new();
     let is_empty = history.present().is_some_and(|present| present.lineage == 0);
     if !is_empty && let Some(undo) = &record.undo {
-        hints.push(tr!("the replaced data is saved first, if it is readable. To undo the restore:\n  kuboard-ha up --restore {undo}", "被替换的数据如果可读，会先保存。撤销这次恢复：\n  kuboard-ha up --restore {undo}"
+        hints.push(tr!("the current data will be saved first, if it is readable. To undo the restore:\n  kuboard-ha up --restore {undo}", "被替换的数据如果可读，会先保存。撤销这次恢复：\n  kuboard-ha up --restore {undo}"
         ));
     }
     if history.journal.unfinished().is_some() {
-        message.insert_str(0, choose("A restore is unfinished. ", "有一次恢复尚未完成。"));
+        message.insert_str(0, choose("An earlier restore did not finish. ", "有一次恢复尚未完成。"));
         hints.push(ABANDON.to_string());
     }
     let hint = (!hints.is_empty()).then(|| hints.join("\n"));
@@ -79,12 +79,12 @@ pub(super) fn announce(
     let has_other_clients = !inventory.kuboard.is_present() || !inventory.etcd.clients.is_empty();
     if inventory.etcd.is_present() && has_other_clients {
         let message = choose(
-            "The revision of etcd goes back to that of the backup, so watches of other clients can miss changes.",
+            "etcd's revision will go back to the backup's revision, so other clients that watch keys can miss changes.",
             "etcd 的 revision 会退回到备份时的值，其他客户端的 watch 可能漏掉变更。",
         );
         let finding = Finding::cluster(Severity::Warning, "backup.other-clients", message);
         builder.find(finding.hint(choose(
-            "stop these clients before the restore, and start them again after it",
+            "stop these clients before the restore, and start them again afterwards",
             "恢复前停止这些客户端，恢复后再启动",
         )));
     }
@@ -101,8 +101,8 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
         differing.map(|(id, _)| id.as_str()).partition(|id| record.secrets.contains(*id));
     if !taken.is_empty() {
         let message = tr!(
-            "The backup comes from another installation. Its secrets replace those on the hosts: {}.",
-            "这个备份来自另一套安装。它的密钥会替换主机上的这些密钥：{}。",
+            "The backup comes from a different installation. Its secrets will replace these secrets on the hosts: {}.",
+            "这个备份来自另一套安装。其中的敏感信息会替换主机上的以下各项：{}。",
             taken.join(", ")
         );
         let hint = choose(
@@ -113,12 +113,12 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
     }
     if kept.contains(&SecretId::AGENT_KEY) {
         let message = choose(
-            "The backup has another agent key than the hosts. The hosts keep theirs, so agents with the key of the backup \
-                       cannot connect.",
+            "The agent key in the backup differs from the one on the hosts. The hosts will keep their key, so agents \
+             that use the backup's key will not be able to connect.",
             "备份中的 agent 密钥与主机上的不同。主机会保留自己的密钥，所以使用备份中密钥的 agent 无法连接。",
         );
         let hint = choose(
-            "for each cluster with such an agent, apply the agent's YAML from Kuboard's page of the cluster again",
+            "for each cluster with such an agent, reapply the agent's YAML from that cluster's page in Kuboard",
             "对每个有这种 agent 的集群，重新应用 Kuboard 集群页面上 agent 的 YAML",
         );
         builder.find(Finding::cluster(Severity::Warning, BACKUP_SECRETS, message).hint(hint));
@@ -127,20 +127,20 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
 
 pub(super) fn restored_before(subject: &str) -> Finding {
     let message = tr!(
-        "Nothing is restored: {subject} was restored before, and etcd has not lost its data since. A second restore would remove all \
+        "Nothing will be restored: {subject} was already restored, and etcd has not lost its data since. A second restore would remove all \
          later changes.",
-        "没有执行恢复：{subject} 已经恢复过，此后 etcd 没有丢失数据。再次恢复会删除之后的全部变更。"
+        "不会执行恢复：{subject} 已经恢复过，此后 etcd 没有丢失数据。再次恢复会删除之后的全部变更。"
     );
     Finding::cluster(Severity::Warning, BACKUP_RESTORED_BEFORE, message).hint(choose(
-        "if you want that, run the same command with `--again`",
+        "to restore it anyway, run the same command with `--again`",
         "如果确实需要，加上 `--again` 再次执行同一条命令",
     ))
 }
 
 pub(super) fn restored_before_with_more_users(subject: &str) -> Finding {
     let message = tr!(
-        "{subject} was restored before, and etcd has fewer users now. A second restore would bring them back, but also remove all later \
-         changes.",
+        "{subject} was already restored, but etcd now has fewer users. A second restore would bring the missing users \
+         back, but also remove all later changes.",
         "{subject} 已经恢复过，而 etcd 现在的用户更少。再次恢复能找回这些用户，但也会删除之后的全部变更。"
     );
     Finding { severity: Severity::Blocked, message, ..restored_before(subject) }
@@ -148,7 +148,7 @@ pub(super) fn restored_before_with_more_users(subject: &str) -> Finding {
 
 pub(super) fn abandoned(record: &OperationRecord) -> Finding {
     let message = tr!(
-        "The unfinished restore of {} is abandoned. etcd keeps the data that it has now.",
+        "The unfinished restore of {} will be abandoned. etcd will keep its current data.",
         "将放弃对 {} 未完成的恢复。etcd 保留现在的数据。",
         record.subject
     );
@@ -159,7 +159,7 @@ pub(super) fn abandoned(record: &OperationRecord) -> Finding {
     );
     if let Some(undo) = &record.undo {
         hint.push_str(&tr!(
-            "\nto return to the data before it:\n  kuboard-ha up --restore {undo}",
+            "\nto return to the data from before the restore:\n  kuboard-ha up --restore {undo}",
             "\n回到恢复之前的数据：\n  kuboard-ha up --restore {undo}"
         ));
     }
@@ -168,22 +168,22 @@ pub(super) fn abandoned(record: &OperationRecord) -> Finding {
 
 pub(super) fn too_late(record: &OperationRecord, undo: Option<&Backup>) -> Finding {
     let message = tr!(
-        "The restore of {} cannot be abandoned: etcd can no longer run with the data that it had before.",
+        "The restore of {} cannot be abandoned: etcd can no longer run with its previous data.",
         "不能放弃对 {} 的恢复：etcd 已无法用之前的数据运行。",
         record.subject
     );
     let back = match undo {
         Some(backup) => {
             tr!(
-                "or return to the data before it:\n  kuboard-ha up --restore {}",
+                "or return to the data from before the restore:\n  kuboard-ha up --restore {}",
                 "或者回到恢复之前的数据：\n  kuboard-ha up --restore {}",
                 backup.name
             )
         }
-        None => tr!("or restore another backup. To {LIST}", "或者恢复另一个备份。{LIST}"),
+        None => tr!("or restore a different backup. To {LIST}", "或者恢复另一个备份。{LIST}"),
     };
     Finding::cluster(Severity::Blocked, "backup.restore-unfinished", message)
-        .hint(tr!("finish it:\n  kuboard-ha up\n{back}", "完成它：\n  kuboard-ha up\n{back}"))
+        .hint(tr!("finish the restore:\n  kuboard-ha up\n{back}", "完成这次恢复：\n  kuboard-ha up\n{back}"))
 }
 
 /// Adds the way out to the refusal of an unfinished restore.
@@ -207,15 +207,15 @@ pub(super) fn cannot_continue(
         })
         .unwrap_or_default();
     finding.hint(tr!(
-        "{put_back}a restore of another backup ends it. To {LIST}\n{ABANDON}",
-        "{put_back}恢复另一个备份即可结束它。{LIST}\n{ABANDON}"
+        "{put_back}restore a different backup, which ends the unfinished restore. To {LIST}\n{ABANDON}",
+        "{put_back}恢复另一个备份，以结束这次未完成的恢复。{LIST}\n{ABANDON}"
     ))
 }
 
 pub(super) fn missed(host: &HostName) -> Finding {
     let message = tr!(
-        "{host} did not take part in a restore, so its member still has the replaced data. `up` sets that data aside and adds the member \
-         to the restored cluster.",
+        "{host} did not take part in a restore, so its member still holds the data from before the restore. `up` will \
+         set that data aside and add the member to the restored cluster.",
         "{host} 没有参与恢复，它的成员仍持有被替换的数据。`up` 会把这些数据移开，再把该成员加入恢复后的集群。"
     );
     Finding::on(host, Severity::Warning, "etcd.missed-restore", message)
@@ -224,8 +224,8 @@ pub(super) fn missed(host: &HostName) -> Finding {
 pub(super) fn not_found(source: &str) -> Finding {
     let message = if source == NEWEST {
         tr!(
-            "No reachable host has a backup of the present data that contains users.",
-            "能连接的主机上都没有当前数据的、含有用户的备份。"
+            "No reachable host has a backup of the current data that contains users.",
+            "能连接的主机上都没有当前数据的可用备份（备份中必须含有用户）。"
         )
     } else {
         tr!("No reachable host has the backup {source}.", "能连接的主机上都没有备份 {source}。")
@@ -235,7 +235,7 @@ pub(super) fn not_found(source: &str) -> Finding {
 
 pub(super) fn empty_member(host: &HostName) -> Finding {
     let message = tr!(
-        "{host} is not reachable, or its etcd member has no data to restore.",
+        "{host} is unreachable, or its etcd member has no data to restore.",
         "{host} 无法连接，或者它的 etcd 成员没有可恢复的数据。"
     );
     Finding::cluster(Severity::Blocked, "backup.not-found", message).hint(LIST)
@@ -243,7 +243,7 @@ pub(super) fn empty_member(host: &HostName) -> Finding {
 
 pub(super) fn outdated_member(host: &HostName) -> Finding {
     unusable(tr!(
-        "The member on {host} has data that an earlier restore replaced.",
+        "The member on {host} holds outdated data, which an earlier restore replaced.",
         "{host} 上成员的数据已被之前的一次恢复替换。"
     ))
 }
@@ -251,7 +251,7 @@ pub(super) fn outdated_member(host: &HostName) -> Finding {
 pub(super) fn other_format(inventory: &Inventory, name: &str) -> Finding {
     unusable(if inventory.external_etcd.is_some() {
         tr!(
-            "{name} contains the data of a whole etcd, but the inventory has `etcd.external`.",
+            "{name} contains the data of a whole etcd, but the inventory uses `etcd.external`.",
             "{name} 中是整个 etcd 的数据，但清单中有 `etcd.external`。"
         )
     } else {
@@ -264,7 +264,7 @@ pub(super) fn other_format(inventory: &Inventory, name: &str) -> Finding {
 
 pub(super) fn without_users(subject: &str) -> Finding {
     unusable(tr!(
-        "{subject} contains no user of Kuboard, so nobody could log in after the restore.",
+        "{subject} contains no Kuboard users, so nobody could log in after the restore.",
         "{subject} 中没有 Kuboard 的用户，恢复后将无人能登录。"
     ))
 }

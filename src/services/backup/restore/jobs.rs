@@ -193,7 +193,7 @@ fn import(job: &mut JobBuilder<'_, '_>, archive: &BackupArchive, secrets: &BTree
         ("sha256", archive.artifact.sha256.to_string()),
         ("name", archive.backup.name.clone()),
         ("taken", secrets.iter().map(String::as_str).collect::<Vec<_>>().join(" ")),
-        (TITLE, tr!("unpack the file", "解开文件")),
+        (TITLE, tr!("unpack the file", "解压文件")),
     ];
     let import = Procedure::new("backup.import", include_str!("../import.sh"), args);
     let reason = Reason::Needed(tr!("the backup is in a file", "备份在文件中"));
@@ -224,7 +224,7 @@ fn save_and_stop(
         save(
             &mut job,
             saving,
-            choose("Kuboard may have written until it stopped", "Kuboard 在停止前可能还有写入"),
+            choose("Kuboard may have written more data before it stopped", "Kuboard 在停止前可能还有写入"),
         );
         last = vec![job.done()];
     }
@@ -238,7 +238,7 @@ fn save(job: &mut JobBuilder<'_, '_>, saving: &Saving, why: &str) {
         "backup.take",
         SCRIPT,
         &arguments,
-        choose("save the present data as a backup", "把现在的数据保存为备份"),
+        choose("save the current data as a backup", "把现在的数据保存为备份"),
     );
     if saving.is_optional {
         procedure = procedure.optional();
@@ -265,12 +265,12 @@ fn compare(job: &mut JobBuilder<'_, '_>, backup: &Backup) {
         (
             TITLE,
             tr!(
-                "find {users} users and {clusters} clusters in etcd",
+                "check that etcd contains {users} users and {clusters} clusters",
                 "确认 etcd 中有 {users} 个用户和 {clusters} 个集群"
             ),
         ),
     ];
     let compare = Procedure::new("backup.compare", include_str!("../compare.sh"), args);
-    let reason = Reason::Needed(tr!("the backup has them", "备份中有这些内容"));
+    let reason = Reason::Needed(tr!("the backup contains that many", "备份中有这些内容"));
     job.call(ResourceId::new("etcd", "data"), compare, reason, Risk::None, limits::QUICK);
 }

@@ -47,7 +47,7 @@ fn take_from_backup(builder: &mut PlanBuilder<'_>, backup: &str, host: &HostName
     let args = [
         ("backup", backup.to_owned()),
         ("secret", SecretId::ETCD_CA.to_owned()),
-        (TITLE, tr!("take etcd's CA from the backup {backup}", "从备份 {backup} 中取回 etcd 的 CA")),
+        (TITLE, tr!("restore etcd's CA from the backup {backup}", "从备份 {backup} 中取回 etcd 的 CA")),
     ];
     let text = r#"mkdir -p "$STATE/secrets"
 cat "$STATE/backups/$backup/secrets/$secret" >"$STATE/secrets/.$secret.new"
@@ -99,7 +99,7 @@ pub(crate) fn distribute(builder: &mut PlanBuilder<'_>, hosts: &[HostName], afte
         let reason = match print(builder, host) {
             None => Reason::Missing,
             present if present == print(builder, &source) => continue,
-            Some(_) => Reason::Differs(tr!("the members use another one", "成员使用的是另一个")),
+            Some(_) => Reason::Differs(tr!("the members use a different CA", "成员使用的是另一个 CA")),
         };
         let mut job = builder.job(AUTHORITY_JOB, "etcd", host);
         job.after([&JobId::new(AUTHORITY_JOB, &source)]);
@@ -147,18 +147,19 @@ fn first_holder(builder: &mut PlanBuilder<'_>, hosts: &[HostName], after: &[JobI
 fn missing_authority(inventory: &Inventory, backup: Option<(&String, &HostName)>) -> Finding {
     let state = manual::state(inventory);
     let message = choose(
-        "The members use TLS, but no reachable etcd host has the key of their CA. They would refuse the \
-                   certificates of a new one.",
+        "The members use TLS, but no reachable etcd host has their CA key. The members would reject certificates from a new CA.",
         "成员使用 TLS，但能连接的 etcd 主机上都没有 CA 的私钥。它们会拒绝新 CA 签发的证书。",
     );
     let hint = match backup {
         Some((name, host)) => tr!(
-            "copy it from a backup on {host}, then run `kuboard-ha up`:\n  cp -p {state}/backups/{name}/secrets/etcd-ca {state}/secrets/",
-            "在 {host} 上从备份中复制它，再执行 `kuboard-ha up`：\n  cp -p {state}/backups/{name}/secrets/etcd-ca {state}/secrets/"
+            "copy the key from a backup on {host}, then run `kuboard-ha up`:\n  \
+             cp -p {state}/backups/{name}/secrets/etcd-ca {state}/secrets/",
+            "在 {host} 上从备份中复制私钥，再执行 `kuboard-ha up`：\n  cp -p {state}/backups/{name}/secrets/etcd-ca {state}/secrets/"
         ),
         None => tr!(
-            "no backup on these hosts contains it. To create a new CA, run `kuboard-ha up` with `etcd.tls: none`, then turn TLS on again",
-            "这些主机上的备份中都没有它。要创建新的 CA，请先以 `etcd.tls: none` 执行 `kuboard-ha up`，再重新开启 TLS"
+            "no backup on these hosts contains the key. To create a new CA, run `kuboard-ha up` with `etcd.tls: none`, \
+             then turn TLS on again",
+            "这些主机上的备份中都没有这个私钥。要创建新的 CA，请先以 `etcd.tls: none` 执行 `kuboard-ha up`，再重新开启 TLS"
         ),
     };
     Finding::cluster(Severity::Blocked, "etcd.ca-missing", message).hint(hint)

@@ -113,7 +113,7 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
     }
     let mut job = builder.job(CERTIFICATE_JOB, "etcd", host);
     job.after([&JobId::new(AUTHORITY_JOB, &from)]);
-    job.packages(&["curl"], choose("it asks the members of etcd over TLS", "用它通过 TLS 查询 etcd 成员"));
+    job.packages(&["curl"], choose("needed to query the etcd members over TLS", "用于通过 TLS 查询 etcd 成员"));
     if let Some(reason) = reason {
         store(&mut job, certificate(), SecretChange::Issue { from, host: host.clone(), address }, reason);
     }
@@ -179,15 +179,15 @@ fn reason_to_issue(
 ) -> Option<Reason> {
     let Some(present) = of_host(facts, host) else { return Some(Reason::Missing) };
     let why = if facts.host(holder)?.secrets.get(&authority()) != Some(&present.authority) {
-        choose("another CA has signed it", "它是另一个 CA 签发的")
+        choose("it was signed by a different CA", "它是另一个 CA 签发的")
     } else if present.address != address {
-        choose("the address or the role of the host has changed", "主机的地址或角色有变化")
+        choose("the host's address or role has changed", "主机的地址或角色有变化")
     } else if !present.is_valid() {
         choose("it has expired, or is not valid yet", "它已过期，或者尚未生效")
     } else if present.is_in_last_third() {
         return Some(Reason::Needed(tr!(
-            "it is in the last third of its validity",
-            "它已进入有效期的最后三分之一"
+            "less than a third of its lifetime is left",
+            "剩余有效期不足三分之一"
         )));
     } else {
         return None;
@@ -207,13 +207,13 @@ fn expiry(facts: &Facts, host: &HostName) -> Option<Finding> {
     let present = of_host(facts, host).filter(|present| present.days_left() < WARNING_DAYS)?;
     let message = if present.is_valid() {
         tr!(
-            "The certificate of this host for etcd expires in {} days.",
+            "This host's etcd certificate expires in {} days.",
             "这台主机用于 etcd 的证书将在 {} 天后过期。",
             present.days_left()
         )
     } else {
         tr!(
-            "The certificate of this host for etcd has expired, so new connections fail.",
+            "This host's etcd certificate has expired, so new connections fail.",
             "这台主机用于 etcd 的证书已过期，新的连接会失败。"
         )
     };

@@ -16,8 +16,8 @@ pub(in super::super) const DEFAULT: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA
 const FIRST_PATCH_WITH_1_3: u32 = 8;
 
 const NO_HANDSHAKE: Text =
-    Text("no client can connect to etcd with its certificates", "任何客户端都无法用 etcd 的证书建立连接");
-const NO_START: Text = Text("etcd does not start", "etcd 无法启动");
+    Text("no client will be able to connect with etcd's certificates", "任何客户端都无法用 etcd 的证书建立连接");
+const NO_START: Text = Text("etcd will not start", "etcd 无法启动");
 
 fn is_set_to(settings: &BTreeMap<String, String>, name: &str, wanted: &str) -> bool {
     settings.get(name).is_some_and(|value| value == wanted)

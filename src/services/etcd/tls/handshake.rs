@@ -68,7 +68,7 @@ pub(crate) fn refused(error: &str) -> Cause {
             "到这个 etcd 成员的 TLS 连接失败：{error}。"
         ),
         choose(
-            "`kuboard-ha up` repairs the certificates and their directory. If the error remains, read the member's log on its host:\n  \
+            "`kuboard-ha up` repairs the certificates and their directory. If the error persists, read the member's log on its host:\n  \
              journalctl -u etcd -n 50 --no-pager",
             "`kuboard-ha up` 会修复证书及其目录。如果错误仍然存在，请在该主机上查看成员的日志：\n  journalctl -u etcd -n 50 --no-pager",
         ),

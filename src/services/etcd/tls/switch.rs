@@ -83,7 +83,7 @@ pub(crate) fn obstacle(builder: &PlanBuilder<'_>) -> Option<String> {
         .iter()
         .find(|view| !Listeners::present(view).is_some_and(|present| present.peer_certificates))?;
     Some(tr!(
-        "the member on {} does not run with its certificates yet",
+        "the member on {} is not using its certificates yet",
         "{} 上的成员还没有使用它的证书",
         view.host
     ))
@@ -173,7 +173,7 @@ fn is_listed(asked: &Procedure, output: &str) -> Condition {
             change("update", &json!({ "ID": decimal(id), "peerURLs": [url] }))
         }
         _ => Condition::Differs(tr!(
-            "the cluster lists no voter at {url}",
+            "the cluster lists no voting member at {url}",
             "集群中没有地址为 {url} 的投票成员"
         )),
     }

@@ -110,8 +110,8 @@ impl EtcdPlanner<'_, '_> {
         }
 
         let why = choose(
-            "in this mode, no member can join and the data stays that of 3.5",
-            "在这种模式下成员无法加入，数据也停留在 3.5 的格式",
+            "in downgrade mode, no member can join and the data stays in 3.5 format",
+            "在降级模式下成员无法加入，数据也停留在 3.5 的格式",
         );
         vec![self.wait_for("etcd.cancel-downgrade", host, &preconditions::NOT_DOWNGRADING, why, &after)]
     }
@@ -143,7 +143,7 @@ impl EtcdPlanner<'_, '_> {
     fn roll_back(&mut self, repaired: &[JobId]) {
         let Some(host) = self.members.first().cloned() else { return };
         let saved = self.back_up(repaired);
-        let why = choose("etcd 3.5 does not start with the data of 3.6", "etcd 3.5 无法用 3.6 的数据启动");
+        let why = choose("etcd 3.5 cannot start with data from 3.6", "etcd 3.5 无法用 3.6 的数据启动");
         let converted = self.wait_for("etcd.downgrade", &host, &preconditions::DOWNGRADED, why, &saved);
         let last = self.restart_members(&self.round(&preconditions::STILL_DOWNGRADED), vec![converted]);
         let why = choose("the rollback is complete", "回滚已完成");
@@ -169,21 +169,21 @@ impl EtcdPlanner<'_, '_> {
             return None;
         }
         let why = match absent.len() {
-            0 => tr!("it has other members than the inventory", "它的成员与清单不同"),
-            1 => tr!("the member on {} is not", "{} 上的成员不健康", absent[0]),
+            0 => tr!("its members do not match the inventory", "它的成员与清单不同"),
+            1 => tr!("the member on {} is unhealthy", "{} 上的成员不健康", absent[0]),
             _ => tr!(
-                "the members on {} are not",
+                "the members on {} are unhealthy",
                 "{} 上的成员不健康",
                 join(&absent.iter().collect::<Vec<_>>())
             ),
         };
         let message = tr!(
-            "etcd changes to {} only when all members are healthy, but {why}.",
+            "etcd can change to version {} only when all members are healthy, but {why}.",
             "只有所有成员都健康，etcd 才会变更到 {}，但 {why}。",
             inventory.etcd.version
         );
         let hint = choose(
-            "start the missing members, or put an empty host in the place of a lost one. Then run up without --without",
+            "start the missing members, or replace each lost host with an empty one. Then run `up` without --without",
             "启动缺少的成员，或者用空主机代替已丢失的主机。然后不带 --without 执行 `up`",
         );
         Some(Finding::cluster(Severity::Blocked, "etcd.version-waits", message).hint(hint))
@@ -204,7 +204,7 @@ impl EtcdPlanner<'_, '_> {
         let store = Procedure::new("etcd.store-members", include_str!("../sh/store_members.sh"), args);
         let mut job = self.builder.job("etcd.store-members", "etcd", host);
         let reason =
-            Reason::Needed(tr!("3.6 would use outdated names and URLs", "否则 3.6 会使用过时的名称和 URL"));
+            Reason::Needed(tr!("otherwise 3.6 would use outdated names and URLs", "否则 3.6 会使用过时的名称和 URL"));
         job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, limits::START);
         job.done()
     }
@@ -218,7 +218,7 @@ impl EtcdPlanner<'_, '_> {
         ];
         let check = Procedure::new("etcd.check-v2", include_str!("../sh/check_v2.sh"), args);
         let mut job = self.builder.job("etcd.check-v2", "etcd", host);
-        let reason = Reason::Needed(tr!("etcd 3.6 does not start with them", "有这些键时 etcd 3.6 无法启动"));
+        let reason = Reason::Needed(tr!("etcd 3.6 does not start with such keys", "有这些键时 etcd 3.6 无法启动"));
         job.after(after).call(ResourceId::new("etcd", "data"), check, reason, Risk::None, limits::START);
         job.done()
     }
@@ -266,8 +266,8 @@ impl EtcdPlanner<'_, '_> {
 fn explain_stop(versions: &Versions<'_>, intermediate: &Artifact) -> Finding {
     let oldest = versions.members.iter().map(|(_, version)| *version).min().unwrap_or(versions.wanted);
     let message = tr!(
-        "etcd {oldest} is upgraded to {} first, and then to {}. Releases before {} store the list of members in a way that 3.6 \
-         may read wrongly: removed members return, or members stop voting.",
+        "etcd {oldest} will be upgraded to {} first, and then to {}. Releases before {} store the member list in a way \
+         that 3.6 may misread, so that removed members reappear or members stop voting.",
         "etcd {oldest} 会先升级到 {}，再升级到 {}。{} 之前的版本保存的成员列表可能被 3.6 误读：已移除的成员会重新出现，或者成员不再投票。",
         intermediate.version,
         versions.wanted,

@@ -49,7 +49,7 @@ pub(super) const UPGRADED: Question = Question {
 pub(super) const DOWNGRADED: Question = Question {
     name: "etcd.downgraded",
     title: Text(
-        "the downgrade mode has converted the data of every member to etcd 3.5",
+        "downgrade mode has converted every member's data to etcd 3.5",
         "降级模式已把每个成员的数据转换为 etcd 3.5 的格式",
     ),
     asks_members: true,
@@ -58,14 +58,14 @@ pub(super) const DOWNGRADED: Question = Question {
 
 pub(super) const STILL_DOWNGRADED: Question = Question {
     name: "etcd.still-downgraded",
-    title: Text("etcd 3.5 can read the data of every member", "etcd 3.5 能读取每个成员的数据"),
+    title: Text("etcd 3.5 can read every member's data", "etcd 3.5 能读取每个成员的数据"),
     asks_members: true,
     reader: Reader { read: |_, output| decide(output, still_downgraded), change: None },
 };
 
 pub(super) const NOT_DOWNGRADING: Question = Question {
     name: "etcd.not-downgrading",
-    title: Text("the downgrade mode has ended", "降级模式已结束"),
+    title: Text("downgrade mode has ended", "降级模式已结束"),
     asks_members: false,
     reader: Reader { read: |_, output| decide(output, not_downgrading), change: CHANGE },
 };
@@ -106,7 +106,7 @@ fn parse(output: &str) -> Result<Answers<'_>, String> {
         }
     }
     let is_downgrading = is_downgrading.ok_or(choose(
-        "etcd does not say whether it is in downgrade mode",
+        "etcd does not report whether it is in downgrade mode",
         "etcd 没有说明是否处于降级模式",
     ))?;
     Ok(Answers { is_downgrading, members })
@@ -143,7 +143,7 @@ fn downgraded(answers: &Answers<'_>) -> Condition {
 fn still_downgraded(answers: &Answers<'_>) -> Condition {
     if !stays_3_5(answers) {
         return Condition::Differs(tr!(
-            "all members run etcd 3.6, and the downgrade mode is off",
+            "all members run etcd 3.6, and downgrade mode is off",
             "所有成员都运行 etcd 3.6，降级模式已关闭"
         ));
     }
@@ -167,7 +167,7 @@ fn have_storage<'a>(
     other.map_or(Condition::Holds, |(address, status)| {
         let storage = status.storage_version.as_deref().unwrap_or("unknown");
         Condition::Differs(tr!(
-            "the member on {address} runs etcd {} with the storage version {storage}",
+            "the member on {address} runs etcd {} with storage version {storage}",
             "{address} 上的成员运行 etcd {}，存储版本为 {storage}",
             status.version
         ))

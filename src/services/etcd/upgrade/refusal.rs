@@ -46,7 +46,7 @@ fn finding(
     (code, why, hint): (&str, String, String),
 ) -> Finding {
     let message = tr!(
-        "{} has etcd {current}, but the inventory asks for {wanted}. {why}.",
+        "{} has etcd {current} installed, but the inventory asks for {wanted}. {why}.",
         "{} 上是 etcd {current}，而清单要求 {wanted}。{why}。",
         view.host
     );
@@ -71,11 +71,11 @@ fn refusal(
         (5, 6) | (6, 5) if is_by_hand => Some((
             "etcd.version-jump",
             tr!(
-                "The minor version cannot change while the member is taken over",
+                "The minor version cannot change while the member is being adopted",
                 "接管成员期间不能变更次版本"
             ),
             tr!(
-                "{back} and finish `up --adopt`. Then change it to {wanted}",
+                "{back} and finish `up --adopt`. Then change the version to {wanted}",
                 "{back}，先完成 `up --adopt`，再改为 {wanted}"
             ),
         )),
@@ -103,7 +103,7 @@ fn refusal(
         _ => Some((
             "etcd.version-jump",
             tr!(
-                "`up` only changes the minor version between 3.5 and 3.6",
+                "`up` can change the minor version only between 3.5 and 3.6",
                 "`up` 只在 3.5 和 3.6 之间变更次版本"
             ),
             back,
@@ -129,7 +129,7 @@ fn refusal_without_programs(
         "etcd.version-jump",
         why,
         tr!(
-            "{}\nrepeat this command, and change it to {wanted} afterwards",
+            "{}\nthen repeat this command, and change the version to {wanted} afterwards",
             "{}\n再次执行这条命令，之后再改为 {wanted}",
             WayOut::set("etcd.version", first)
         ),

@@ -110,13 +110,13 @@ impl<'a> EtcdPlanner<'_, 'a> {
         }
         let StartRelease::OfOthers(version) = self.start_release(host) else { return None };
         let message = tr!(
-            "The member on {host} needs etcd {version} before the cluster can be rolled back to {}, but the inventory has no \
-             source for it.",
+            "The member on {host} needs etcd {version} before the cluster can be rolled back to {}, but the inventory \
+             has no download source for that version.",
             "集群回滚到 {} 之前，{host} 上的成员需要 etcd {version}，但清单中没有它的下载来源。",
             etcd.version
         );
         let hint = tr!(
-            "set etcd.version back to {version} and run up. Then repeat the rollback",
+            "set etcd.version back to {version} and run `up`. Then repeat the rollback",
             "把 etcd.version 改回 {version} 并执行 `up`，再重新回滚"
         );
         let finding = Finding::on(host, Severity::Blocked, "etcd.repair-first", message).hint(hint);
