@@ -16,7 +16,7 @@ use super::parcel::copy_part;
 use super::tar_writer::{append, append_bytes, finish, measured};
 use super::unpack::{Limits, read_tar, refused};
 use crate::inventory::bundled::{PackageFile, PackageSet};
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::resource::{Arch, Sha256Digest};
 
 /// The name of the first member.
@@ -90,10 +90,10 @@ impl BundleIndex {
     /// The description, the digest and the size of each archive, and then of each file of the packages.
     fn members(&self) -> impl Iterator<Item = (String, &Sha256Digest, u64)> {
         let archives = self.archives.iter().map(|BundleEntry { product, arch, sha256, bytes, .. }| {
-            (format!("archive of {} for {arch}", product.escape_debug()), sha256, *bytes)
+            (tr!("archive of {} for {arch}", "安装包 {}（{arch}）", product.escape_debug()), sha256, *bytes)
         });
         let files = self.package_sets.iter().flat_map(|set| &set.files);
-        archives.chain(files.map(|file| (format!("file {}", file.name), &file.sha256, file.bytes)))
+        archives.chain(files.map(|file| (tr!("file {}", "文件 {} ", file.name), &file.sha256, file.bytes)))
     }
 
     /// Writes the bundle to the disk; blocks. `contents` are in the order of the index.
@@ -105,7 +105,10 @@ impl BundleIndex {
     ) -> io::Result<()> {
         let index = serde_json::to_vec_pretty(self)?;
         if index.len() as u64 > LARGEST_INDEX {
-            return Err(io::Error::other("its index would be larger than 1 MiB; use fewer --packages-from"));
+            return Err(io::Error::other(choose(
+                "its index would be larger than 1 MiB; use fewer --packages-from options",
+                "它的索引会超过 1 MiB，请少用几个 --packages-from",
+            )));
         }
 
         let members = self.members().zip(contents);
@@ -119,7 +122,10 @@ impl BundleIndex {
                 if measured(out, |out| content.write(out))?.0 == *digest {
                     return Ok(());
                 }
-                Err(io::Error::other(format!("the {what} has changed meanwhile")))
+                Err(io::Error::other(tr!(
+                    "the {what} changed while the bundle was being written",
+                    "{what}在写入离线包期间发生了变化"
+                )))
             })?;
         }
         finish(&mut out)?;
@@ -140,8 +146,9 @@ impl BundleIndex {
             )));
         }
 
-        let invalid =
-            |error: serde_json::Error| BundleFault::Damaged(format!("its index is invalid: {error}"));
+        let invalid = |error: serde_json::Error| {
+            BundleFault::Damaged(tr!("its index is invalid: {error}", "它的索引无效：{error}"))
+        };
         let index: serde_json::Value = serde_json::from_reader(BufReader::new(first)).map_err(invalid)?;
         if index["format"].as_u64().is_some_and(|format| format > u64::from(FORMAT)) {
             return Err(BundleFault::Newer);
@@ -169,10 +176,12 @@ impl BundleIndex {
         for (what, sha256, _) in self.members() {
             let why = match found.get(sha256.as_str()) {
                 Some(digest) if digest == sha256 => continue,
-                Some(digest) => format!("has the sha256 {digest}, expected {sha256}"),
-                None => "is missing".to_owned(),
+                Some(digest) => {
+                    tr!("has the sha256 {digest}, expected {sha256}", "的 sha256 是 {digest}，应为 {sha256}")
+                }
+                None => tr!("is missing", "不存在"),
             };
-            return Err(BundleFault::Damaged(format!("its {what} {why}")));
+            return Err(BundleFault::Damaged(tr!("its {what} {why}", "其中的{what}{why}")));
         }
         Ok(())
     }
@@ -185,7 +194,7 @@ impl BundleIndex {
                 Some(&(offset, bytes)) if bytes == file.bytes => file.offset = offset,
                 _ => {
                     return Err(BundleFault::Damaged(tr!(
-                        "its file {} has a wrong size",
+                        "its file {} has the wrong size",
                         "其中的文件 {} 大小不符",
                         file.name
                     )));
@@ -213,9 +222,12 @@ pub(crate) fn places(mut file: &File) -> io::Result<BTreeMap<String, (u64, u64)>
 /// Why a file cannot be used as a bundle.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BundleFault {
-    #[error("it is not a file of `kuboard-ha bundle`")]
+    #[error("{}", choose("it was not made by `kuboard-ha bundle`", "它不是 `kuboard-ha bundle` 生成的文件"))]
     Foreign,
-    #[error("a newer version of kuboard-ha made it")]
+    #[error(
+        "{}",
+        choose("it was made by a newer version of kuboard-ha", "它是由更新版本的 kuboard-ha 生成的")
+    )]
     Newer,
     #[error("{0}")]
     Damaged(String),

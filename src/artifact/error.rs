@@ -48,7 +48,7 @@ pub enum Error {
         source: Arc<io::Error>,
     },
     /// A file or folder cannot be used, for example in the cache.
-    #[error("cannot {doing} {}", path.display())]
+    #[error("{}", tr!("cannot {} {}", "无法{} {}", file_operation(doing), path.display()))]
     File {
         /// `read`, `write`, `lock`, …
         doing: &'static str,
@@ -74,7 +74,7 @@ pub enum FetchFailure {
     #[error("{}", tr!("the server has no such file (404)", "服务器上没有这个文件（404）"))]
     NotFound,
     /// Another error status.
-    #[error("{}", tr!("the answer has status {status}", "响应的状态码是 {status}"))]
+    #[error("{}", tr!("the server answered with status {status}", "响应的状态码是 {status}"))]
     Status {
         /// The HTTP status.
         status: u16,
@@ -88,13 +88,13 @@ pub enum FetchFailure {
         why: String,
     },
     /// The proxy from the environment refused.
-    #[error("{}", tr!("the proxy did not pass the request on: {why}", "代理没有转发请求：{why}"))]
+    #[error("{}", tr!("the proxy did not forward the request: {why}", "代理没有转发请求：{why}"))]
     Proxy {
         /// The root cause.
         why: String,
     },
     /// The server is not trusted or does not use TLS.
-    #[error("{}", tr!("no trusted TLS connection: {why}", "无法建立可信的 TLS 连接：{why}"))]
+    #[error("{}", tr!("cannot establish a trusted TLS connection: {why}", "无法建立可信的 TLS 连接：{why}"))]
     Tls {
         /// The root cause.
         why: String,
@@ -186,10 +186,10 @@ pub enum ArchiveProblem {
         why: String,
     },
     /// There is data after the end of the archive.
-    #[error("it has data after its end")]
+    #[error("{}", tr!("it has extra data after the end of the archive", "归档结束之后还有多余的数据"))]
     TrailingGarbage,
     /// The name of a member is not a relative path without `..`.
-    #[error("member {member:?} {why}")]
+    #[error("{}", tr!("member {member:?} {why}", "其中的条目 {member:?} 不合要求（{why}）"))]
     Name {
         /// The name, escaped.
         member: String,
@@ -197,7 +197,7 @@ pub enum ArchiveProblem {
         why: &'static str,
     },
     /// The target of a link is outside the archive or invalid.
-    #[error("link {member:?} has an unsafe target, {target:?}")]
+    #[error("{}", tr!("link {member:?} has an unsafe target, {target:?}", "链接 {member:?} 的目标 {target:?} 不安全"))]
     Link {
         /// The name of the link.
         member: String,
@@ -205,13 +205,13 @@ pub enum ArchiveProblem {
         target: String,
     },
     /// A member is a device, a FIFO, a sparse file or of an unknown type.
-    #[error("member {member:?} is not a file, folder or link")]
+    #[error("{}", tr!("member {member:?} is not a file, directory or link", "其中的条目 {member:?} 不是文件、目录或链接"))]
     Special {
         /// The name of the member.
         member: String,
     },
     /// A header is obeyed by some programs and ignored by others, so that they unpack different files.
-    #[error("member {member:?} has a header {key:?} that programs interpret differently")]
+    #[error("{}", tr!("member {member:?} has a header {key:?} that programs interpret differently", "其中的条目 {member:?} 带有头部 {key:?}，不同程序对它的解释不一致"))]
     Header {
         /// The name of the member.
         member: String,
@@ -219,19 +219,19 @@ pub enum ArchiveProblem {
         key: String,
     },
     /// There are more members than allowed.
-    #[error("it has more than {limit} members")]
+    #[error("{}", tr!("it has more than {limit} members", "其中的条目超过了 {limit} 个"))]
     TooMany {
         /// The limit.
         limit: usize,
     },
     /// It is larger than allowed when unpacked.
-    #[error("it is larger than {limit} bytes when unpacked")]
+    #[error("{}", tr!("it is larger than {limit} bytes when unpacked", "解压后超过了 {limit} 字节"))]
     TooBig {
         /// The limit in bytes.
         limit: u64,
     },
     /// Requested members are missing.
-    #[error("{}", tr!("it has no member {}", "其中没有 {}", members.join(", ")))]
+    #[error("{}", tr!("it does not contain {}", "其中没有 {}", members.join(", ")))]
     Missing {
         /// Their names.
         members: Vec<String>,
@@ -297,7 +297,7 @@ impl Error {
                 };
 
                 tr!(
-                    "compare the digest with the publisher's; if it is correct, write it to `{}.sha256`. To compute \
+                    "compare the digest with the publisher's; if it is correct, put it in `{}.sha256`. To compute \
                      it:\n  {}",
                     "请与发布方的摘要核对；如果无误，把它写入 `{}.sha256`。计算摘要：\n  {}",
                     section(what),
@@ -327,7 +327,7 @@ impl Error {
             Self::File { source, path, .. } => match source.kind() {
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                     tr!(
-                        "free some disk space, or set XDG_CACHE_HOME to another disk:\n  df -h '{}'",
+                        "free up disk space, or point XDG_CACHE_HOME to a different disk:\n  df -h '{}'",
                         "请释放磁盘空间，或把 XDG_CACHE_HOME 指向其他磁盘：\n  df -h '{}'",
                         path.display()
                     )
@@ -350,7 +350,7 @@ impl Error {
 /// The hint for an image whose source is gone.
 pub(crate) fn saved_image(image: &str) -> String {
     tr!(
-        "if the source is gone, the hosts of the other replicas still have the image. There, write an archive for kuboard.image_archive:\n  docker save {image} | gzip > kuboard.tar.gz",
+        "if the source is gone, the hosts of the other replicas still have the image. On one of them, save it as an archive for kuboard.image_archive:\n  docker save {image} | gzip > kuboard.tar.gz",
         "如果来源已不存在，其他副本的主机上仍有这个镜像。可以在那里为 kuboard.image_archive 生成镜像包：\n  docker save {image} | gzip > kuboard.tar.gz"
     )
 }
@@ -369,25 +369,40 @@ impl FetchFailure {
         match self {
             Self::NotFound => tr!("check the version and architecture in `{section}.url`; the placeholders are `{{version}}` and `{{arch}}`", "请检查 `{section}.url` 中的版本和架构；占位符是 `{{version}}` 和 `{{arch}}`"
             ),
-            Self::Status { status: 401 | 403, .. } => tr!("the server requires a login: download the file yourself and write its path to `{section}.url`", "服务器要求登录：请自行下载文件，再把路径写入 `{section}.url`"
+            Self::Status { status: 401 | 403, .. } => tr!("the server requires a login: download the file yourself and set `{section}.url` to its path", "服务器要求登录：请自行下载文件，再把路径写入 `{section}.url`"
             ),
             Self::Proxy { .. } | Self::Status { status: 407, .. } => {
                 choose("check https_proxy, http_proxy and no_proxy in the environment", "请检查环境变量 https_proxy、http_proxy 和 no_proxy").into()
             }
-            Self::Connect { .. } | Self::Timeout { .. } | Self::Redirects => tr!("behind a proxy, set https_proxy; or set `{section}.url` to a mirror or a local \
+            Self::Connect { .. } | Self::Timeout { .. } | Self::Redirects => tr!("if you are behind a proxy, set https_proxy. Or set `{section}.url` to a mirror or a local \
                  file. To test the address:\n  curl -fLO '{url}'", "如果需要代理，请设置 https_proxy；也可以把 `{section}.url` 指向镜像源或本地文件。测试该地址：\n  curl -fLO '{url}'"
             ),
             Self::Tls { .. } => {
-                choose("for a private certificate authority, set SSL_CERT_FILE to a PEM file with its \
+                choose("for a private CA, set SSL_CERT_FILE to a PEM file with its \
                  certificate; if this machine has no certificates, install ca-certificates", "使用私有 CA 时，请把 SSL_CERT_FILE 指向它的 PEM 证书；如果本机没有任何证书，请安装 ca-certificates")
                     .into()
             }
             Self::Status { .. } | Self::Truncated { .. } => {
-                choose("run the same command again: it continues where the transfer stopped", "请再次执行同一条命令，传输会从中断处继续").into()
+                choose("run the same command again: the transfer will resume where it stopped", "请再次执行同一条命令，传输会从中断处继续").into()
             }
             Self::Address { .. } => tr!("check `{section}.url`", "请检查 `{section}.url`"),
         }
     }
+}
+
+/// The verb of [`Error::File`] in the user's language.
+fn file_operation(doing: &'static str) -> &'static str {
+    let chinese = match doing {
+        "read" => "读取",
+        "write" => "写入",
+        "open" => "打开",
+        "create" => "创建",
+        "remove" => "删除",
+        "lock" => "锁定",
+        "restrict access to" => "限制他人访问",
+        _ => "使用",
+    };
+    choose(doing, chinese)
 }
 
 fn kept_note(kept: u64) -> String {

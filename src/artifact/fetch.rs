@@ -16,7 +16,7 @@ use super::part::{HEAD, PartialFile, text_in};
 use super::registry::RemoteImage;
 use crate::event::{Event, EventSink};
 use crate::inventory::sources::{fetches_on_demand, second_source};
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::resource::{Artifact, Sha256Digest};
 
 /// The longest wait that a server may request.
@@ -308,7 +308,9 @@ fn address(source: &str) -> Result<Url, FetchFailure> {
     let url = Url::parse(source).map_err(|error| FetchFailure::Address { why: error.to_string() })?;
     match url.scheme() {
         "http" | "https" => Ok(url),
-        other => Err(FetchFailure::Address { why: format!("{other}:// is not supported") }),
+        other => {
+            Err(FetchFailure::Address { why: tr!("{other}:// is not supported", "不支持 {other}://") })
+        }
     }
 }
 

@@ -137,16 +137,19 @@ fn client_with_certificates(builder: ClientBuilder) -> Result<Client, String> {
     let Some(path) = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()) else {
         return builder.build().map_err(|error| root_cause(&error));
     };
-    let refuse = |why: String| format!("SSL_CERT_FILE={}: {why}", path.display());
+    let refuse = |why: String| tr!("SSL_CERT_FILE={}: {why}", "SSL_CERT_FILE={}：{why}", path.display());
     let mut pem = Vec::new();
     let size = fs::File::open(&path).and_then(|file| file.take(LARGEST_CA_FILE + 1).read_to_end(&mut pem));
     if size.map_err(|error| refuse(error.to_string()))? as u64 > LARGEST_CA_FILE {
-        return Err(refuse(format!("it has more than {LARGEST_CA_FILE} bytes")));
+        return Err(refuse(tr!(
+            "it has more than {LARGEST_CA_FILE} bytes",
+            "它超过了 {LARGEST_CA_FILE} 字节"
+        )));
     }
     let pem = crate::inventory::encoding::decode_lossy(&pem).into_bytes();
     let certificates = Certificate::from_pem_bundle(&pem).map_err(|error| refuse(root_cause(&error)))?;
     if certificates.is_empty() {
-        return Err(refuse("it contains no certificate".into()));
+        return Err(refuse(tr!("it contains no certificate", "其中没有证书")));
     }
     builder.tls_certs_merge(certificates).build().map_err(|error| refuse(root_cause(&error)))
 }
@@ -167,8 +170,8 @@ fn name_later_proxy(result: Result<Response, FetchFailure>, server: &str) -> Res
     };
 
     let why = tr!(
-        "after a redirect to {server}{}: {failure}. To exempt that server: {}",
-        "重定向到 {server}{}之后：{failure}。排除该服务器：{}",
+        "after a redirect to {server}{}: {failure}. To bypass the proxy for that server: {}",
+        "重定向到 {server}{}之后：{failure}。让该服务器绕过代理：{}",
         proxy.note(),
         proxy.bypass()
     );
@@ -246,5 +249,5 @@ fn chain(error: &reqwest::Error) -> impl Iterator<Item = SourceError<'_>> {
 
 /// The innermost cause. The outer ones repeat it, and the outermost contains the address with its login.
 fn root_cause(error: &reqwest::Error) -> String {
-    chain(error).last().map_or_else(|| "the request failed".into(), ToString::to_string)
+    chain(error).last().map_or_else(|| tr!("the request failed", "请求失败"), ToString::to_string)
 }

@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::error::{ArchiveProblem, Error};
 use super::unpack::{Limits, refused, walk_file};
+use crate::language::{choose, tr};
 
 /// Limit in bytes; the manifest contains only names and layers.
 const BIGGEST_MANIFEST: u64 = 1 << 20;
@@ -28,15 +29,16 @@ pub fn image_names(path: impl AsRef<Path>) -> Result<Vec<String>, Error> {
             .read_to_end(&mut text)
             .map_err(|error| no_image(error.to_string()))?;
         if text.len() as u64 > BIGGEST_MANIFEST {
-            return Err(no_image("its manifest.json is too large"));
+            return Err(no_image(choose("its manifest.json is too large", "其中的 manifest.json 太大")));
         }
         match manifest.replace(text) {
             None => Ok(()),
-            Some(_) => Err(no_image("it has two files manifest.json")),
+            Some(_) => Err(no_image(choose("it has two manifest.json files", "其中有两个 manifest.json"))),
         }
     })?;
-    let names =
-        manifest.ok_or_else(|| no_image("it has no manifest.json")).and_then(|text| read_names(&text));
+    let names = manifest
+        .ok_or_else(|| no_image(choose("it has no manifest.json", "其中没有 manifest.json")))
+        .and_then(|text| read_names(&text));
     names.map_err(|problem| refused(path, problem))
 }
 
@@ -58,7 +60,7 @@ fn read_names(text: &[u8]) -> Result<Vec<String>, ArchiveProblem> {
         None => Ok(names),
         Some(name) => {
             let shown: String = name.escape_debug().take(80).collect();
-            Err(no_image(format!("it has an invalid image name {shown:?}")))
+            Err(no_image(tr!("it has an invalid image name {shown:?}", "其中的镜像名 {shown:?} 无效")))
         }
     }
 }

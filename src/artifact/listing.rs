@@ -68,7 +68,7 @@ impl ListingBuilder {
             let mut above = name.as_str();
             while let Some((folder, _)) = above.rsplit_once('/') {
                 if !matches!(self.0.get(folder), None | Some(Kind::Folder)) {
-                    let why = "is inside something that is not a folder";
+                    let why = "is inside something that is not a directory";
                     return Err(ArchiveProblem::Name { member: name.clone(), why });
                 }
                 above = folder;

@@ -51,13 +51,13 @@ impl Proxy {
     fn hint(&self, failure: Option<&FetchFailure>, direct: &str) -> String {
         let Self { variable, host, address } = self;
         let mut own = tr!(
-            "the fault may be that of the proxy, so check {variable}. If {host} needs no proxy, exempt it. A pattern with `*` does not work:\n  {}",
+            "the proxy may be at fault, so check {variable}. If {host} does not need the proxy, exempt it (patterns with `*` do not work):\n  {}",
             "问题可能出在代理上，请检查 {variable}。如果访问 {host} 不需要代理，请把它排除（带 `*` 的写法无效）：\n  {}",
             self.bypass()
         );
         if address.starts_with("socks5://") {
             own = tr!(
-                "with socks5://, this machine looks up {host}. Write socks5h:// to let the proxy do that\notherwise, {own}",
+                "with socks5://, this machine resolves {host}. Use socks5h:// to let the proxy resolve it\notherwise, {own}",
                 "使用 socks5:// 时，由本机解析 {host}。写成 socks5h:// 则由代理解析\n如果不是解析的问题：{own}"
             );
         }
@@ -84,7 +84,7 @@ pub(crate) fn note(url: &str) -> String {
 pub(super) fn hint(url: &str, failure: Option<&FetchFailure>, direct: String) -> String {
     match Url::parse(url).ok().as_ref().and_then(unusable) {
         Some(Unusable::Login { variable }) => tr!(
-            "in the login in {variable}, write %23 for #, %2F for / and %3F for ?",
+            "in the user name and password in {variable}, write %23 for #, %2F for / and %3F for ?",
             "在 {variable} 的账号和密码中，请把 # 写成 %23，把 / 写成 %2F，把 ? 写成 %3F"
         ),
         Some(Unusable::Scheme { variable }) => tr!(

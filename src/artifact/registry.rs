@@ -50,7 +50,7 @@ impl RegistryAccess {
 pub(crate) enum PullError {
     #[error("{}", reason(.0))]
     Registry(FetchFailure),
-    #[error("the registry sent invalid data: {0}")]
+    #[error("{}", tr!("the registry sent invalid data: {}", "镜像仓库返回了无效的数据：{}", _0))]
     Invalid(String),
     #[error(transparent)]
     Layer(Error),
@@ -71,7 +71,7 @@ fn reason(failure: &FetchFailure) -> String {
             choose("the registry denies access", "镜像仓库拒绝访问").to_owned()
         }
         FetchFailure::Status { status: 429, .. } => {
-            choose("the pull limit of the registry is reached", "已达到镜像仓库的拉取限额").to_owned()
+            choose("the registry's pull limit has been reached", "已达到镜像仓库的拉取限额").to_owned()
         }
         other => other.to_string(),
     }
@@ -102,12 +102,12 @@ impl PullError {
             )
             .to_owned(),
             FetchFailure::Status { status: 429, .. } => choose(
-                "log in to the registry (kuboard.registry), or wait some hours",
+                "log in to the registry (kuboard.registry), or wait a few hours",
                 "请登录镜像仓库（kuboard.registry），或等待几小时",
             )
             .to_owned(),
             FetchFailure::Connect { .. } | FetchFailure::Timeout { .. } | FetchFailure::Redirects => choose(
-                "behind a proxy, set https_proxy. For a registry without TLS, add --plain-http",
+                "if you are behind a proxy, set https_proxy. For a registry without TLS, add --plain-http",
                 "如果需要代理，请设置 https_proxy。镜像仓库没有 TLS 时，请加 --plain-http",
             )
             .to_owned(),
@@ -217,14 +217,16 @@ impl RemoteImage {
         let mut query = vec![("scope", format!("repository:{}:pull", self.repository))];
         query.extend(parameter(challenge, "service").map(|service| ("service", service)));
         let url = Url::parse_with_params(&parameter(challenge, "realm").unwrap_or_default(), query);
-        let url = url.map_err(|_| PullError::Invalid("it names no server for logins".into()))?;
+        let url = url.map_err(|_| {
+            PullError::Invalid(tr!("it does not say which server to log in to", "没有给出登录服务器"))
+        })?;
 
         let answer = self.http.send(self.with_password(self.http.client.get(url)), 0).await?;
         let answer: Option<TokenAnswer> = parse(&whole(answer, "answer to the login").await?).ok();
         let token = answer.and_then(|answer| answer.token.or(answer.access_token));
-        token
-            .map(Secret::new)
-            .ok_or_else(|| PullError::Invalid("the answer to the login has no token".into()))
+        token.map(Secret::new).ok_or_else(|| {
+            PullError::Invalid(tr!("the login response contains no token", "登录响应中没有 token"))
+        })
     }
 
     fn with_password(&self, request: RequestBuilder) -> RequestBuilder {
@@ -276,8 +278,12 @@ impl RemoteImage {
         };
 
         let parts: ImageManifest = parse(&manifest)?;
-        let config =
-            parts.config.ok_or_else(|| PullError::Invalid("the manifest names no configuration".into()))?;
+        let config = parts.config.ok_or_else(|| {
+            PullError::Invalid(tr!(
+                "the manifest does not refer to a configuration",
+                "manifest 没有指定镜像配置"
+            ))
+        })?;
         let config = self.document(&config.digest).await?;
         if !parse::<ImagePlatform>(&config)?.is(arch) {
             return Ok(None);
@@ -301,7 +307,10 @@ impl RemoteImage {
     async fn manifest(&self, name: &str) -> Result<Vec<u8>, PullError> {
         let bytes = whole(self.get(&format!("manifests/{name}"), 0).await?, "manifest").await?;
         if name.contains(':') && name != format!("sha256:{}", Sha256Digest::of(&bytes)) {
-            return Err(PullError::Invalid(format!("the manifest does not have the digest {name}")));
+            return Err(PullError::Invalid(tr!(
+                "the manifest does not match the digest {name}",
+                "manifest 与摘要 {name} 不符"
+            )));
         }
         Ok(bytes)
     }
@@ -310,7 +319,10 @@ impl RemoteImage {
     async fn document(&self, digest: &Sha256Digest) -> Result<Vec<u8>, PullError> {
         let document = whole(self.blob(digest, 0).await?, "configuration").await?;
         if Sha256Digest::of(&document) != *digest {
-            return Err(PullError::Invalid(format!("the configuration does not have the digest {digest}")));
+            return Err(PullError::Invalid(tr!(
+                "the configuration does not match the digest {digest}",
+                "镜像配置与摘要 {digest} 不符"
+            )));
         }
         Ok(document)
     }

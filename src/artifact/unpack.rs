@@ -13,6 +13,7 @@ use tar::EntryType;
 use super::cache::{file_error, hash_reader};
 use super::error::{ArchiveProblem, Error};
 use super::listing::{Kind, Listing, ListingBuilder, safe_name};
+use crate::language::tr;
 use crate::resource::Sha256Digest;
 
 /// Limits for an archive.
@@ -199,7 +200,7 @@ fn walk(
             Err(error) => return Err(corrupt(&error)),
         }
     }
-    if count == 0 { Err(ArchiveProblem::Corrupt { why: "it is empty".into() }) } else { Ok(()) }
+    if count == 0 { Err(ArchiveProblem::Corrupt { why: tr!("it is empty", "它是空的") }) } else { Ok(()) }
 }
 
 /// Headers that all programs interpret alike, or ignore by default.

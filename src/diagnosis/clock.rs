@@ -15,11 +15,11 @@ pub fn skewed(milliseconds: i64, effect: &str) -> Cause {
     Cause::new(
         "host.clock",
         tr!(
-            "The clock of this host is {seconds}.{rest} s {side} the other hosts: {effect}.",
+            "This host's clock is {seconds}.{rest} s {side} the other hosts: {effect}.",
             "这台主机的时钟比其他主机{side} {seconds}.{rest} 秒：{effect}。"
         ),
         choose(
-            "turn on time synchronisation (install chrony if there is none):\n  timedatectl set-ntp true",
+            "turn on time synchronisation (install chrony if the host has no time service):\n  timedatectl set-ntp true",
             "开启时间同步（如果没有同步服务，请安装 chrony）：\n  timedatectl set-ntp true",
         ),
     )
@@ -37,8 +37,8 @@ pub(crate) fn invalid_certificates(milliseconds: i64) -> Option<Cause> {
     };
 
     let message = tr!(
-        "The clock of this host is {difference} the machine that runs kuboard-ha. New certificates would not be valid here.",
-        "这台主机的时钟比运行 kuboard-ha 的机器{difference}，新签发的证书在这里无效。"
+        "This host's clock is {difference} the machine that runs kuboard-ha. New certificates would not be valid on the host.",
+        "这台主机的时钟比运行 kuboard-ha 的机器{difference}，新签发的证书在这台主机上会无效。"
     );
     let hint = choose(
         "compare `date -u` on both machines. On the one that is wrong, turn on time synchronisation:\n  timedatectl set-ntp true",
@@ -57,6 +57,6 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     if offset.abs() > HARMFUL_MS {
         return Some(skewed(offset, choose("the log reports clock drift", "日志报告了时钟偏差")).temporary());
     }
-    let message = tr!("The clocks of the hosts differ: {}.", "各主机的时钟不一致：{}。", super::plain(line));
+    let message = tr!("The hosts' clocks differ: {}.", "各主机的时钟不一致：{}。", super::plain(line));
     Some(Cause { message, ..skewed(0, "") }.temporary())
 }

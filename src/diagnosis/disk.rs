@@ -37,7 +37,7 @@ pub(crate) fn full_disk(point: &str, device: Option<&str>, free: u64, names: &st
         DISK_FULL,
         tr!("{} free on {}; {needed}.", "{1} 剩余 {0}；{needed}。", size(free), place(point, names)),
         tr!(
-            "free space there; find the largest directories, and deleted files that are still open:\n  {largest}\n  {deleted}",
+            "free up space there. To find the largest directories, and deleted files that are still open:\n  {largest}\n  {deleted}",
             "请释放空间。查找最大的目录，以及已删除但仍被打开的文件：\n  {largest}\n  {deleted}"
         ),
     )
@@ -83,7 +83,7 @@ pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
             "{path} 位于 {point}，它以只读方式挂载，而 {title} 要写入那里。"
         ),
         tr!(
-            "the kernel may have done that after an error of the disk. Read its log first:\n  dmesg | tail -n 50\nonly if it shows no error, remount the disk:\n  # writing to a damaged file system destroys more data\n  mount -o remount,rw {point}",
+            "the kernel may have made it read-only after a disk error. Read the kernel log first:\n  dmesg | tail -n 50\nremount the disk only if the log shows no error:\n  # writing to a damaged file system destroys more data\n  mount -o remount,rw {point}",
             "这可能是内核在磁盘出错后的保护措施。请先查看内核日志：\n  dmesg | tail -n 50\n确认没有错误之后，再重新挂载：\n  # 向已损坏的文件系统写入会毁掉更多数据\n  mount -o remount,rw {point}"
         ),
     )
@@ -113,7 +113,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             DISK_FULL,
             choose("The disk has too little free space for a backup.", "磁盘的剩余空间不足以保存备份。"),
             choose(
-                "free some space on this host. `kuboard-ha explain disk.full` says what you may delete",
+                "free up space on this host. `kuboard-ha explain disk.full` lists what is safe to delete",
                 "请在这台主机上腾出空间。哪些内容可以删除，见 `kuboard-ha explain disk.full`",
             ),
         ));
@@ -125,7 +125,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         "disk quota exceeded",
         "not enough space on the disk",
     ]) {
-        let needed = tr!("{title} cannot write any more", "{title} 已无法写入");
+        let needed = tr!("{title} can no longer write", "{title} 已无法写入");
         return Some(match tightest(evidence, line) {
             Some((path, mount)) => match mount.free_inodes {
                 Some(free) if free < 100 && mount.free > MIB => inodes(&mount.point, free, path),
@@ -136,7 +136,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
             None => Cause::new(
                 DISK_FULL,
                 tr!("A file system is full; {needed}.", "有文件系统已满；{needed}。"),
-                choose("find it: df -h", "找出是哪一个：df -h"),
+                choose("find out which one: df -h", "找出是哪一个：df -h"),
             )
             .temporary(),
         });
@@ -205,7 +205,7 @@ pub(super) fn owner(evidence: &Evidence) -> Option<Cause> {
             profile.title
         ),
         tr!(
-            "if this is data of {}, correct its owner:\n  # the present owner loses its access\n  chown -R {user}:{user} {top}",
+            "if this data belongs to {}, correct its owner:\n  # the current owner loses access\n  chown -R {user}:{user} {top}",
             "如果这是 {} 的数据，请更正属主：\n  # 现在的属主会失去访问权限\n  chown -R {user}:{user} {top}",
             profile.title
         ),

@@ -21,11 +21,11 @@ pub(crate) fn other_architecture(program: &str, built: &str, machine: &str) -> C
     Cause::new(
         "host.architecture",
         tr!(
-            "{program} is built for {built}, but the processor of this host is {machine}.",
+            "{program} is built for {built}, but this host's processor is {machine}.",
             "{program} 是为 {built} 构建的，而这台主机的处理器是 {machine}。"
         ),
         choose(
-            "name the archive or image for this processor in the inventory (download.url and download.sha256, or image)",
+            "set an archive or image for this processor in the inventory (download.url and download.sha256, or image)",
             "在清单中指定适合这种处理器的安装包或镜像（download.url 和 download.sha256，或 image）",
         ),
     )
@@ -59,7 +59,7 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
     let hint = match evidence.programs.iter().find(|program| program.path.ends_with(on)) {
         Some(program) => {
             tr!(
-                "restore the SELinux label of the program:\n  restorecon -Rv {}",
+                "restore the program's SELinux label:\n  restorecon -Rv {}",
                 "恢复程序的 SELinux 标签：\n  restorecon -Rv {}",
                 program.path
             )
@@ -78,7 +78,7 @@ pub(super) fn denied(evidence: &Evidence) -> Option<Cause> {
             evidence.profile.title
         ),
         tr!(
-            "{hint}\nsee every denial: ausearch -m avc -ts recent",
+            "{hint}\nto see all denials: ausearch -m avc -ts recent",
             "{hint}\n查看全部拒绝记录：ausearch -m avc -ts recent"
         ),
     ))
@@ -99,6 +99,6 @@ pub(super) fn elf_machine(bytes: &str) -> &'static str {
         "f300" => "riscv",
         "1500" => "ppc64le",
         "0016" => "s390x",
-        _ => "another processor",
+        _ => choose("a different processor", "其他处理器"),
     }
 }

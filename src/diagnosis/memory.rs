@@ -40,7 +40,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
                 profile.title
             ),
             tr!(
-                "raise the limit of its unit or slice. To see it on the host:\n  systemctl show -p MemoryMax,Slice,DropInPaths {unit}",
+                "raise the limit of its unit or slice. To see the limit on the host:\n  systemctl show -p MemoryMax,Slice,DropInPaths {unit}",
                 "请提高它的单元或 slice 的内存上限。在主机上查看：\n  systemctl show -p MemoryMax,Slice,DropInPaths {unit}"
             ),
         ));
@@ -54,7 +54,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         "host.memory",
         tr!("{} ran out of memory: {how}{memory}.", "{} 内存不足：{how}{memory}。", profile.title),
         choose(
-            "give the host more memory, or move a role to another host; see what uses the memory:\n  ps axo rss,comm --sort \
+            "give the host more memory, or move a role to another host. To see what is using the memory:\n  ps axo rss,comm --sort \
          -rss | head",
             "给主机增加内存，或者把某个角色迁到其他主机；查看内存的占用：\n  ps axo rss,comm --sort -rss | head",
         ),

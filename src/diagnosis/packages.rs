@@ -14,7 +14,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         PACKAGE_LOCKED,
         tr!("The package manager is locked by {holder}.", "包管理器被 {holder} 锁定。"),
         choose(
-            "let that process finish. Automatic upgrades of a new machine can take 15 min. To wait for them:\n  kuboard-ha up --wait 20m",
+            "let that process finish. Automatic upgrades on a new machine can take 15 min. To wait for them:\n  kuboard-ha up --wait 20m",
             "请等这个进程结束。新机器的自动升级可能需要 15 分钟。自动等待：\n  kuboard-ha up --wait 20m",
         ),
     ))

@@ -33,8 +33,8 @@ pub(crate) fn closed(observed: &HostFacts, title: &str, user: &str, directory: &
                 described.join(choose(" and ", "、"))
             ),
             tr!(
-                "let other users pass, without letting them list the content. On the host:\n  chmod o+x {}",
-                "允许其他用户穿过目录，但不允许列出内容。在主机上执行：\n  chmod o+x {}",
+                "let other users enter the directory without being able to list it. On the host:\n  chmod o+x {}",
+                "允许其他用户进入该目录，但不允许列出内容。在主机上执行：\n  chmod o+x {}",
                 paths.join(" ")
             ),
         )

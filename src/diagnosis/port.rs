@@ -25,7 +25,7 @@ pub(crate) fn taken_with_key(key: Option<&str>, port: u16, at: &str, by: &str, t
             "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
         ),
         tr!(
-            "{way}. To see who uses the port: ss -ltnp 'sport = :{port}'",
+            "{way}. To see what is using the port: ss -ltnp 'sport = :{port}'",
             "{way}。查看谁在使用该端口：ss -ltnp 'sport = :{port}'"
         ),
     )
@@ -35,9 +35,12 @@ pub(crate) fn taken_with_key(key: Option<&str>, port: u16, at: &str, by: &str, t
 pub(crate) fn way_around(key: Option<&str>) -> String {
     match key {
         Some(key) => {
-            tr!("choose another port with {key}, or another host", "请用 {key} 另选端口，或者另选主机")
+            tr!(
+                "set a different port with {key}, or choose a different host",
+                "请用 {key} 另选端口，或者另选主机"
+            )
         }
-        None => tr!("free the port, or choose another host", "请释放该端口，或者另选主机"),
+        None => tr!("free the port, or choose a different host", "请释放该端口，或者另选主机"),
     }
 }
 
@@ -66,12 +69,12 @@ pub(crate) fn has_final_answer(evidence: &Evidence) -> bool {
 fn stranger(evidence: &Evidence) -> Option<Cause> {
     let line = super::plain(final_answer(evidence, " answers ")?);
     let message = tr!(
-        "Another server answers in place of Kuboard: {line}. It may be an ingress or a Kubernetes service.",
+        "Another server is answering instead of Kuboard: {line}. It may be an ingress or a Kubernetes service.",
         "应答的不是 Kuboard，而是其他服务：{line}。可能是 Ingress 或 Kubernetes Service。"
     );
     let hint = choose(
-        "set kuboard.http_port and load_balancer.port to a free port. `kuboard-ha check` names a NAT rule that takes this one",
-        "请把 kuboard.http_port 和 load_balancer.port 改为空闲的端口。`kuboard-ha check` 会指出占用该端口的 NAT 规则",
+        "set kuboard.http_port and load_balancer.port to a free port. If a NAT rule redirects this port, `kuboard-ha check` shows the rule",
+        "请把 kuboard.http_port 和 load_balancer.port 改为空闲的端口。如果有 NAT 规则占用了该端口，`kuboard-ha check` 会指出来",
     );
     Some(Cause::new(PORT_TAKEN, message, hint).temporary())
 }
@@ -93,12 +96,12 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "host.address-missing",
         tr!(
-            "No interface of this host has the address {address}, on which {} listens.",
+            "No interface on this host has the address {address}, which {} needs to listen on.",
             "这台主机的网卡上都没有地址 {address}，而 {} 要监听它。",
             evidence.profile.title
         ),
         choose(
-            "correct the address in the inventory, or configure it on the host; see the present ones: ip -o addr",
+            "correct the address in the inventory, or configure it on the host. To list the host's addresses: ip -o addr",
             "更正清单中的地址，或者在主机上配置它；查看现有的地址：ip -o addr",
         ),
     ))

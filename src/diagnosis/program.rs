@@ -22,19 +22,20 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
         if evidence.container.is_some() {
             return Some(other_architecture(
                 choose("The image", "镜像"),
-                choose("another processor", "其他处理器"),
+                choose("a different processor", "其他处理器"),
                 &evidence.observed.system.machine,
             ));
         }
-        let built = program
-            .map_or(choose("another processor", "其他处理器"), |program| elf_machine(&program.machine));
+        let built = program.map_or(choose("a different processor", "其他处理器"), |program| {
+            elf_machine(&program.machine)
+        });
         return Some(other_architecture(path, built, &evidence.observed.system.machine));
     }
     if let Some(line) =
         evidence.line(&["no matching manifest for", "does not match the detected host platform"])
     {
         let what = tr!(
-            "The image has no version for this host's processor ({}).",
+            "The image is not available for this host's processor ({}).",
             "镜像没有适合这台主机处理器（{}）的版本。",
             super::plain(line)
         );
@@ -44,7 +45,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     if let Some(line) = evidence.line(&["version `GLIBC", "version `GLIBCXX", "version 'GLIBC"]) {
         let wanted = line.split(['`', '\'']).nth(1).unwrap_or(choose("a newer version", "较新的版本"));
         return Some(libc(tr!(
-            "The C library of this host is too old for {title}: it lacks {wanted}.",
+            "This host's C library is too old for {title}: it does not provide {wanted}.",
             "这台主机的 C 库对 {title} 来说太旧：缺少 {wanted}。"
         )));
     }
@@ -77,13 +78,10 @@ fn not_executed(program: &ProgramEvidence, title: &str) -> Option<Cause> {
                 "{path} is missing, or is a link to a file that does not exist.",
                 "{path} 不存在，或者链接到了不存在的文件。"
             ),
-            choose(
-                "run `kuboard-ha up` again, which installs it",
-                "再次执行 `kuboard-ha up`，它会安装该文件",
-            ),
+            choose("run `kuboard-ha up` again to install it", "再次执行 `kuboard-ha up`，它会安装该文件"),
         )),
         "no-loader" => Some(libc(tr!(
-            "{path} needs the loader {loader} of the GNU C library, which is missing.",
+            "{path} needs the GNU C library's loader {loader}, which is missing.",
             "{path} 需要 GNU C 库的加载器 {loader}，但它不存在。"
         ))),
         _ if options.split(',').any(|option| option == "noexec") => Some(disk::noexec(path, point, title)),

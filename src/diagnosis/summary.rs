@@ -57,7 +57,7 @@ pub fn summarize(evidence: &Evidence) -> Vec<String> {
     lines.extend(kernel.into_iter().rev().map(|line| tr!("kernel: {}", "内核：{}", super::plain(line))));
     let offset = evidence.observed.system.clock_offset;
     if offset.abs() > clock::HARMFUL_MS {
-        lines.push(tr!("the clock is {} s off", "时钟偏差 {} 秒", offset / 1000));
+        lines.push(tr!("the clock is off by {} s", "时钟偏差 {} 秒", offset / 1000));
     }
     lines
 }

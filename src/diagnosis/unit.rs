@@ -26,7 +26,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
             "unit.user",
             tr!("{name} runs as a user that does not exist.", "{name} 的运行用户不存在。"),
             choose(
-                "run `kuboard-ha up` again, which creates the user",
+                "run `kuboard-ha up` again to create the user",
                 "再次执行 `kuboard-ha up`，它会创建该用户",
             ),
         ));
@@ -36,7 +36,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
             "unit.missing",
             tr!("The unit {name} does not exist.", "单元 {name} 不存在。"),
             choose(
-                "if the unit belongs to a package, reinstall that package. If its file was deleted during this run, `kuboard-ha up` writes it again",
+                "if the unit belongs to a package, reinstall that package. If its file was deleted during this run, `kuboard-ha up` will write it again",
                 "如果该单元属于某个软件包，请重新安装这个包。如果单元文件是在本次运行期间被删除的，`kuboard-ha up` 会重新写入",
             ),
         ));
@@ -44,10 +44,13 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
     if unit.load == "masked" {
         return Some(Cause::new(
             "unit.masked",
-            tr!("{name} is masked, so systemd does not start it.", "{name} 已被 mask，systemd 不会启动它。"),
+            tr!(
+                "{name} is masked, so systemd will not start it.",
+                "{name} 已被屏蔽（mask），systemd 不会启动它。"
+            ),
             tr!(
                 "unless that is intended, unmask it:\n  systemctl unmask {name}",
-                "如果不是有意如此，请取消 mask：\n  systemctl unmask {name}"
+                "如果不是有意如此，请取消屏蔽：\n  systemctl unmask {name}"
             ),
         ));
     }
@@ -92,7 +95,7 @@ fn of_container(container: &ContainerEvidence, evidence: &Evidence) -> Option<Ca
         "restarting" if container.restarts >= LOOP => Some(Cause::new(
             CONTAINER_CRASH_LOOP,
             tr!(
-                "The container {name} started {} times and exited each time, last with status {}.",
+                "The container {name} started {} times and exited each time, most recently with status {}.",
                 "容器 {name} 启动了 {} 次，每次都退出，最后的退出码是 {}。",
                 container.restarts + 1,
                 container.status

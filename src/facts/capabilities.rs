@@ -1,4 +1,7 @@
 //! Describes what a host can run: versions of its programs, installed or offered, and the state of SELinux.
+//!
+//! Files and findings depend on these capabilities, not on the name of the distribution. Either a host works, or `check` blocks and
+//! prints the commands that fix it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -74,11 +74,11 @@ impl Late {
             Self::Docker => tr!("Docker on {host} does not answer", "{host} 上的 Docker 没有应答"),
             Self::Packages => tr!("rpm on {host} does not answer", "{host} 上的 rpm 没有应答"),
             Self::Mount(path) => {
-                tr!("the file system {path} on {host} hangs", "{host} 上的文件系统 {path} 没有响应")
+                tr!("the file system {path} on {host} is hanging", "{host} 上的文件系统 {path} 没有响应")
             }
             Self::Part(name) => {
                 tr!(
-                    "the probe `{name}` on {host} did not end in time",
+                    "the probe `{name}` on {host} did not finish in time",
                     "{host} 上的探测 `{name}` 没有按时结束"
                 )
             }
@@ -87,7 +87,7 @@ impl Late {
                 tr!("DNS does not answer the replica on {host}", "DNS 没有应答 {host} 上的副本")
             }
             Self::PackageLock(pid) => tr!(
-                "the stopped process {pid} on {host} has the lock of the package manager",
+                "the stopped process {pid} on {host} holds the package manager's lock",
                 "{host} 上已暂停的进程 {pid} 持有包管理器的锁"
             ),
         }

@@ -1,4 +1,6 @@
 //! Which data the cluster should have, whether etcd still has it, and which backup holds its newest state.
+//!
+//! A backup records its installation, the lineage of its data and the reason why it was taken. Backups are chosen and pruned by these fields.
 
 use std::cmp::Reverse;
 

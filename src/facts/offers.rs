@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::capabilities::{Offer, without_epoch};
 use crate::facts::probe::printable;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::shell::{Procedure, without_comments};
 
 /// An upgrade of these packages restarts the containers of a Kubernetes node, or changes how they run.
@@ -105,7 +105,7 @@ fn has_error(text: &str) -> bool {
 pub(crate) fn reason(text: &str) -> String {
     if text.contains(NO_KEYS) {
         return tr!(
-            "it has no key for the signatures; import it with `rpm --import`",
+            "it has no key to verify the signatures; import the key with `rpm --import`",
             "它没有校验签名所需的公钥，请用 `rpm --import` 导入"
         );
     }
@@ -113,7 +113,7 @@ pub(crate) fn reason(text: &str) -> String {
     let marks = ["Depends: ", "nothing provides", " requires ", "Error: ", "E: "];
     let line = marks.iter().find_map(|mark| text.lines().find(|line| line.contains(mark)));
     let line = line.or_else(|| text.lines().rfind(|line| !line.trim().is_empty()));
-    line.unwrap_or("no answer").trim_matches([' ', '-', '.']).to_owned()
+    line.unwrap_or(choose("no answer", "没有响应")).trim_matches([' ', '-', '.']).to_owned()
 }
 
 /// The name of a Debian package's file in a bundle.

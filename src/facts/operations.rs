@@ -1,6 +1,8 @@
 //! Records of operations that happen once. The highest sequence number wins, so a host that returns with an old record starts nothing.
 //!
 //! The manifest has one line for each: `operation KIND:SUBJECT[:SEQUENCE] ID SEQUENCE STATE [FIELD=VALUE]...`. The backup scripts read these lines too.
+//!
+//! Every restore, migration, rotation, adoption and `down` writes such a typed record, so that later runs never have to guess what happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

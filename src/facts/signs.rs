@@ -1,4 +1,8 @@
 //! The signs of a working Kuboard that its manual does not promise. A sign is required only once this cluster has shown it.
+//!
+//! Only behaviour that Kuboard's manual promises may fail a first run. While `up` waits for a replica, it records which signs the
+//! replica shows. A missing sign causes only a warning, unless this cluster has shown it before. HAProxy does not need this record:
+//! it prefers the replicas that show the signs, and uses all replicas if none does.
 
 use std::collections::BTreeSet;
 

@@ -17,6 +17,7 @@ use super::session::{SessionOptions, ShellInput};
 use super::shell_errors;
 use super::{Cmd, Deadlines, HostError, HostErrorKind, Process, Transport};
 use crate::event::Slowness;
+use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
 
@@ -153,9 +154,12 @@ async fn start_shell(
 
 /// Writes to the shell. Fails if the connection has ended or the host accepts no data for `stall`.
 pub(super) async fn write(input: &mut ShellInput, bytes: &[u8], stall: Duration) -> Result<(), HostError> {
-    let disconnected =
-        |why: String| HostError::new(HostErrorKind::Disconnected, format!("the connection ended: {why}"));
-    let Some(stdin) = input else { return Err(disconnected("it was closed before".into())) };
+    let disconnected = |why: String| {
+        HostError::new(HostErrorKind::Disconnected, tr!("the connection ended: {why}", "连接已断开：{why}"))
+    };
+    let Some(stdin) = input else {
+        return Err(disconnected(tr!("it was already closed", "连接此前已关闭")));
+    };
     let mut rest = bytes;
     loop {
         let writing = async {
@@ -165,12 +169,13 @@ pub(super) async fn write(input: &mut ShellInput, bytes: &[u8], stall: Duration)
             }
         };
         let Ok(written) = tokio::time::timeout(stall, writing).await else {
-            let message = format!("the host accepted no data for {} s", stall.as_secs());
+            let message =
+                tr!("the host accepted no data for {} s", "主机已有 {} 秒不接收数据", stall.as_secs());
             return Err(HostError::new(HostErrorKind::Disconnected, message));
         };
         match written.map_err(|error| disconnected(error.to_string()))? {
             0 if rest.is_empty() => return Ok(()),
-            0 => return Err(disconnected("the host accepts no more data".into())),
+            0 => return Err(disconnected(tr!("the host stopped accepting data", "主机不再接收数据"))),
             written => rest = &rest[written..],
         }
     }

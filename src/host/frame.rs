@@ -6,6 +6,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 use super::session::Holder;
 use super::{HostError, HostErrorKind};
+use crate::language::{choose, tr};
 
 /// The start of a line that proves that the login shell runs commands. The name of the user follows.
 pub(super) const LOGIN: &str = "kuboard-ha login ";
@@ -140,7 +141,10 @@ impl Frames {
             }
             login.size += line.len() + 1;
             if login.size > MAX_LOGIN_OUTPUT {
-                let message = "the login shell does not run the command and prints endless output";
+                let message = choose(
+                    "the login shell prints endless output instead of running the command",
+                    "登录 shell 没有执行命令，而是不停地输出",
+                );
                 return Err(HostError::new(HostErrorKind::Shell, message));
             }
         }
@@ -188,7 +192,7 @@ impl Frames {
 }
 
 fn disconnected(error: &std::io::Error) -> HostError {
-    HostError::new(HostErrorKind::Disconnected, format!("the connection ended: {error}"))
+    HostError::new(HostErrorKind::Disconnected, tr!("the connection ended: {error}", "连接已断开：{error}"))
 }
 
 #[cfg(test)]

@@ -42,12 +42,12 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
     if login.user.is_some() {
         // PAM may ask for something other than the password. That is never answered.
         let message = tr!(
-            "sudo gave no root shell within {seconds} s{colon}{output}",
-            "sudo 在 {seconds} 秒内没有给出 root shell{colon}{output}"
+            "sudo did not start a root shell within {seconds} s{colon}{output}",
+            "sudo 在 {seconds} 秒内没有启动 root shell{colon}{output}"
         );
         return HostError::new(HostErrorKind::Sudo, message).hint(
             choose(
-                "it may wait for a one-time code, a fingerprint or a directory. Run it as this user on the host:\n  sudo -S true\n\
+                "sudo may be waiting for a one-time code, a fingerprint or a directory service. Run it as this user on the host:\n  sudo -S true\n\
                  if it cannot resolve the host's name, run as root:\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
                 "它可能在等待一次性验证码、指纹，或没有应答的目录服务。请在主机上以该用户执行：\n  sudo -S true\n\
                  如果它无法解析主机名，请以 root 身份执行：\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
@@ -56,7 +56,7 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
     }
 
     let message = tr!(
-        "the login shell ran no command within {seconds} s{colon}{output}",
+        "the login shell did not run a command within {seconds} s{colon}{output}",
         "登录 shell 在 {seconds} 秒内没有执行命令{colon}{output}"
     );
     // Without any output the host may only be slow or frozen.
@@ -113,7 +113,7 @@ const NOEXEC: &str = "noexec";
 
 pub(super) fn fatal_message(why: &str) -> &str {
     if why == NOEXEC {
-        choose("the root shell may not run programs (noexec)", "root shell 不能运行程序（noexec）")
+        choose("the root shell is not allowed to run programs (noexec)", "root shell 不能运行程序（noexec）")
     } else {
         why
     }
@@ -125,7 +125,7 @@ pub(super) fn fatal_hint(why: &str) -> Option<String> {
     let path = path.filter(|path| is_safe(path)).unwrap_or("/");
     if why.contains("No space left") || why.contains("no space left") {
         Some(tr!(
-            "`kuboard-ha explain disk.full` says what you may delete\nfree disk space or inodes on the host, then run the same command again:\n  df -h {path}; df -i {path}",
+            "`kuboard-ha explain disk.full` lists what is safe to delete\nfree up disk space or inodes on the host, then run the same command again:\n  df -h {path}; df -i {path}",
             "哪些内容可以删除，见 `kuboard-ha explain disk.full`\n请在主机上释放空间或 inode，再执行同一条命令：\n  df -h {path}; df -i {path}"
         ))
     } else if why == NOEXEC {
@@ -187,9 +187,9 @@ fn refused_account(output: &str) -> Option<HostError> {
     let has = |words: &str| output.to_lowercase().contains(words);
     let (message, hint) = if has("password has expired") || has("password is expired") {
         (
-            tr!("the password of the user has expired", "该用户的密码已过期"),
+            tr!("the user's password has expired", "该用户的密码已过期"),
             tr!(
-                "this also stops logins with a key. Set a new one on the host:\n  passwd USER",
+                "this also blocks logins with a key. Set a new password on the host:\n  passwd USER",
                 "这也会阻止密钥登录。请在主机上设置新密码：\n  passwd USER"
             ),
         )
@@ -235,9 +235,9 @@ fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
         // The second is from sudo-rs, also if the user may run only some commands.
         (
             Sudo,
-            tr!("the user may not use sudo", "该用户没有 sudo 权限"),
+            tr!("the user is not allowed to use sudo", "该用户没有 sudo 权限"),
             tr!(
-                "add the user to the group sudo (on RHEL: wheel):\n  usermod -aG sudo USER\nor {}",
+                "add the user to the sudo group (on RHEL: wheel):\n  usermod -aG sudo USER\nor {}",
                 "请把该用户加入 sudo 组（RHEL 上是 wheel）：\n  usermod -aG sudo USER\n或者{}",
                 sudo_rule("USER ALL=(ALL) ALL")
             ),
@@ -245,7 +245,7 @@ fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
     } else if has("not allowed to execute") || has("not allowed to run sudo") {
         (
             Sudo,
-            tr!("the user may not run all commands with sudo", "该用户不能用 sudo 执行所有命令"),
+            tr!("the user is not allowed to run all commands with sudo", "该用户不能用 sudo 执行所有命令"),
             sudo_rule("USER ALL=(ALL) ALL"),
         )
     } else if has("incorrect password attempt") || has("incorrect authentication attempt") {
@@ -270,7 +270,7 @@ fn refused_by_sudo(output: &str) -> Option<(HostErrorKind, String, String)> {
             Sudo,
             tr!("sudo failed", "sudo 失败"),
             tr!(
-                "check on the host what this user may do:\n  sudo -l",
+                "check on the host what this user is allowed to run:\n  sudo -l",
                 "请在主机上查看该用户的权限：\n  sudo -l"
             ),
         )

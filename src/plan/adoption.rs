@@ -18,7 +18,7 @@ impl JobBuilder<'_, '_> {
             return;
         }
         let action = Action::Adopt { path: path.to_owned() };
-        let reason = Reason::Needed(tr!("a user installed it by hand", "它是手工安装的"));
+        let reason = Reason::Needed(tr!("it was installed by hand", "它是手工安装的"));
         self.step(ResourceId::new("file", path), action, reason, Risk::Replace, limits::QUICK);
     }
 }

@@ -194,14 +194,14 @@ impl fmt::Display for Breakage {
         f.write_str(match self {
             Self::NoPages => choose("it does not serve pages", "无法提供页面"),
             Self::NoAgentPort => choose("its agent port does not answer", "agent 端口没有响应"),
-            Self::NoEtcd => choose("it reaches no etcd member", "连接不到任何 etcd 成员"),
+            Self::NoEtcd => choose("it cannot reach any etcd member", "连接不到任何 etcd 成员"),
             Self::NoLogins => {
                 choose("users cannot log in, because it cannot write to etcd", "无法写入 etcd，用户不能登录")
             }
             Self::NotInstalled => choose("it is not installed", "没有安装"),
-            Self::NotRunning => choose("it does not run", "没有运行"),
+            Self::NotRunning => choose("it is not running", "没有运行"),
             Self::NoPort => choose("its port does not answer", "端口没有响应"),
-            Self::NoAuditLogin => choose("a login with the stored password fails", "无法用保存的密码登录"),
+            Self::NoAuditLogin => choose("logging in with the stored password fails", "无法用保存的密码登录"),
             Self::NotInQuorum => {
                 choose("it does not answer reads that need quorum", "不响应需要 quorum 的读请求")
             }

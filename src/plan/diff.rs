@@ -181,15 +181,16 @@ impl JobBuilder<'_, '_> {
                     return false;
                 }
                 FileState::PackageDefault => Reason::Differs(tr!(
-                    "it is still the default configuration of the package",
+                    "it is still the package's default configuration",
                     "仍是软件包的默认配置"
                 )),
                 FileState::Ours { intact: true, .. } if predicted.keeps(&wanted.path) => {
                     return false;
                 }
-                FileState::Ours { recorded, .. } if recorded.as_str() == UNKNOWN => {
-                    Reason::Differs(tr!("its record was lost", "它的记录已丢失"))
-                }
+                FileState::Ours { recorded, .. } if recorded.as_str() == UNKNOWN => Reason::Differs(tr!(
+                    "its record in the manifest was lost",
+                    "它在 manifest 中的记录已丢失"
+                )),
                 FileState::Ours { recorded, intact } => {
                     match difference(predicted, observed, recorded == &key, *intact, &wanted) {
                         Some(reason) => reason,
@@ -277,7 +278,7 @@ impl JobBuilder<'_, '_> {
         let exists = matches!(predicted.files.get(path), Some(Observed::Known(Some(_))));
         let reason = match (differing.is_empty(), exists) {
             (true, false) => Reason::Missing,
-            (true, true) => Reason::Differs(tr!("the file has other settings", "文件中的设置不同")),
+            (true, true) => Reason::Differs(tr!("the file has different settings", "文件中的设置不同")),
             (false, _) => Reason::Differs(differing.join(", ")),
         };
         let action = Action::Sysctl { path: path.to_owned(), settings };
@@ -340,17 +341,17 @@ impl JobBuilder<'_, '_> {
         let message = match self.link_at(path) {
             Some(target) => {
                 tr!(
-                    "{path} is a link to {target} that kuboard-ha did not create, so it is not replaced.",
+                    "{path} is a link to {target} that kuboard-ha did not create, so it will not be replaced.",
                     "{path} 是指向 {target} 的链接，不是 kuboard-ha 创建的，所以不会被替换。"
                 )
             }
             None => tr!(
-                "{path} exists, but kuboard-ha did not write it, so it is not overwritten.",
+                "{path} exists, but kuboard-ha did not write it, so it will not be overwritten.",
                 "{path} 已存在，但不是 kuboard-ha 写入的，所以不会被覆盖。"
             ),
         };
         let hint = tr!(
-            "if a program uses it, choose another host. Otherwise set it aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
+            "if a program uses the file, choose a different host. Otherwise, move the file aside on the host, then run `kuboard-ha up` again:\n  mv {path} {path}.aside",
             "如果有程序在使用它，请另选主机。否则请在主机上把它移开，再次执行 `kuboard-ha up`：\n  mv {path} {path}.aside"
         );
         self.find(Severity::Blocked, FILE_FOREIGN, message, hint);

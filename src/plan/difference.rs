@@ -51,10 +51,10 @@ fn changed_certificate(old: &str, new: &str) -> Option<String> {
     let after = day(chain_expiry(&only_certificates(new))?);
     Some(match chain_expiry(old).map(day) {
         Some(before) if before != after => {
-            tr!("the certificate expires {before} -> {after}", "证书到期日 {before} -> {after}")
+            tr!("certificate expiry {before} -> {after}", "证书到期日 {before} -> {after}")
         }
         _ => tr!(
-            "another chain or key; the certificate expires on {after}",
+            "different chain or key; the certificate expires on {after}",
             "证书链或私钥有变化；证书于 {after} 到期"
         ),
     })
@@ -85,8 +85,8 @@ fn changed_lines(old: &str, new: &str) -> String {
     }
 
     match changes.len() {
-        0 if old == new => tr!("a secret in it changed", "其中的密钥有变化"),
-        0 => tr!("its text changed", "内容有变化"),
+        0 if old == new => tr!("a secret in it changed", "其中的敏感信息有变化"),
+        0 => tr!("its content changed", "内容有变化"),
         1..=3 => changes.join(", "),
         more => tr!("{}, and {} more", "{}，另有 {} 处", changes[..3].join(", "), more - 3),
     }

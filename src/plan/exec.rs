@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::event::count;
+use crate::language::{choose, counted, in_english, tr};
 use crate::resource::HostName;
 
 /// A request to run a command as root.
@@ -46,10 +46,10 @@ impl ExecRequest {
     pub(crate) fn summary(&self) -> String {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._+-".contains(&byte);
         let program = self.words.first().filter(|word| !word.is_empty() && word.bytes().all(is_plain));
-        let program = program.map_or("a command", String::as_str);
+        let program = program.map_or(choose("a command", "一条命令"), String::as_str);
         match self.words.len() {
             0 | 1 => program.to_owned(),
-            words => format!("{program} ({})", count(words - 1, "argument")),
+            words => tr!("{program} ({})", "{program}（{}）", counted(words - 1, "argument", "个参数")),
         }
     }
 
@@ -57,7 +57,7 @@ impl ExecRequest {
     pub(crate) fn recorded(&self) -> String {
         let rolling = if self.is_rolling { " --rolling" } else { "" };
         let hosts: String = self.chosen.iter().map(|name| format!(" --on {name}")).collect();
-        format!("exec{rolling}{hosts} -- {}", self.summary())
+        format!("exec{rolling}{hosts} -- {}", in_english(|| self.summary()))
     }
 }
 

@@ -51,8 +51,8 @@ impl Finding {
         let message = format!("{error}: {}.", error.source);
         Self { severity: Severity::Blocked, code: code.to_owned(), host: host.cloned(), message, hint: None }
             .hint(choose(
-                "this is a bug in kuboard-ha: report it with your inventory",
-                "这是 kuboard-ha 的缺陷：请附上清单报告它",
+                "this is a bug in kuboard-ha: report it, and attach your inventory",
+                "这是 kuboard-ha 的缺陷：请报告这个问题，并附上清单",
             ))
     }
 

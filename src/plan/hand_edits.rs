@@ -5,6 +5,9 @@
 //! | the service stays | the file is written back, and the edit is kept as a copy that only root can read. The service reads the file again |
 //! | the service is removed | the file is renamed to such a copy, and the copies of earlier edits are deleted with it |
 //! | the service left the host earlier | its unit is only forgotten, because another installer may own it (`services::common::owners`) |
+//!
+//! A running service may have loaded any version of its file, so it must reload whenever `up` writes the file back. The same applies
+//! to anything that a container took from its host when it started. A hand edit is drift, and never changes the identity of a member.
 
 use crate::codes::FILE_EDITED;
 use crate::facts::manifest::{UNKNOWN, file_entry};
@@ -87,7 +90,7 @@ impl JobBuilder<'_, '_> {
         for path in open {
             let args = [
                 ("path", path.clone()),
-                (TITLE, tr!("let only root read {path}", "只允许 root 读取 {path}")),
+                (TITLE, tr!("make {path} readable only by root", "只允许 root 读取 {path}")),
             ];
             let text =
                 r#"[ ! -f "$path" ] || [ -L "$path" ] || { chown 0:0 "$path" && chmod 0600 "$path"; }"#;
@@ -105,7 +108,7 @@ impl JobBuilder<'_, '_> {
 
 /// Why a service restarts after a hand edit.
 pub(crate) fn edit_in_use(path: &str) -> String {
-    tr!("it may use a hand edit of {path}", "它可能在使用手工修改过的 {path}")
+    tr!("it may have loaded a hand-edited {path}", "它可能在使用手工修改过的 {path}")
 }
 
 /// The warnings about the edited files that a step writes back or removes.
@@ -127,11 +130,11 @@ pub(super) fn findings(action: &Action, host: &HostName, before: &HostFacts) -> 
 
 fn written_back(host: &HostName, path: &str) -> Finding {
     let message = tr!(
-        "{path} was edited by hand. `up` overwrites it, and keeps your version as {path}{SUFFIX}.",
+        "{path} was edited by hand. `up` will overwrite it and keep your version as {path}{SUFFIX}.",
         "{path} 被手工修改过。`up` 会覆盖它，并把修改后的内容保存为 {path}{SUFFIX}。"
     );
     let hint = choose(
-        "`kuboard-ha plan --diff` shows the edit. Only settings that the inventory has a key for can be kept",
+        "`kuboard-ha plan --diff` shows the edit. You can keep a setting only if the inventory has a key for it",
         "`kuboard-ha plan --diff` 会显示改动。只有清单中有对应键的设置才能保留",
     );
     Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint)
@@ -139,7 +142,7 @@ fn written_back(host: &HostName, path: &str) -> Finding {
 
 fn renamed(host: &HostName, path: &str) -> Finding {
     let message = tr!(
-        "{path} was edited by hand. This host no longer needs it, so it is renamed to {path}{SUFFIX}.",
+        "{path} was edited by hand. This host no longer needs it, so it will be renamed to {path}{SUFFIX}.",
         "{path} 被手工修改过。这台主机不再需要它，所以它会被改名为 {path}{SUFFIX}。"
     );
     let hint = if may_hold_secrets(path) {
@@ -155,11 +158,12 @@ fn renamed(host: &HostName, path: &str) -> Finding {
 
 fn deleted_copies(host: &HostName, copies: &[String]) -> Finding {
     let message = tr!(
-        "These copies of earlier hand edits are deleted together with their files: {}.",
+        "These copies of earlier hand edits will be deleted along with the original files: {}.",
         "以下文件保存着之前的手工修改，会随原文件一起删除：{}。",
         copies.join(", ")
     );
-    let hint = choose("if you still need one, move it first", "如果还需要其中的内容，请先把文件移走");
+    let hint =
+        choose("if you still need a copy, move it elsewhere first", "如果还需要其中的内容，请先把文件移走");
     Finding::on(host, Severity::Warning, FILE_EDITED, message).hint(hint)
 }
 

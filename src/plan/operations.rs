@@ -10,7 +10,11 @@ use crate::resource::ResourceId;
 impl JobBuilder<'_, '_> {
     /// Records an operation in place of its entry of format 2.
     pub(crate) fn operation(&mut self, record: &OperationRecord) {
-        self.confirmed_operation(record, choose("later runs must know it", "以后的运行需要知道"), Risk::None);
+        self.confirmed_operation(
+            record,
+            choose("later runs need this record", "以后的运行需要这条记录"),
+            Risk::None,
+        );
     }
 
     /// The same for a decision that the user may have to confirm.

@@ -38,13 +38,13 @@ pub fn order(stages: Vec<Stage>, job_ids: Vec<Job>) -> Plan {
 pub(crate) fn defect(job: &Job) -> Cause {
     let awaited: Vec<&str> = job.after.iter().map(JobId::as_str).collect();
     let message = tr!(
-        "kuboard-ha has made a plan that cannot finish: the job {} would wait for {} for ever.",
+        "kuboard-ha made a plan that cannot finish: the job {} would wait for {} forever.",
         "kuboard-ha 生成的计划无法完成：任务 {} 会一直等待 {}。",
         job.id,
         awaited.join(", ")
     );
     let hint = choose(
-        "this is a bug in kuboard-ha. Run `kuboard-ha up` with the earlier inventory, then apply your edits one at a time\n\
+        "this is a bug in kuboard-ha. Run `kuboard-ha up` with the previous inventory, then apply your edits one at a time\n\
          report the bug with your inventory and the output of `kuboard-ha plan -o json`",
         "这是 kuboard-ha 的缺陷。请先用之前的清单执行 `kuboard-ha up`，再逐项应用你的修改\n\
          报告缺陷时请附上清单和 `kuboard-ha plan -o json` 的输出",

@@ -68,7 +68,7 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
                 others.join(", ")
             ),
             tr!(
-                "use another host, or review the change and install the package yourself:\n  {install}",
+                "use a different host, or review the change and install the package yourself:\n  {install}",
                 "请换一台主机，或者确认这项变更后自行安装：\n  {install}"
             ),
         )),
@@ -87,15 +87,15 @@ fn obstacle(host: &HostFacts, package: &str) -> Option<Cause> {
         Offer::Missing if !broken.is_empty() => Some(Cause::new(
             "package.unavailable",
             tr!(
-                "This host cannot install {name}. These package sources are broken, and no other has it: {broken}.",
-                "这台主机无法安装 {name}。以下软件源不可用，其他软件源中也没有它：{broken}。"
+                "This host cannot install {name}. The working package sources do not provide it, and these are broken: {broken}.",
+                "这台主机无法安装 {name}。可用的软件源中没有这个包，而以下软件源不可用：{broken}。"
             ),
             other_source(&host.system, name),
         )),
         Offer::Missing => Some(Cause::new(
             "package.unavailable",
             tr!(
-                "This host cannot install {name}: its package sources do not answer, or do not have it.",
+                "This host cannot install {name}: its package sources do not answer or do not provide the package.",
                 "这台主机无法安装 {name}：软件源没有响应，或者没有这个包。"
             ),
             other_source(&host.system, name),
@@ -118,11 +118,11 @@ fn obstacle_of_bundle(host: &HostFacts, package: &str) -> Option<Cause> {
             Some(Cause::new(
                 "bundle.system",
                 tr!(
-                    "This host runs {own}, but the bundle has packages only for {systems}. The host's own package sources do not help either.",
+                    "This host runs {own}, but the bundle has packages only for {systems}. The host's own package sources cannot provide them either.",
                     "这台主机的系统是 {own}，但离线包中只有 {systems} 的软件包。主机自己的软件源也无法提供。"
                 ),
                 tr!(
-                    "make the bundle again, and add a HOST that runs {own} and reaches its package sources:\n  {make}",
+                    "make the bundle again, and add a HOST that runs {own} and can reach its package sources:\n  {make}",
                     "请重新制作离线包，并加上一台运行 {own} 且能访问软件源的 HOST：\n  {make}"
                 ),
             ))
@@ -166,11 +166,11 @@ fn no_offer_of_docker(system: &System) -> Cause {
         _ => "apt-get update".to_owned(),
     };
     let message = choose(
-        "The package manager did not say in time which Docker it offers. `up` installs none on a guess.",
-        "包管理器没有及时告知它提供哪个版本的 Docker。`up` 不会凭猜测安装。",
+        "The package manager did not report in time which Docker version it offers. `up` will not install an unknown version.",
+        "包管理器没有及时告知它提供哪个版本的 Docker。`up` 不会安装版本不明的 Docker。",
     );
     let hint = tr!(
-        "its sources may be slow. Load their lists on the host, then run the same command again:\n  {refresh}\nor set kuboard.docker_archive.version to {DOCKER_VERSION}, and `up` installs Docker's static archive",
+        "the package sources may be slow. Refresh the package lists on the host, then run the same command again:\n  {refresh}\nor set kuboard.docker_archive.version to {DOCKER_VERSION}, so that `up` installs Docker's static archive",
         "软件源可能很慢。请先在主机上下载软件源的索引，再执行同一条命令：\n  {refresh}\n或者把 kuboard.docker_archive.version 设为 {DOCKER_VERSION}，由 `up` 安装 Docker 的静态二进制包"
     );
     Cause::new("docker.no-offer", message, hint).temporary()
@@ -188,7 +188,7 @@ pub(crate) fn local_name<'n>(system: &System, package: &'n str) -> &'n str {
 fn other_source(system: &System, name: &str) -> String {
     let install = system.install_command(name);
     let by_hand = tr!(
-        "download the binary of {name} from its makers and install it:\n  install -m 755 {name} /usr/local/bin/",
+        "download the official {name} binary and install it:\n  install -m 755 {name} /usr/local/bin/",
         "从官方下载 {name} 的二进制文件并安装：\n  install -m 755 {name} /usr/local/bin/"
     );
     match (matches!(name, "age" | "rclone"), system.uses_rpm()) {
@@ -201,11 +201,11 @@ fn other_source(system: &System, name: &str) -> String {
         }
         (true, false) => by_hand,
         (false, true) => tr!(
-            "correct the package sources on the host until this works:\n  {install}",
+            "fix the package sources on the host, so that this command succeeds:\n  {install}",
             "修正主机的软件源，直到这条命令成功：\n  {install}"
         ),
         (false, false) => tr!(
-            "correct the package sources on the host until this works:\n  apt-get update && {install}",
+            "fix the package sources on the host, so that this command succeeds:\n  apt-get update && {install}",
             "修正主机的软件源，直到这条命令成功：\n  apt-get update && {install}"
         ),
     }

@@ -72,9 +72,8 @@ impl PlanBuilder<'_> {
 
             if !missing.is_empty() {
                 let message = tr!(
-                    "The inventory no longer lists {host} for {0}. kuboard-ha stops {0} there and removes its secrets only while all \
-                     hosts of {0} are reachable. Unreachable: {1}.",
-                    "清单不再把 {host} 用于 {0}。只有 {0} 的全部主机都能连接时，kuboard-ha 才会在那里停止 {0} 并删除它的密钥。无法连接：{1}。",
+                    "The inventory no longer lists {host} for {0}. kuboard-ha can stop {0} there and remove its secrets only when all {0} hosts are reachable. Unreachable: {1}.",
+                    "清单不再把 {host} 用于 {0}。只有 {0} 的全部主机都能连接时，kuboard-ha 才会在那里停止 {0} 并删除它的敏感信息。无法连接：{1}。",
                     role.name,
                     missing.join(", ")
                 );
@@ -102,7 +101,7 @@ impl PlanBuilder<'_> {
     ) -> JobId {
         let title = tr!(
             "stop {} and remove its secrets (its data is kept)",
-            "停止{}并删除它的密钥（数据保留）",
+            "停止{}并删除它的敏感信息（数据保留）",
             spaced(role.name)
         );
         let procedure = role.procedure(title, secrets);
@@ -110,7 +109,7 @@ impl PlanBuilder<'_> {
         job.after(after);
         let reason = Reason::Needed(tr!(
             "the inventory no longer lists this host for {}",
-            "清单不再为{}列出这台主机",
+            "清单不再把这台主机用于{}",
             spaced(role.name)
         ));
         job.call(ResourceId::new("service", role.stage), procedure, reason, Risk::Replace, limits::START);

@@ -69,7 +69,7 @@ impl PlanBuilder<'_> {
         job.after(&started);
         let action =
             Action::Secret { id: id.clone(), change: SecretChange::Generate { length: wanted.length } };
-        let reason = Reason::Needed(tr!("a new value was requested", "已要求更换"));
+        let reason = Reason::Needed(tr!("a new value was requested", "你要求轮换这个值"));
         let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
         job.step(ResourceId::new("secret", id), action, reason, risk, limits::QUICK);
         job.operation(&record.with_state(OperationState::Done));

@@ -33,7 +33,7 @@ impl JobBuilder<'_, '_> {
         for (id, (print, from)) in wanted {
             let reason = match self.predicted().and_then(|predicted| predicted.secrets.get(&id.copy())) {
                 Some(present) if *present == print => continue,
-                Some(_) => Reason::Differs(tr!("it has another value", "值不同")),
+                Some(_) => Reason::Differs(tr!("it has a different value", "值不同")),
                 None => Reason::Missing,
             };
             self.after([&JobId::new(&format!("{JOB_PREFIX}{id}"), &from)]);
@@ -56,7 +56,8 @@ impl JobBuilder<'_, '_> {
             for id in copy.into_iter().chain([original.clone()]) {
                 let present = self.predicted().and_then(|predicted| predicted.secrets.get(&id));
                 if present.is_some_and(|present| present != print) {
-                    let reason = Reason::Differs(tr!("the backup has another value", "备份中的值不同"));
+                    let reason =
+                        Reason::Differs(tr!("the backup contains a different value", "备份中的值不同"));
                     self.secret(id, SecretChange::Restore { from: from.clone() }, reason, Risk::Replace);
                 }
             }

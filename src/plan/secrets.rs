@@ -36,7 +36,7 @@ impl<'a> PlanBuilder<'a> {
     /// Adds the jobs that bring a secret to its hosts. Returns them by host; whatever uses the secret must
     /// wait for them.
     pub fn secret(&mut self, wanted: &SecretWanted<'_>) -> BTreeMap<HostName, JobId> {
-        self.stage("secrets", choose("Secrets", "密钥"));
+        self.stage("secrets", choose("Secrets", "敏感信息"));
         let hosts: Vec<HostName> =
             wanted.hosts.iter().filter(|host| self.facts.host(host).is_some()).cloned().collect();
 
@@ -152,12 +152,11 @@ impl<'a> PlanBuilder<'a> {
         let path = format!("{}/secrets/{id}", manual::state(self.inventory));
         for host in &hosts {
             let message = tr!(
-                "{path} is not a valid secret: it must contain exactly 32 letters and digits, without a line break. Nothing is \
-                 copied or replaced.",
-                "{path} 不是有效的密钥：它必须恰好是 32 个字母或数字，且不带换行。不会复制或替换任何内容。"
+                "{path} is not a valid secret: it must contain exactly 32 letters and digits, without a line break. Nothing will be copied or replaced.",
+                "{path} 中的敏感信息无效：它必须恰好是 32 个字母或数字，且不带换行。不会复制或替换任何内容。"
             );
             let hint = tr!(
-                "if only the line break at its end is wrong, remove it:\n  printf %s \"$(cat {path})\" >{path}.new && mv {path}.new \
+                "if the only problem is a trailing line break, remove it:\n  printf %s \"$(cat {path})\" >{path}.new && mv {path}.new \
                  {path}",
                 "如果只是末尾多了换行，请去掉它：\n  printf %s \"$(cat {path})\" >{path}.new && mv {path}.new {path}"
             );
@@ -169,14 +168,12 @@ impl<'a> PlanBuilder<'a> {
     /// Adds a warning that secrets are copied from a host without the role.
     fn warn_about_source(&mut self, from: &HostName) {
         let message = tr!(
-            "No reachable host with this role has all secrets of the cluster, so they are copied from {from}, which lost the \
-             role. Anyone who had access to {from} knows them.",
-            "担任这个角色且能连接的主机都没有集群的全部密钥，所以从已不再担任该角色的 {from} 复制。能访问 {from} 的人都知道这些密钥。"
+            "No reachable host with this role has all of the cluster's secrets, so they will be copied from {from}, which no longer has the role. Anyone who had access to {from} knows them.",
+            "担任这个角色且能连接的主机都没有集群的全部敏感信息，所以将从已不再担任该角色的 {from} 复制。能访问 {from} 的人都知道这些敏感信息。"
         );
         let hint = tr!(
-            "if {from} never had the role, these are not your secrets. Set them aside there, then run `kuboard-ha up`, which \
-             generates new ones:\n  mv {0}/secrets {0}/secrets.aside",
-            "如果 {from} 从未担任这个角色，这些就不是你的密钥。请在那里把它们移开，再执行 `kuboard-ha up` 生成新的：\n  mv {0}/secrets {0}/secrets.aside",
+            "if {from} never had the role, these are not your secrets. Move them aside on that host, then run `kuboard-ha up` to generate new ones:\n  mv {0}/secrets {0}/secrets.aside",
+            "如果 {from} 从未担任这个角色，这些敏感信息就不是你的。请在那台主机上把它们移开，再执行 `kuboard-ha up` 生成新的：\n  mv {0}/secrets {0}/secrets.aside",
             manual::state(self.inventory)
         );
         self.find(Finding::on(from, Severity::Warning, "secret.from-another-role", message).hint(hint));
@@ -193,14 +190,13 @@ impl<'a> PlanBuilder<'a> {
         let severity = if left_out { Severity::Blocked } else { Severity::Unknown };
         let names = unreachable.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(", ");
         let message = tr!(
-            "No reachable host has all secrets of this cluster. They may be on {names}, which kuboard-ha cannot read now. New \
+            "No reachable host has all of this cluster's secrets. They may be on {names}, which kuboard-ha cannot read now. New \
              secrets would lock out replicas, users and the agents of imported clusters.",
-            "能连接的主机都没有这个集群的全部密钥。它们可能在 {names} 上，但 kuboard-ha 现在无法读取。生成新密钥会使副本、用户和已导入集群的 agent 都无法接入。"
+            "能连接的主机都没有这个集群的全部敏感信息。它们可能在 {names} 上，但 kuboard-ha 现在无法读取。重新生成会使副本、用户和已导入集群的 agent 都无法接入。"
         );
         let hint = tr!(
-            "make {names} reachable and run `kuboard-ha up` again. If they are lost, remove them from the inventory: \
-                    then new secrets are generated",
-            "恢复 {names} 的连接，再次执行 `kuboard-ha up`。如果主机已丢失，把它们从清单中删除，就会生成新的密钥",
+            "make {names} reachable and run `kuboard-ha up` again. If a host is lost for good, remove it from the inventory, and `up` will generate new secrets",
+            "恢复 {names} 的连接，再次执行 `kuboard-ha up`。如果主机已丢失，把它们从清单中删除，`up` 就会重新生成敏感信息",
         );
         self.find(Finding::cluster(severity, "secret.holder-unseen", message).hint(hint));
         true
@@ -239,7 +235,7 @@ impl<'a> PlanBuilder<'a> {
         job.after(after);
         let reason = match observed {
             Some(observed) if observed == *fingerprint => return job,
-            Some(_) => Reason::Differs(tr!("it has another value", "值不同")),
+            Some(_) => Reason::Differs(tr!("it has a different value", "值不同")),
             None => match &change {
                 SecretChange::Copy { from } if !wanted.hosts.contains(from) => {
                     Reason::Needed(tr!("{from} still has it", "{from} 上还有"))
@@ -258,9 +254,9 @@ impl<'a> PlanBuilder<'a> {
         let groups: Vec<String> =
             values.iter().map(|value| names(present, |fingerprint| fingerprint == *value)).collect();
         let message = tr!(
-            "The hosts have different values of the secret {id}: one on {}. Processes use them, so a wrong choice could lock out \
+            "The hosts have different values for the secret {id}: one on {}. They are in use, so choosing the wrong one could lock out \
              users or replicas.",
-            "各主机上密钥 {id} 的值不同：一种在 {}。有进程正在使用它们，选错会使用户或副本无法接入。",
+            "各主机上敏感信息 {id} 的值不同：一种在 {}。有进程正在使用它们，选错会使用户或副本无法接入。",
             groups.join(choose("; another on ", "；另一种在 "))
         );
 
@@ -271,8 +267,7 @@ impl<'a> PlanBuilder<'a> {
         let hint = if let [chosen] = used[..] {
             let (with, command) = way_to_keep(chosen, present, id, &path);
             tr!(
-                "the files of kuboard-ha contain the value of {with}. Set aside the other one {command}\nthen run `kuboard-ha up`, \
-                 which copies it",
+                "the files that kuboard-ha wrote use the value from {with}. Move the other value aside {command}\nthen run `kuboard-ha up`, which copies the correct value",
                 "kuboard-ha 的文件中用的是 {with} 的值。把另一个值移开，{command}\n再执行 `kuboard-ha up`，它会复制正确的值"
             )
         } else {
@@ -281,13 +276,13 @@ impl<'a> PlanBuilder<'a> {
                 .map(|chosen| way_to_keep(chosen, present, id, &path))
                 .map(|(with, command)| {
                     tr!(
-                        "to keep the value of {with}, set aside the other one {command}",
+                        "to keep the value from {with}, move the other value aside {command}",
                         "要保留 {with} 的值，把另一个值移开，{command}"
                     )
                 })
                 .collect();
             tr!(
-                "{}\nthen run `kuboard-ha up`, which copies the remaining one",
+                "{}\nthen run `kuboard-ha up`, which copies the remaining value",
                 "{}\n再执行 `kuboard-ha up`，它会复制留下的值",
                 ways.join("\n")
             )

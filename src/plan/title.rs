@@ -3,6 +3,7 @@
 use crate::facts::operations::OperationRecord;
 use crate::language::{choose, tr};
 use crate::plan::model::{Action, ContainerChange, ImageSource, Reason, SecretChange, Step, UnitChange};
+use crate::resource::Artifact;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
 
@@ -10,7 +11,7 @@ use crate::shell::TITLE;
 /// waiting)`.
 pub fn step_title(step: &Step) -> String {
     match &step.action {
-        Action::Stage { artifact } => tr!("transfer {} to the host", "把 {} 传到主机", artifact.title()),
+        Action::Stage { artifact } => transfer_title(artifact),
         Action::Install { artifact, directory, .. } => {
             tr!("install {} into {directory}", "把 {} 安装到 {directory}", artifact.title())
         }
@@ -26,7 +27,7 @@ pub fn step_title(step: &Step) -> String {
         }
         Action::WriteFile { path, .. } => tr!("write {path}", "写入 {path}"),
         Action::Adopt { path } => tr!(
-            "take over {path}, and keep it as {path}.before-kuboard-ha",
+            "take over {path}, and keep the original as {path}.before-kuboard-ha",
             "接管 {path}，原文件保留为 {path}.before-kuboard-ha"
         ),
         Action::Link { path, target } => tr!("link {path} to {target}", "把 {path} 链接到 {target}"),
@@ -36,8 +37,8 @@ pub fn step_title(step: &Step) -> String {
         }
         Action::SetAside { path } => {
             tr!(
-                "set aside the data in {path} (moved to aside-… in it, not deleted)",
-                "把 {path} 中的数据移到其中的 aside-…（不删除）"
+                "set aside the data in {path} (moved to its subdirectory aside-…, not deleted)",
+                "把 {path} 中的数据移到子目录 aside-…（不删除）"
             )
         }
 
@@ -80,17 +81,19 @@ pub fn step_title(step: &Step) -> String {
         }
 
         Action::Secret { id, change: SecretChange::Generate { .. } } => {
-            tr!("generate the secret {id}", "生成密钥 {id}")
+            tr!("generate the secret {id}", "生成敏感信息 {id}")
         }
         Action::Secret { id, change: SecretChange::Copy { from } } => {
-            tr!("copy the secret {id} from {from}", "从 {from} 复制密钥 {id}")
+            tr!("copy the secret {id} from {from}", "从 {from} 复制敏感信息 {id}")
         }
         Action::Secret { id, change: SecretChange::Restore { from } } => {
-            tr!("copy the secret {id} from the backup on {from}", "从 {from} 上的备份复制密钥 {id}")
+            tr!("copy the secret {id} from the backup on {from}", "从 {from} 上的备份复制敏感信息 {id}")
         }
-        Action::Secret { id, change: SecretChange::Supply } => tr!("store the secret {id}", "保存密钥 {id}"),
+        Action::Secret { id, change: SecretChange::Supply } => {
+            tr!("store the secret {id}", "保存敏感信息 {id}")
+        }
         Action::Secret { change: SecretChange::Authority, .. } => {
-            choose("create the CA of etcd", "创建 etcd 的 CA").to_owned()
+            choose("create the etcd CA", "创建 etcd 的 CA").to_owned()
         }
         Action::Secret { change: SecretChange::Issue { .. }, .. } => {
             choose("issue a certificate for etcd", "为 etcd 签发证书").to_owned()
@@ -126,17 +129,15 @@ fn record_title(entry: &str, value: &str) -> String {
     }
 
     let known = match (entry, value) {
-        ("etcd bootstrap", _) => {
-            choose("record the members of the first etcd start", "记录 etcd 首次启动时的成员")
-        }
-        ("etcd cluster-id", _) => choose("record the id of the etcd cluster", "记录 etcd 集群的 ID"),
-        ("etcd disk", _) => choose("record the disk of the etcd data", "记录 etcd 数据所在的磁盘"),
-        ("questdb claimed", _) => choose("record the data directory of QuestDB", "记录 QuestDB 的数据目录"),
+        ("etcd bootstrap", _) => choose("record the initial etcd members", "记录 etcd 首次启动时的成员"),
+        ("etcd cluster-id", _) => choose("record the etcd cluster ID", "记录 etcd 集群的 ID"),
+        ("etcd disk", _) => choose("record which disk holds the etcd data", "记录 etcd 数据所在的磁盘"),
+        ("questdb claimed", _) => choose("record QuestDB's data directory", "记录 QuestDB 的数据目录"),
         ("questdb served", _) => choose("record that QuestDB works", "记录 QuestDB 已可用"),
-        ("stopped by", _) => choose("record who stops the cluster", "记录是谁停止了集群"),
+        ("stopped by", _) => choose("record who stopped the cluster", "记录是谁停止了集群"),
         ("adoption begun", _) => choose("record that the adoption has begun", "记录接管已开始"),
         ("adopted etcd", _) => {
-            choose("record that its data still belongs to root", "记录它的数据仍属于 root")
+            choose("record that etcd's data is still owned by root", "记录 etcd 的数据仍属于 root")
         }
         ("adopted questdb", _) => {
             choose("record the data directory of the old QuestDB", "记录旧 QuestDB 的数据目录")
@@ -151,10 +152,19 @@ fn record_title(entry: &str, value: &str) -> String {
     known.to_owned()
 }
 
+fn transfer_title(artifact: &Artifact) -> String {
+    let version = &artifact.version;
+    match artifact.product.as_str() {
+        "backup" => tr!("transfer backup {version} to the host", "把备份 {version} 传到主机"),
+        "packages" => tr!("transfer packages {version} to the host", "把 {version} 的软件包传到主机"),
+        _ => tr!("transfer {} to the host", "把 {} 传到主机", artifact.title()),
+    }
+}
+
 fn unit_title(unit: &str, change: UnitChange) -> String {
     match change {
         UnitChange::DaemonReload => {
-            choose("reload the unit files of systemd", "重新加载 systemd 的单元文件").to_owned()
+            choose("reload systemd's unit files", "重新加载 systemd 的单元文件").to_owned()
         }
         UnitChange::Enable => tr!("enable {unit}", "启用 {unit}"),
         UnitChange::DisableNow => tr!("stop and disable {unit}", "停止并禁用 {unit}"),

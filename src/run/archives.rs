@@ -14,6 +14,7 @@ use crate::artifact::{self, Cache, Limits};
 use crate::event::EventSink;
 use crate::inventory::model::BundleSource;
 use crate::inventory::{Inventory, release};
+use crate::language::tr;
 use crate::resource::{Artifact, Sha256Digest};
 use crate::run::apply::ArtifactSource;
 
@@ -131,7 +132,9 @@ async fn check_content(path: &Path, is_image: bool) -> Result<(), artifact::Erro
     });
 
     check.await.unwrap_or_else(|_| {
-        let problem = artifact::ArchiveProblem::Corrupt { why: "its content cannot be checked".to_owned() };
+        let problem = artifact::ArchiveProblem::Corrupt {
+            why: tr!("its content cannot be checked", "无法校验其内容"),
+        };
         Err(artifact::Error::Archive { path: path.to_owned(), problem })
     })
 }

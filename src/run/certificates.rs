@@ -21,7 +21,7 @@ pub(super) fn authority() -> Result<Secret<String>, String> {
         let certificate = authority_parameters().self_signed(&key)?;
         Ok(Secret::new(key.serialize_pem() + &certificate.pem()))
     });
-    created.map_err(|error| tr!("cannot create the CA of etcd: {error}", "无法创建 etcd 的 CA：{error}"))
+    created.map_err(|error| tr!("cannot create the etcd CA: {error}", "无法创建 etcd 的 CA：{error}"))
 }
 
 /// A new key and certificate for `host`, in the layout that `facts::certificate` describes. Only with an `address` can a server use it.
@@ -55,18 +55,18 @@ pub(super) fn issue(
         Ok(Secret::new(format!("{AUTHORITY}{}\n{}{own}{trusted}", print.as_str(), key.serialize_pem())))
     });
     signed.map_err(|error| {
-        tr!("cannot sign the certificate of {host}: {error}", "无法为 {host} 签发证书：{error}")
+        tr!("cannot sign the certificate for {host}: {error}", "无法为 {host} 签发证书：{error}")
     })
 }
 
 fn damaged_authority() -> String {
     let hint = choose(
-        "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which names the next step",
+        "Move the file aside on all etcd hosts, then run `kuboard-ha up`, which will tell you the next step",
         "请在所有 etcd 主机上移开该文件，再执行 `kuboard-ha up`，它会给出下一步",
     );
     tr!(
         "the secret {} is not a key followed by a certificate. {hint}",
-        "密钥 {} 不是私钥加证书的格式。{hint}",
+        "敏感信息 {} 不是私钥加证书的格式。{hint}",
         SecretId::ETCD_CA
     )
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 
 use crate::inventory::encoding::{NotText, decode};
-use crate::language::choose;
+use crate::language::{choose, tr};
 
 /// The text of a user's file, in any of the supported encodings.
 pub(crate) fn read_text(path: &Path, limit: usize) -> Result<String> {
@@ -34,9 +34,13 @@ pub fn read(path: &Path, limit: usize) -> Result<Vec<u8>> {
 
 /// Parses JSON. An object can need a thousand times the memory of its text, so their number has a limit too.
 pub(crate) fn json<T: DeserializeOwned>(text: &[u8]) -> Result<T> {
-    for (signs, what, most) in [(&b"{"[..], "objects", 200_000), (b",[", "values", 2_000_000)] {
+    let (objects, values) = (choose("objects", "对象"), choose("values", "值"));
+    for (signs, what, most) in [(&b"{"[..], objects, 200_000), (b",[", values, 2_000_000)] {
         if text.len() > most && text.iter().filter(|byte| signs.contains(byte)).nth(most).is_some() {
-            return Err(Error::new(ErrorKind::FileTooLarge, format!("it has more than {most} {what}")));
+            return Err(Error::new(
+                ErrorKind::FileTooLarge,
+                tr!("it has more than {most} {what}", "其中的{what}超过了 {most} 个"),
+            ));
         }
     }
 
@@ -48,7 +52,10 @@ pub fn bounded(source: impl Read, limit: usize) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > limit {
-        return Err(Error::new(ErrorKind::FileTooLarge, format!("it has more than {limit} bytes")));
+        return Err(Error::new(
+            ErrorKind::FileTooLarge,
+            tr!("it has more than {limit} bytes", "它超过了 {limit} 字节"),
+        ));
     }
     Ok(bytes)
 }

@@ -155,6 +155,6 @@ async fn write_on(session: &mut Session, job: &JobScript) -> Result<(), String> 
         JobEnd::Failed { output, .. } => {
             Err(output.lines().next().unwrap_or(choose("it timed out", "已超时")).to_owned())
         }
-        _ => Err(tr!("the shell there stops", "那里的 shell 停止了")),
+        _ => Err(tr!("the shell on the host stopped", "主机上的 shell 已停止")),
     }
 }

@@ -152,7 +152,7 @@ impl Target<'_> {
         for finding in planning.findings.iter_mut().filter(|finding| finding.blocks()) {
             if self.inventory.accept.contains(&finding.code) {
                 finding.message.push_str(choose(
-                    " This finding blocks, so `accept` cannot hide it.",
+                    " This finding blocks changes, so `accept` cannot hide it.",
                     "这个问题会阻止变更，所以 `accept` 不能隐藏它。",
                 ));
             }

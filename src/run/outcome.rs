@@ -129,10 +129,10 @@ pub struct RunError {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum RunErrorKind {
     /// At least one host could not be locked.
-    #[error("the hosts could not be locked")]
+    #[error("{}", choose("the hosts could not be locked", "无法锁定主机"))]
     Leases(Vec<LeaseError>),
     /// This machine has no folder for downloads.
-    #[error("there is no folder for downloads")]
+    #[error("{}", choose("there is no directory for downloads", "没有可用于下载的目录"))]
     NoCacheFolder,
 }
 

@@ -117,9 +117,9 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
     lists.sort();
 
     let message = tr!(
-        "`up` installs packages of the distribution {}.",
+        "`up` will install distribution packages {}.",
         "`up` 将使用发行版的软件包：{}。",
-        lists.join("; ")
+        lists.join(choose("; ", "；"))
     );
     let hint = choose(
         "these hosts need a package mirror. Without one, put the packages into a bundle:\n  kuboard-ha bundle --to FILE --packages-from HOST",

@@ -129,7 +129,7 @@ async fn from_this_machine(artifacts: BTreeSet<&Artifact>) -> Vec<Finding> {
         let finding = Finding::cluster(
             Severity::Blocked,
             "source.unavailable",
-            choose("There is no folder for downloads.", "没有可用于下载的目录。"),
+            choose("There is no directory for downloads.", "没有可用于下载的目录。"),
         );
         return artifacts
             .first()
@@ -142,7 +142,11 @@ async fn from_this_machine(artifacts: BTreeSet<&Artifact>) -> Vec<Finding> {
     )
     .await;
     let finding = |error: artifact::Error| {
-        let message = tr!("On this machine: {}.", "在本机：{}。", crate::event::causes(&error).join(": "));
+        let message = tr!(
+            "On this machine: {}.",
+            "在本机：{}。",
+            crate::event::causes(&error).join(choose(": ", "："))
+        );
         Finding::cluster(Severity::Blocked, "source.unavailable", message).hint(error.hint())
     };
     results.into_iter().filter_map(Result::err).map(finding).collect()
@@ -165,7 +169,7 @@ async fn from_host(
             Ok(answer) => findings.extend(source.read(inventory, host, &answer.text)),
             Err(error) => {
                 let message = tr!(
-                    "Cannot test the sources of this host: {}.",
+                    "Cannot test this host's download sources: {}.",
                     "无法测试这台主机的下载源：{}。",
                     error.message
                 );

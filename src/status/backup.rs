@@ -8,7 +8,7 @@ use crate::facts::Facts;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::BackupFailure;
 use crate::inventory::Inventory;
-use crate::language::{Text, choose, tr};
+use crate::language::{Text, choose, is_chinese, tr};
 use crate::resource::HostName;
 use crate::services::backup::findings::future;
 use crate::services::backup::{age, members, newest_copy};
@@ -21,7 +21,7 @@ const FIRST_RETRY: u64 = 20 * 60;
 const FIRST_BACKUP: u64 = 3 * 60;
 const FIRST_AUDIT_LOG_BACKUP: u64 = 6 * 60;
 
-pub(crate) const NONE_REACHED: Text = Text("none that the reachable hosts know", "能连接的主机上没有");
+pub(crate) const NONE_REACHED: Text = Text("none on the reachable hosts", "能连接的主机上没有");
 
 /// The backups of etcd.
 #[derive(Clone, Debug, Serialize)]
@@ -92,13 +92,16 @@ pub struct FurtherBackups {
 impl FurtherBackups {
     /// `copies in s3:bucket/kuboard: the newest is 3 h old`, and since when and why new ones fail.
     pub fn summary(&self) -> String {
-        let newest = self.age.map(|seconds| tr!("the newest is {} old", "最新的是 {}前的", age(seconds)));
+        let newest = self.age.map(|seconds| match seconds {
+            0..60 if is_chinese() => "刚刚备份过".to_owned(),
+            _ => tr!("the newest is {} old", "最近一次在 {}前", age(seconds)),
+        });
         let mut text =
-            format!("{}: {}", self.title, newest.as_deref().unwrap_or(choose("none yet", "还没有")));
+            tr!("{}: {}", "{}：{}", self.title, newest.as_deref().unwrap_or(choose("none yet", "还没有")));
         if let (Some(why), Some(seconds)) = (&self.failure, self.failing_for) {
             text.push_str(&tr!(", failing for {}: {why}", "，已连续失败 {}：{why}", age(seconds)));
         } else if let Some(seconds) = self.first_due {
-            let _ = write!(text, "; {}", first_due_text(seconds));
+            let _ = write!(text, "{}{}", choose("; ", "；"), first_due_text(seconds));
         }
         text
     }
@@ -196,7 +199,7 @@ fn problem(
     let has_failed = failure.is_some_and(|failure| failure.needs_attention);
     match newest {
         Some(seconds) if seconds > 2 * interval(inventory) => {
-            Some(tr!("the newest backup is {} old{why}", "最新的备份是 {}前的{why}", age(seconds)))
+            Some(tr!("the newest backup is {} old{why}", "最近一次备份已是 {}前{why}", age(seconds)))
         }
         _ if has_failed && (newest.is_some() || facts.has_unreachable_host()) => {
             Some(tr!("the last backup failed{why}", "最近一次备份失败{why}"))
@@ -204,7 +207,7 @@ fn problem(
         None if has_failed => Some(tr!("there is no backup{why}", "没有备份{why}")),
         _ => future(inventory, facts)
             .first()
-            .map(|(_, name)| tr!("the backup {name} has a date in the future", "备份 {name} 的日期在未来")),
+            .map(|(_, name)| tr!("the backup {name} is dated in the future", "备份 {name} 的日期在未来")),
     }
 }
 

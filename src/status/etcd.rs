@@ -180,7 +180,7 @@ fn why(state: &MemberState) -> Option<String> {
     let why = match state {
         MemberState::Healthy => return None,
         MemberState::Unhealthy { why } => why,
-        MemberState::Stopped => choose("it does not run", "没有运行"),
+        MemberState::Stopped => choose("it is not running", "没有运行"),
         MemberState::Pending => choose("it has never run", "从未运行过"),
 
         MemberState::Wiped => {
@@ -205,7 +205,7 @@ fn why(state: &MemberState) -> Option<String> {
         }
         MemberState::DiskMissing => choose("its data disk is not mounted", "数据盘没有挂载"),
         MemberState::DiskChanged => {
-            choose("its data is on another disk than before", "数据所在的磁盘与之前不同")
+            choose("its data is on a different disk than before", "数据所在的磁盘与之前不同")
         }
 
         MemberState::Unreachable { .. } => choose("its host is unreachable", "主机无法连接"),

@@ -33,7 +33,7 @@ pub(crate) fn metrics(status: &Status, inventory: &Inventory, facts: &Facts, now
     balancer(&mut page, status, inventory);
     backups(&mut page, status);
     disks(&mut page, facts);
-    let help = "When a certificate that the inventory names expires.";
+    let help = "When a certificate configured in the inventory expires.";
     page.gauges(
         "certificate_expiry_timestamp_seconds",
         help,
@@ -49,7 +49,7 @@ fn overview(page: &mut MetricsPage<'_>, status: &Status) {
     let hosts = status.hosts.iter().map(|(name, host)| (name.as_str(), Some(host.reachable.into())));
     page.gauges("host_reachable", "Whether the host answers over SSH.", "host", hosts);
     let is_running = known_if_true(status.running.is_some(), status);
-    page.gauge("run_in_progress", "Whether a run changes the hosts now.", is_running);
+    page.gauge("run_in_progress", "Whether a run is currently changing the hosts.", is_running);
     let is_stopped = known_if_true(status.stopped.is_some(), status);
     page.gauge("stopped", "Whether someone has stopped the cluster with down.", is_stopped);
     let drifts = known_if_true(!status.drift.is_empty(), status);
@@ -64,7 +64,11 @@ fn etcd(page: &mut MetricsPage<'_>, status: &Status) {
         let is_proven = etcd.leader.is_some() || has_majority;
         let has_quorum = (is_proven || margin.is_some()).then_some(is_proven);
         page.gauge("etcd_has_quorum", "Whether etcd has quorum.", flag(has_quorum));
-        page.gauge("etcd_quorum_margin", "How many more members may fail.", margin.map(count));
+        page.gauge(
+            "etcd_quorum_margin",
+            "How many more members can fail without losing quorum.",
+            margin.map(count),
+        );
     }
     let own = status.etcd.iter().flat_map(|etcd| &etcd.members).filter(|member| member.host.is_some());
     let own = own.map(|member| (member.name.as_str(), flag(member.healthy)));
@@ -138,14 +142,14 @@ fn backups(page: &mut MetricsPage<'_>, status: &Status) {
     let ages = all.iter().map(|one| (one.kind, one.age));
     page.gauges(
         "backup_age_seconds",
-        "The age of the newest backup that reachable hosts know.",
+        "The age of the newest backup known to the reachable hosts.",
         "kind",
         ages,
     );
     let intervals = all.iter().map(|one| (one.kind, Some(one.interval)));
     page.gauges("backup_interval_seconds", "The time between two scheduled backups.", "kind", intervals);
     let failures = all.iter().map(|one| (one.kind, known_if_true(one.fails, status)));
-    page.gauges("backup_failing", "Whether backups fail and need attention.", "kind", failures);
+    page.gauges("backup_failing", "Whether backups are failing and need attention.", "kind", failures);
 }
 
 /// The expiry of each certificate, by its key in the inventory.

@@ -53,7 +53,7 @@ pub(super) fn mark(status: &mut Status, facts: &Facts) {
         )
     } else {
         tr!(
-            "`{command}` by {who} is not finished on {}: run it again, or `kuboard-ha up`",
+            "`{command}` by {who} has not finished on {}: run it again, or run `kuboard-ha up`",
             "{who} 执行的 `{command}` 在 {} 上尚未完成：请再次执行，或者执行 `kuboard-ha up`",
             behind.join(", ")
         )

@@ -29,7 +29,7 @@ use crate::services::{health, network};
 use crate::status::{FurtherBackups, Status, Verdict};
 
 const EMPTIED: Text = Text(
-    "etcd has no user of Kuboard any more: its data was deleted, so logins fail",
+    "etcd has no Kuboard users left: the data was deleted, so logins fail",
     "etcd 中已没有 Kuboard 的用户：数据被删除，无法登录",
 );
 
@@ -95,9 +95,9 @@ fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
             if !has_tested_stored(facts, name) {
                 continue;
             }
-            tr!("{name} does not accept the credentials that Kuboard has", "{name} 不接受 Kuboard 持有的凭据")
+            tr!("{name} does not accept Kuboard's credentials", "{name} 不接受 Kuboard 持有的凭据")
         } else {
-            tr!("no apiserver of {name} answers the replicas", "副本连接不到 {name} 的任何 apiserver")
+            tr!("the replicas cannot reach any apiserver of {name}", "副本连接不到 {name} 的任何 apiserver")
         };
         reasons.add(Evidence::Defect, reason);
     }
@@ -106,7 +106,7 @@ fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
         for name in inventory.clusters.keys().filter(|name| accepts_token(facts, name) == Some(false)) {
             reasons.add(
                 Evidence::Defect,
-                tr!("{name} refuses the token that Kuboard has", "{name} 拒绝了 Kuboard 持有的 token"),
+                tr!("{name} rejects Kuboard's token", "{name} 拒绝了 Kuboard 持有的 token"),
             );
         }
     }
@@ -115,7 +115,7 @@ fn clusters(status: &Status, inventory: &Inventory, facts: &Facts, reasons: &mut
             reasons.add(
                 Evidence::Defect,
                 tr!(
-                    "{name} has decoded tokens and must be imported again",
+                    "{name} has wrongly decoded tokens and must be imported again",
                     "{name} 的 token 被错误解码，必须重新导入"
                 ),
             );
@@ -129,7 +129,7 @@ fn backups(status: &Status, reasons: &mut Reasons) {
         reasons.add(
             Evidence::Defect,
             choose(
-                "Kuboard lost its data: etcd has none of the earlier users",
+                "Kuboard lost its data: none of the previous users are in etcd",
                 "Kuboard 的数据已丢失：etcd 中没有之前的任何用户",
             ),
         );
@@ -175,7 +175,7 @@ fn no_contact(status: &Status, contact: Contact, reasons: &mut Reasons) {
         );
     } else {
         let all = choose(
-            "no host answers: all of them are down, or the network of this machine",
+            "no host answers: either all hosts or this machine's network is down",
             "所有主机都没有响应：主机全部宕机，或者本机网络不通",
         );
         reasons.add(Evidence::FailedRequest, tr!("{all} ({why})", "{all}（{why}）"));
@@ -280,7 +280,7 @@ fn replicas(
             );
         }
         _ => reasons
-            .add(Evidence::FailedRequest, choose("no Kuboard replica works", "没有可用的 Kuboard 副本")),
+            .add(Evidence::FailedRequest, choose("no Kuboard replica is working", "没有可用的 Kuboard 副本")),
     }
 }
 
@@ -303,7 +303,7 @@ fn certificate(status: &Status, reasons: &mut Reasons) {
         reasons.add(
             Evidence::Defect,
             choose(
-                "browsers warn about the certificate of `load_balancer.tls`",
+                "browsers warn about the certificate in `load_balancer.tls`",
                 "浏览器会对 `load_balancer.tls` 的证书发出警告",
             ),
         );

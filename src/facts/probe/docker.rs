@@ -27,7 +27,7 @@ pub fn docker(lines: &[&str]) -> Observed<Option<Docker>> {
     for line in &lines[1..] {
         if let Some(url) = line.strip_prefix("url ").and_then(|url| url.strip_suffix(" 200")) {
             let Ok(value) = serde_json::from_str(answer) else {
-                return Observed::Unknown(tr!("the answer of docker is incomplete", "docker 的响应不完整"));
+                return Observed::Unknown(tr!("docker's answer is incomplete", "docker 的响应不完整"));
             };
             engine(url, &value, &mut docker);
         } else if let Some(version) = line.strip_prefix("Server: Docker/") {

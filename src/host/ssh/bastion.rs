@@ -95,7 +95,7 @@ impl Bastions {
             Some((_, Err(error))) => Err(error.clone()),
             None => Err(HostError::new(
                 HostErrorKind::Local,
-                tr!("bastion {last}: no connection was attempted", "堡垒机 {last}：没有尝试连接"),
+                tr!("bastion {last}: no connection was attempted", "跳板机 {last}：没有尝试连接"),
             )),
         }
     }

@@ -26,7 +26,7 @@ impl LoginFailure {
 
     pub(super) fn local(what: String) -> Self {
         let hint = choose(
-            "the fault is on this machine, not on the host. Correct it, and run the command again",
+            "the problem is on this machine, not on the host. Fix it, then run the command again",
             "问题出在本机，而不是那台主机。请修正后再次执行命令",
         );
         Self { hint: Some(hint.to_owned()), ..Self::new(Local, what) }
@@ -40,7 +40,7 @@ impl LoginFailure {
             "sshd 有应答，但登录超过了 {seconds} 秒"
         );
         let hint = choose(
-            "it may wait for DNS, a directory or systemd. On the console of the host:\n  journalctl -t sshd -t sshd-session -n 20",
+            "sshd may be waiting for DNS, a directory service or systemd. On the host's console:\n  journalctl -t sshd -t sshd-session -n 20",
             "它可能在等待 DNS、目录服务或 systemd。请在主机的控制台执行：\n  journalctl -t sshd -t sshd-session -n 20",
         );
         Self { hint: Some(hint.to_owned()), ..Self::new(Login, what) }
@@ -288,13 +288,13 @@ fn explain(log: Log<'_>) -> LoginFailure {
         .to_owned(),
         Silent => choose("connection timed out", "连接超时").to_owned(),
         ConnectionClosed if log.has("MaxStartups") || log.has("Not allowed at this time") => choose(
-            "sshd refused the connection: too many connections, or too many failed logins before",
+            "sshd refused the connection: too many connections, or too many recent failed logins",
             "sshd 拒绝连接：连接数过多，或此前登录失败次数过多",
         )
         .to_owned(),
         ConnectionClosed => tr!(
             "sshd closed the connection before the login ({})",
-            "sshd 在登录前关闭了连接 ({})",
+            "sshd 在登录前关闭了连接（{}）",
             without_prefix(line)
         ),
         Unreachable if line.contains("No route to host") => tr!("no route to host", "没有到主机的路由"),

@@ -37,7 +37,7 @@ impl LoginHints<'_> {
                 )
             }
             HostErrorKind::HostKeyChanged if log.has_revoked_key() => tr!(
-                "this machine lists the key as revoked, so ssh never accepts it. Give the host a new key, add that to known_hosts, then try:{}",
+                "this machine lists the key as revoked, so ssh will not accept it. Give the host a new key, add it to known_hosts, then try:{}",
                 "本机把这个密钥列为已吊销，ssh 不会接受它。请为主机生成新密钥并加入 known_hosts，然后测试：{}",
                 command("")
             ),
@@ -47,50 +47,61 @@ impl LoginHints<'_> {
                     .map_or_else(String::new, |(file, _)| format!("-f {} ", word(file)));
                 let name = log.known_hosts_name().unwrap_or(login.host);
                 tr!(
-                    "another machine may be answering in its place. Only if the host was reinstalled, remove its old key and accept \
-                     the new one:\n  ssh-keygen {file}-R {}{}",
+                    "a different machine may be answering at this address. Remove the old key and accept the new one only if the host was reinstalled:\n  ssh-keygen {file}-R {}{}",
                     "应答的可能是另一台机器。仅当主机重装过时，才删除旧密钥并接受新密钥：\n  ssh-keygen {file}-R {}{}",
                     word(name),
                     command("-o StrictHostKeyChecking=ask")
                 )
             }
-            HostErrorKind::Forwarding => tr!("allow forwarding in the sshd_config of the bastion (`AllowTcpForwarding yes`, `PermitOpen`), then try:{}", "请在跳板机的 sshd_config 中允许转发（`AllowTcpForwarding yes`、`PermitOpen`），然后测试：{}",
+            HostErrorKind::Forwarding => tr!(
+                "allow forwarding in the bastion's sshd_config (`AllowTcpForwarding yes`, `PermitOpen`), then try:{}",
+                "请在跳板机的 sshd_config 中允许转发（`AllowTcpForwarding yes`、`PermitOpen`），然后测试：{}",
                 command("")
             ),
             HostErrorKind::NoSuchName => {
-                tr!("check the address of the host, or `ssh.host`, in the inventory:\n  getent hosts {host}", "请检查清单中主机的地址或 `ssh.host`：\n  getent hosts {host}")
+                tr!(
+                    "check the host's address, or `ssh.host`, in the inventory:\n  getent hosts {host}",
+                    "请检查清单中主机的地址或 `ssh.host`：\n  getent hosts {host}"
+                )
             }
             HostErrorKind::Refused => tr!(
-                "either sshd does not listen on {port}, or a firewall or fail2ban rejects this machine. Check `ssh.port`. On the console \
-                 of the host:\n  systemctl status ssh sshd; fail2ban-client status sshd\nthen try:{}",
+                "either sshd is not listening on {port}, or a firewall or fail2ban rejects this machine. Check `ssh.port`. On the host's console:\n  systemctl status ssh sshd; fail2ban-client status sshd\nthen try:{}",
                 "可能是 sshd 没有监听 {port}，也可能是防火墙或 fail2ban 拒绝了本机。请检查 `ssh.port`，并在主机的控制台上执行：\n  \
                  systemctl status ssh sshd; fail2ban-client status sshd\n然后测试：{}",
                 command("-v")
             ),
-            HostErrorKind::ConnectionClosed => tr!("sshd may be starting, have too many connections (`MaxStartups`) or block this address (/etc/hosts.deny). To connect to fewer \
-                 hosts at a time, use `--parallel 4`. If a bastion refuses, set it as `ssh.proxy_jump`: all hosts then share \
-                 one connection to it. For details:{}", "sshd 可能正在启动、连接数过多（`MaxStartups`）或屏蔽了本机地址（/etc/hosts.deny）。用 `--parallel 4` 可减少并发连接。如果是跳板机拒绝，请把它设为 `ssh.proxy_jump`，所有主机将共用一个连接。查看详情：{}",
+            HostErrorKind::ConnectionClosed => tr!(
+                "sshd may be starting, have too many connections (`MaxStartups`) or block this address (/etc/hosts.deny). To connect to fewer \
+                 hosts at a time, use `--parallel 4`. If a bastion is refusing, set it as `ssh.proxy_jump`, so that all hosts share \
+                 one connection to it. For details:{}",
+                "sshd 可能正在启动、连接数过多（`MaxStartups`）或屏蔽了本机地址（/etc/hosts.deny）。用 `--parallel 4` 可减少并发连接。如果是跳板机拒绝，请把它设为 `ssh.proxy_jump`，所有主机将共用一个连接。查看详情：{}",
                 command("-v")
             ),
-            HostErrorKind::Unreachable | HostErrorKind::Silent => tr!("check that the host is running, that its address is correct and that no firewall blocks {port}:{}", "请确认主机已开机、地址正确，且防火墙没有拦截 {port}：{}",
+            HostErrorKind::Unreachable | HostErrorKind::Silent => tr!(
+                "check that the host is running, that its address is correct and that no firewall blocks {port}:{}",
+                "请确认主机已开机、地址正确，且防火墙没有拦截 {port}：{}",
                 command("-v")
             ),
-            HostErrorKind::Protocol if log.0.contains("Unable to negotiate") => tr!("sshd on the host offers only algorithms that this SSH client rejects. Allow them for this host in a file that \
-                 `ssh.config_file` names, for example:\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms \
-                 +ssh-rsa\nthen try:{}", "主机的 sshd 只提供本机 SSH 客户端不接受的算法。请在 `ssh.config_file` 指定的文件中为它放行，例如：\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms +ssh-rsa\n然后测试：{}",
+            HostErrorKind::Protocol if log.0.contains("Unable to negotiate") => tr!(
+                "sshd on the host offers only algorithms that this SSH client rejects. Allow them for this host in a file, and set `ssh.config_file` to its path. For example:\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms \
+                 +ssh-rsa\nthen try:{}",
+                "主机的 sshd 只提供本机 SSH 客户端不接受的算法。请在 `ssh.config_file` 指定的文件中为这台主机启用这些算法，例如：\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms +ssh-rsa\n然后测试：{}",
                 command("-v")
             ),
             HostErrorKind::Local if log.has("No user exists for uid") => tr!(
-                "the fault is on this machine: ssh needs an entry for your uid in /etc/passwd. Add one, or run the job as a user who has one",
+                "the problem is on this machine: ssh needs an entry for your uid in /etc/passwd. Add one, or run the job as a user who has one",
                 "问题出在本机：ssh 要求 /etc/passwd 中有当前 uid 的记录。请添加一条，或改用已有的用户运行任务"
             ),
-            HostErrorKind::Local if log.0.contains("Bad owner or permissions") => {
-                choose("only you may have write access to the files of SSH:\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config", "SSH 的文件只能由你本人写入：\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config")
-                    .to_owned()
-            }
-            HostErrorKind::Local if log.0.contains("onfig") => {
-                choose("correct that file, or set another one as `ssh.config_file` in the inventory", "请更正该文件，或在清单中用 `ssh.config_file` 指定另一个").to_owned()
-            }
+            HostErrorKind::Local if log.0.contains("Bad owner or permissions") => choose(
+                "your SSH files must be writable only by you:\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config",
+                "SSH 的文件只能由你本人写入：\n  chmod 700 ~/.ssh; chmod 600 ~/.ssh/config",
+            )
+            .to_owned(),
+            HostErrorKind::Local if log.0.contains("onfig") => choose(
+                "correct that file, or set `ssh.config_file` in the inventory to a different file",
+                "请更正该文件，或在清单中用 `ssh.config_file` 指定另一个",
+            )
+            .to_owned(),
             _ => return None,
         })
     }
@@ -105,7 +116,7 @@ impl LoginHints<'_> {
                 if self.0.is_bastion =>
             {
                 tr!(
-                    "a bastion never gets `ssh.password`, so it must accept a key alone. Check its user in `ssh.proxy_jump`. Set \
+                    "`ssh.password` is never sent to a bastion, so the bastion must accept a key alone. Check its user in `ssh.proxy_jump`. Set \
                  `ssh.identity_file`, and allow that key on the bastion:\n  {copy}\nthen try:\n  {}",
                     "`ssh.password` 不会发给跳板机，所以它必须允许只用密钥登录。请检查 `ssh.proxy_jump` 中的用户，设置 \
                  `ssh.identity_file`，并把该密钥复制到跳板机：\n  {copy}\n然后测试：\n  {}",
@@ -113,7 +124,7 @@ impl LoginHints<'_> {
                 )
             }
             Refusal::ExpiredAccount => tr!(
-                "renew it, as root on the host:\n  chage -E -1 {user}",
+                "renew the account, as root on the host:\n  chage -E -1 {user}",
                 "请在主机上以 root 身份为账号续期：\n  chage -E -1 {user}"
             ),
             Refusal::Pam => tr!(
@@ -123,7 +134,7 @@ impl LoginHints<'_> {
                  ls /etc/nologin /run/nologin; {SSHD_LOG}"
             ),
             Refusal::TooManyKeys => tr!(
-                "set the right key as `ssh.identity_file`, so that SSH offers no other. To list the keys in the SSH agent:\n  ssh-add -l",
+                "set `ssh.identity_file` to the right key, so that SSH offers only that key. To list the keys in the SSH agent:\n  ssh-add -l",
                 "请把正确的密钥设为 `ssh.identity_file`，SSH 就不会再尝试其他密钥。列出 SSH agent 中的密钥：\n  ssh-add -l"
             ),
             Refusal::UnusableKey(error) if error.contains("bad permissions") => tr!(
@@ -142,7 +153,7 @@ impl LoginHints<'_> {
                 if let Some(file) = error.split('"').nth(1).filter(|file| has_wrong_line_ends(file)) =>
             {
                 tr!(
-                    "the key file on this machine has Windows line ends, or no line end after its last line. To correct it:\n  \
+                    "the key file on this machine has Windows line endings, or does not end with a newline. To fix it:\n  \
                  key=$(tr -d '\\r' <{0}) && echo \"$key\" >{0}",
                     "本机上的密钥文件使用了 Windows 换行符，或最后一行缺少换行符。修正方法：\n  \
                  key=$(tr -d '\\r' <{0}) && echo \"$key\" >{0}",
@@ -150,7 +161,7 @@ impl LoginHints<'_> {
                 )
             }
             Refusal::UnusableKey(error) => tr!(
-                "`ssh.identity_file` must be a private key in the format of OpenSSH. To test it:\n  ssh-keygen -y -f {}",
+                "`ssh.identity_file` must be a private key in OpenSSH format. To test it:\n  ssh-keygen -y -f {}",
                 "`ssh.identity_file` 必须是 OpenSSH 格式的私钥。测试该密钥：\n  ssh-keygen -y -f {}",
                 key_path(
                     own_key.as_deref().filter(|path| !path.starts_with('~')).or(error.split('"').nth(1))
@@ -172,12 +183,11 @@ impl LoginHints<'_> {
                  read -rs SSH_PASSWORD; export SSH_PASSWORD"
             ),
             Refusal::OnlyKeys => tr!(
-                "set `ssh.identity_file` to a key that the host knows. To see its keys, on the host:\n  cat ~{user}/.ssh/authorized_keys",
+                "set `ssh.identity_file` to a key that the host knows. To see those keys, run on the host:\n  cat ~{user}/.ssh/authorized_keys",
                 "请把 `ssh.identity_file` 设为主机认可的密钥。在主机上查看这些密钥：\n  cat ~{user}/.ssh/authorized_keys"
             ),
             Refusal::Password => tr!(
-                "check `ssh.user` and `ssh.password`. By default, sshd accepts no password of root. If failures have locked the \
-                 account, as root on the host:\n  faillock --user {user} --reset\nto try the password by hand:\n  {}",
+                "check `ssh.user` and `ssh.password`. By default, sshd does not let root log in with a password. If failed logins have locked the account, run as root on the host:\n  faillock --user {user} --reset\nto try the password by hand:\n  {}",
                 "请检查 `ssh.user` 和 `ssh.password`。sshd 默认不允许 root 用密码登录。如果账号因多次失败被锁定，在主机上以 root 身份执行：\n  \
                  faillock --user {user} --reset\n手动尝试密码：\n  {}",
                 self.command("-o PubkeyAuthentication=no")
@@ -188,7 +198,7 @@ impl LoginHints<'_> {
                 "请设置 `ssh.password` 或 `ssh.identity_file`。或者生成密钥并复制到主机：\n  test -e ~/.ssh/id_ed25519 || ssh-keygen -t ed25519\n  {copy}"
             ),
             Refusal::Keys => tr!(
-                "if the host has the key, its log names the rule, such as `AllowUsers`:\n  {SSHD_LOG}\notherwise check `ssh.user`. \
+                "if the host has the key, its log shows which rule refused the login, such as `AllowUsers`:\n  {SSHD_LOG}\notherwise check `ssh.user`. \
                  Then set `ssh.password` or `ssh.identity_file`, or allow the key on the host:\n  {copy}",
                 "如果主机上已有该密钥，它的日志会指出是哪条规则，例如 `AllowUsers`：\n  {SSHD_LOG}\n否则请检查 `ssh.user`，然后设置 \
                  `ssh.password` 或 `ssh.identity_file`，或把密钥复制到主机：\n  {copy}"

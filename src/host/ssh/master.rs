@@ -305,7 +305,7 @@ impl Login<'_> {
         let user = self.user.map_or_else(String::new, |user| format!("{user}@"));
         let port = self.port.map_or_else(String::new, |port| tr!(" port {port}", " 端口 {port}"));
         let message =
-            tr!("ssh to {user}{}{port}: {}", "ssh 连接 {user}{}{port}: {}", self.host, failure.what);
+            tr!("ssh to {user}{}{port}: {}", "ssh 连接 {user}{}{port}：{}", self.host, failure.what);
         failure.hint.into_iter().fold(HostError::new(failure.kind, message), HostError::hint)
     }
 }

@@ -71,7 +71,7 @@ impl<'a> Refusal<'a> {
         let cause = match self {
             Self::ExpiredAccount => tr!("the account of {user} has expired", "{user}的账号已过期"),
             Self::Pam => {
-                tr!("PAM refused {user} after the authentication", "{user}通过了认证，但被 PAM 拒绝")
+                tr!("PAM refused {user} after authentication", "{user}通过了认证，但被 PAM 拒绝")
             }
             Self::TooManyKeys => tr!(
                 "too many authentication failures: ssh offered {} keys, and none was accepted",
@@ -86,13 +86,13 @@ impl<'a> Refusal<'a> {
                 "主机接受密钥 {key}，但它设有口令，且不在 SSH agent 中"
             ),
             Self::Root => tr!(
-                "the host accepts the key, but forbids logins of {user}",
+                "the host accepts the key, but does not allow {user} to log in",
                 "主机接受该密钥，但禁止{user}登录"
             ),
             Self::SecondMethod => {
-                tr!("the host accepts the key, and also requires a password", "主机接受该密钥，但还要求密码")
+                tr!("the host accepts the key, but also requires a password", "主机接受该密钥，但还要求密码")
             }
-            Self::OnlyPasswords => tr!("the host accepts no keys", "主机不接受密钥登录"),
+            Self::OnlyPasswords => tr!("the host does not accept keys", "主机不接受密钥登录"),
             Self::OnlyKeys => tr!("the host requires a key", "主机要求使用密钥登录"),
             Self::Password => tr!("the host refused the password for {user}", "主机拒绝了{user}的密码"),
             Self::NoKey => tr!("ssh has no key to offer for {user}", "ssh 没有可供{user}使用的密钥"),

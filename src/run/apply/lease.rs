@@ -33,7 +33,7 @@ pub enum LeaseError {
         source: HostError,
     },
     /// The run was cancelled.
-    #[error("cancelled while waiting to lock {host}")]
+    #[error("{}", tr!("cancelled while waiting to lock {host}", "等待锁定 {host} 时被取消"))]
     Cancelled {
         /// The host.
         host: HostName,

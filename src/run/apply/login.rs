@@ -115,7 +115,7 @@ async fn locked_out(
     let cause = Cause::new(
         "host.locked-out",
         choose(
-            "This host accepts no new login since this run changed its packages, routes or packet filter.",
+            "This host stopped accepting new logins after this run changed its packages, routes or packet filter.",
             "本次运行修改了软件包、路由或包过滤规则之后，这台主机不再接受新的登录。",
         ),
         choose(

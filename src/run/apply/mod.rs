@@ -1,4 +1,7 @@
-//! Applies plans. No other code changes hosts. It knows no service: each step brings its own shell text.
+//! Applies plans. Apart from the records that `run::history` writes and prunes, no other code changes hosts. It knows no service: each
+//! step brings its own shell text.
+//!
+//! A job that never started does not count as a success.
 
 mod batch;
 mod chain;

@@ -64,13 +64,13 @@ impl<'a> SecretValues<'a> {
         let value = match result {
             Ok(Some(value)) => match id.original().fault(value.reveal()) {
                 Some(fault) => Err(tr!(
-                    "the secret {id} on {from} {fault}, so it is not copied. Move its file aside on {from}, then run \
+                    "the secret {id} on {from} {fault}, so it was not copied. Move its file aside on {from}, then run \
                      `kuboard-ha up` again",
-                    "{from} 上的密钥 {id} {fault}，所以没有复制。请在 {from} 上移开该文件，再次执行 `kuboard-ha up`"
+                    "{from} 上的敏感信息 {id} {fault}，所以没有复制。请在 {from} 上移开该文件，再次执行 `kuboard-ha up`"
                 )),
                 None => Ok(value),
             },
-            Ok(None) => Err(tr!("{from} has no secret {id}", "{from} 上没有密钥 {id}")),
+            Ok(None) => Err(tr!("{from} does not have the secret {id}", "{from} 上没有敏感信息 {id}")),
             Err(error) => Err(error.message),
         };
         self.read.insert((from, id), Some(value));
@@ -113,7 +113,7 @@ impl<'a> SecretValues<'a> {
                 (_, None) => {
                     let supplied = self.supplied.get(&id.original()).cloned();
                     supplied.ok_or_else(|| {
-                        tr!("no value was given for the secret {id}", "没有给出密钥 {id} 的值")
+                        tr!("no value was given for the secret {id}", "没有给出敏感信息 {id} 的值")
                     })
                 }
             };

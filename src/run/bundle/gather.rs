@@ -190,7 +190,7 @@ impl PackageHost {
             match offered.get(name) {
                 Some(Offer::Version(version)) if name == "docker.io" && is_old_docker(version) => left_out
                     .push(tr!(
-                        "Docker {version} of {system} is too old, so its hosts get the static archive",
+                        "Docker {version} from {system} is too old, so hosts with that system will use the static archive",
                         "{system} 的 Docker {version} 太旧，这些主机将使用静态二进制包"
                     )),
                 Some(Offer::Version(_)) => continue,
@@ -226,7 +226,7 @@ impl PackageHost {
     fn sources_hint(&self) -> String {
         let refresh = if self.uses_apt { "apt-get update" } else { "dnf makecache" };
         tr!(
-            "that machine needs package sources that work, and room in /var/tmp. dnf also needs root. To test the sources there:\n  {refresh}",
+            "that machine needs working package sources and free space in /var/tmp. dnf also needs root. To test the sources there:\n  {refresh}",
             "那台机器需要可用的软件源，/var/tmp 也要有空间。dnf 还需要 root 权限。在那台机器上测试软件源：\n  {refresh}"
         )
     }
@@ -245,7 +245,7 @@ fn failed(name: &str, why: String, hint: &str) -> BundleError {
 
 fn lost(name: &str, error: HostError) -> BundleError {
     let usual = choose(
-        "check the name, and the section `ssh` of the inventory. For this machine, write `--packages-from local`",
+        "check the host name and the inventory's `ssh` section. To use this machine, pass `--packages-from local`",
         "请检查主机名和清单中的 `ssh` 一节。要使用本机，请写 `--packages-from local`",
     );
     BundleError {
@@ -260,7 +260,10 @@ fn lacks_tools(name: &str, tools: &[&str]) -> BundleError {
         return failed(
             name,
             why,
-            choose("choose a machine with the system of the hosts", "请选择一台与主机系统相同的机器"),
+            choose(
+                "choose a machine that runs the same system as the hosts",
+                "请选择一台与主机系统相同的机器",
+            ),
         );
     }
 
@@ -269,7 +272,7 @@ fn lacks_tools(name: &str, tools: &[&str]) -> BundleError {
         "kuboard-ha installs nothing on that machine. Install {tools} there, then run the same command again",
         "kuboard-ha 不会在那台机器上安装任何东西。请先在那里安装 {tools}，再执行同一条命令"
     );
-    failed(name, tr!("it lacks {tools}", "它缺少 {tools}"), &hint)
+    failed(name, tr!("it does not have {tools}", "它缺少 {tools}"), &hint)
 }
 
 /// The files in the archive of a machine's folder; blocks. With apt's `descriptions`, it appends the list for apt to the archive.

@@ -109,7 +109,7 @@ impl CollectedArchives {
 
         if self.parts.is_empty() {
             let hint = choose(
-                "choose the architecture of the hosts with --arch, or another tag in kuboard.image",
+                "choose the hosts' architecture with --arch, or set a different tag in kuboard.image",
                 "请用 --arch 选择主机的架构，或在 kuboard.image 中换一个标签",
             );
             let error = BundleError::new(BundleErrorKind::Content, message, hint);
@@ -158,7 +158,7 @@ pub(in crate::run) async fn check_name(archive: &Path, image: &str) -> Result<()
         names.join(", ")
     };
     let message = tr!(
-        "kuboard.image_archive does not contain {image}, but {found}",
+        "kuboard.image_archive does not contain {image}; it contains {found}",
         "kuboard.image_archive 中没有 {image}，其中只有：{found}"
     );
     let hint = tr!(
@@ -182,7 +182,7 @@ impl BundleFile {
         if !is_replaceable(path) {
             let message = tr!("{} exists and is not a bundle", "{} 已存在，并且不是离线包", path.display());
             let hint = choose(
-                "give --to the name of a new file, for example kuboard-bundle.tar",
+                "pass a new file name to --to, for example kuboard-bundle.tar",
                 "请为 --to 指定一个新的文件名，例如 kuboard-bundle.tar",
             );
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
@@ -202,12 +202,12 @@ impl BundleFile {
         let is_own_file = fs::symlink_metadata(&part).is_ok_and(|named| named.ino() == opened.ino());
         if is_locked || !is_own_file {
             let message = tr!(
-                "{} is a link, or another run writes to it",
+                "{} is a link, or another run is writing to it",
                 "{} 是一个链接，或者另一次运行正在写入它",
                 part.display()
             );
             let hint = choose(
-                "wait until that run ends, or give --to another name",
+                "wait until that run ends, or pass a different file name to --to",
                 "请等那次运行结束，或者为 --to 换一个文件名",
             );
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
@@ -237,7 +237,7 @@ impl BundleFile {
             let folder =
                 self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
             let hint = tr!(
-                "check the free space there. FAT32 holds no file above 4 GiB:\n  df -hT {}",
+                "check the free space there. FAT32 cannot store files larger than 4 GiB:\n  df -hT {}",
                 "请检查该位置的剩余空间。FAT32 无法保存大于 4 GiB 的文件：\n  df -hT {}",
                 quote(&folder.to_string_lossy())
             );
@@ -253,7 +253,7 @@ impl BundleFile {
 
 fn unwritable(path: &Path, error: &io::Error) -> BundleError {
     let hint = choose(
-        "give --to the name of a file in a folder that exists and that you may write to",
+        "pass --to a file in an existing directory that you can write to",
         "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
     );
     let message = tr!("cannot write {}", "无法写入 {}", path.display());

@@ -15,7 +15,7 @@ use crate::inventory::bundled::PACKAGES;
 use crate::inventory::model::BundleSource;
 use crate::inventory::release::DOCKER;
 use crate::inventory::release::IMAGE;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Planning, Severity};
 use crate::planner::deployment;
@@ -31,7 +31,10 @@ pub(crate) fn open(
 ) -> Result<(), BundleError> {
     // Opening a pipe would wait for a writer.
     if !path.metadata().map_err(|error| unreadable(path, &error))?.is_file() {
-        return Err(unreadable(path, &io::Error::other("it is not a regular file")));
+        return Err(unreadable(
+            path,
+            &io::Error::other(choose("it is not a regular file", "它不是普通文件")),
+        ));
     }
     let mut file = File::open(path).map_err(|error| unreadable(path, &error))?;
     let index = BundleIndex::read(&file).map_err(|fault| unusable(path, &fault))?;
@@ -53,7 +56,11 @@ pub(crate) fn open(
         && let Some(pin) = pin(inventory)
         && let Some(entry) = images().find(|entry| !is_pinned_image(path, entry, image, &pin))
     {
-        let cause = format!("its image for {} does not have the digest in kuboard.image", entry.arch);
+        let cause = tr!(
+            "its image for {} does not match the digest in kuboard.image",
+            "其中 {} 的镜像与 kuboard.image 中的摘要不符",
+            entry.arch
+        );
         return Err(mismatch(path, vec![cause]));
     }
 
@@ -68,17 +75,25 @@ pub(crate) fn open(
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> BundleError {
-    let message = format!("cannot read the bundle {}", path.display());
-    let hint = format!("check the path. To make a bundle on a machine with internet access:\n  {MAKE}");
+    let message = tr!("cannot read the bundle {}", "无法读取离线包 {}", path.display());
+    let hint = tr!(
+        "check the path. To make a bundle on a machine with internet access:\n  {MAKE}",
+        "请检查路径。在能访问互联网的机器上制作离线包：\n  {MAKE}"
+    );
     BundleError::new(BundleErrorKind::Usage, message, hint).because(error)
 }
 
 fn unusable(path: &Path, fault: &BundleFault) -> BundleError {
     let hint = match fault {
         BundleFault::Foreign => {
-            format!("if you have compressed the bundle, decompress it. To make one:\n  {MAKE}")
+            tr!(
+                "if you have compressed the bundle, decompress it. To make a bundle:\n  {MAKE}",
+                "如果你压缩过离线包，请先解压。制作离线包：\n  {MAKE}"
+            )
         }
-        BundleFault::Newer => "use the version of kuboard-ha that made the bundle".to_owned(),
+        BundleFault::Newer => {
+            tr!("use the version of kuboard-ha that made the bundle", "请使用制作该离线包的 kuboard-ha 版本")
+        }
         BundleFault::Damaged(_) => {
             tr!(
                 "the file is damaged: copy it again, and compare the output of sha256sum on both machines",
@@ -95,8 +110,11 @@ fn unusable(path: &Path, fault: &BundleFault) -> BundleError {
 }
 
 fn mismatch(path: &Path, causes: Vec<String>) -> BundleError {
-    let message = format!("the bundle {} does not match the inventory", path.display());
-    let hint = format!("make a bundle from this inventory, on a machine with internet access:\n  {MAKE}");
+    let message = tr!("the bundle {} does not match the inventory", "离线包 {} 与清单不符", path.display());
+    let hint = tr!(
+        "make a bundle from this inventory, on a machine with internet access:\n  {MAKE}",
+        "请在能访问互联网的机器上用这份清单制作离线包：\n  {MAKE}"
+    );
     BundleError { causes, ..BundleError::new(BundleErrorKind::Content, message, hint) }
 }
 
@@ -105,8 +123,16 @@ fn differences(index: &BundleIndex, inventory: &Inventory) -> BTreeSet<String> {
     let mut differences = BTreeSet::new();
     let image = &inventory.kuboard.image;
     if inventory.kuboard.is_present() && index.image.as_ref() != Some(image) {
-        let found = index.image.as_deref().unwrap_or("no image");
-        differences.insert(format!("kuboard.image is {image}, but the bundle has {found}"));
+        differences.insert(match &index.image {
+            Some(found) => tr!(
+                "kuboard.image is {image}, but the bundle has {found}",
+                "kuboard.image 是 {image}，但离线包中是 {found}"
+            ),
+            None => tr!(
+                "kuboard.image is {image}, but the bundle has no image",
+                "kuboard.image 是 {image}，但离线包中没有镜像"
+            ),
+        });
     }
 
     for arch in &index.architectures {
@@ -119,12 +145,16 @@ fn differences(index: &BundleIndex, inventory: &Inventory) -> BTreeSet<String> {
             let found = match closest {
                 Some(entry) if entry.sha256 == wanted.sha256 => continue,
                 Some(entry) if entry.version == wanted.version => {
-                    format!("a build with another digest for {arch}")
+                    tr!("a build with a different digest for {arch}", "的 {arch} 安装包摘要不同")
                 }
-                Some(entry) => entry.version.clone(),
-                None => format!("none for {arch}"),
+                Some(entry) => tr!("{}", "的版本是 {}", entry.version),
+                None => tr!("none for {arch}", "没有它的 {arch} 安装包"),
             };
-            differences.insert(format!("the inventory needs {}, but the bundle has {found}", wanted.title()));
+            differences.insert(tr!(
+                "the inventory needs {}, but the bundle has {found}",
+                "清单需要 {}，但离线包中{found}",
+                wanted.title()
+            ));
         }
     }
     differences
@@ -158,11 +188,11 @@ pub(in crate::run) fn report_missing(
     for host in hosts {
         let Some(arch) = facts.host(&host).and_then(|observed| observed.system.arch) else { continue };
         let message = tr!(
-            "This host needs archives for {arch} that the bundle does not have.",
+            "This host needs archives for {arch} that are not in the bundle.",
             "这台主机需要 {arch} 的安装包，但离线包中没有。"
         );
         let hint = tr!(
-            "make a bundle with this architecture, and read what it leaves out:\n  {MAKE} --arch amd64,arm64",
+            "make a bundle that includes this architecture, and check the output for anything that was left out:\n  {MAKE} --arch amd64,arm64",
             "请制作包含这种架构的离线包，并留意它略过的内容：\n  {MAKE} --arch amd64,arm64"
         );
         let finding = Finding::on(&host, Severity::Blocked, "bundle.architecture", message);

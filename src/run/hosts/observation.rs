@@ -303,7 +303,7 @@ impl Hosts<'_> {
         // The commands that test the network are those with this option.
         if self.options.test_network && !self.has_waited && self.fleet.may_pass(name, &error) {
             let wait = choose(
-                "if the machine is new or still boots, add `--wait 10m`",
+                "if the machine is new or still booting, add `--wait 10m`",
                 "如果机器刚创建或仍在启动，请加上 `--wait 10m`",
             );
             error.hint = Some(match error.hint {

@@ -226,11 +226,13 @@ fn obstacle(word: &str) -> Option<HostError> {
             choose("the host is booting or shutting down", "主机正在启动或关机"),
             "cat /run/nologin; systemctl list-jobs",
         ),
-        "cloud-init" => (choose("cloud-init still runs", "cloud-init 仍在运行"), "cloud-init status --long"),
+        "cloud-init" => {
+            (choose("cloud-init is still running", "cloud-init 仍在运行"), "cloud-init status --long")
+        }
         _ => return None,
     };
     let hint = tr!(
-        "give `--wait` more time, or look on the host:\n  {command}",
+        "give `--wait` more time, or check on the host:\n  {command}",
         "请加长 `--wait` 的时间，或在主机上查看：\n  {command}"
     );
     Some(HostError::new(HostErrorKind::Login, message).hint(hint))

@@ -58,11 +58,11 @@ impl Refusals {
 
 fn maybe_banned(refusal: &HostError, error: &HostError) -> HostError {
     let message = tr!(
-        "{refusal}. A later attempt got no connection ({error}), so the host may have banned this machine",
+        "{refusal}. A later attempt could not connect ({error}), so the host may have banned this machine",
         "{refusal}。之后的尝试无法建立连接（{error}），主机可能已封禁本机"
     );
     let hint = tr!(
-        "{}\nby default, a ban of fail2ban ends after 10 min. To see the bans, on the console of the host:\n  fail2ban-client status sshd",
+        "{}\nby default, a fail2ban ban ends after 10 min. To see the bans, run on the host's console:\n  fail2ban-client status sshd",
         "{}\nfail2ban 的封禁默认在 10 分钟后解除。在主机的控制台上查看：\n  fail2ban-client status sshd",
         refusal.hint.as_deref().unwrap_or_default()
     );

@@ -38,7 +38,7 @@ impl ContainerLog {
 
 impl LogFormat for ContainerLog {
     fn title(&self) -> &'static str {
-        choose("the log of Kuboard's container", " Kuboard 容器的日志")
+        choose("the Kuboard container's log", " Kuboard 容器的日志")
     }
 
     fn script(&mut self, since: Duration, follow: bool) -> String {

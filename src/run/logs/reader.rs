@@ -77,12 +77,12 @@ impl LogReader {
         let limit = if run.request.follow { Duration::MAX } else { SILENCE };
 
         let mut records = Vec::new();
-        let mut error = tr!("its reader ended early", "读取程序提前结束");
+        let mut error = tr!("the log reader ended early", "读取程序提前结束");
         let mut end = None;
         loop {
             let Ok(line) = timeout(limit, session.streamed_line()).await else {
                 error = tr!(
-                    "the host sent no line for {} s",
+                    "the host sent nothing for {} s",
                     "主机已有 {} 秒没有发送任何一行",
                     SILENCE.as_secs()
                 );

@@ -46,7 +46,7 @@ pub(super) fn of_file(
 ) -> Result<Phase, OperationError> {
     if inventory.questdb.is_none() {
         let message = tr!(
-            "{} is a backup of the audit log, but the inventory has no `questdb`",
+            "{} is a backup of the audit log, but the inventory has no `questdb` section",
             "{} 是审计日志的备份，但清单中没有 `questdb`",
             origin.display()
         );
@@ -112,7 +112,7 @@ fn not_found(name: &str) -> OperationError {
         "能连接的主机上都没有备份 {AUDIT_LOG}{name}"
     );
     OperationError::new(RefusalKind::Blocked, message).hint(choose(
-        "to list the backups:\n  kuboard-ha backup --list\nto restore an off-site copy, give its file and --identity",
+        "to list the backups:\n  kuboard-ha backup --list\nto restore an off-site copy, pass its file and --identity",
         "列出备份：\n  kuboard-ha backup --list\n要恢复异地备份，请指定它的文件和 --identity",
     ))
 }

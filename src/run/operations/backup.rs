@@ -42,7 +42,7 @@ pub async fn fetch(
 ) -> Result<FetchedBackup, OperationError> {
     let recipient = if plain { None } else { Some(recipient(inventory)?) };
     DirBuilder::new().mode(0o700).recursive(true).create(to).map_err(|error| {
-        let message = tr!("cannot create the folder {}", "无法创建目录 {}", to.display());
+        let message = tr!("cannot create the directory {}", "无法创建目录 {}", to.display());
         OperationError::new(RefusalKind::Usage, message).because(&error)
     })?;
 
@@ -51,15 +51,15 @@ pub async fn fetch(
     if facts.has_unreachable_host() && members(inventory).iter().all(|host| facts.host(host).is_none()) {
         let error = OperationError::new(
             RefusalKind::Unreachable,
-            choose("no host with backups answers", "保存备份的主机都没有响应"),
+            choose("none of the hosts that store backups answers", "保存备份的主机都没有响应"),
         );
         return Err(error.hint(choose("to see why:\n  kuboard-ha check", "查看原因：\n  kuboard-ha check")));
     }
     let Some((host, backup)) = data_history(inventory, &facts).find(name) else {
         let wanted = if name == NEWEST {
-            choose("a backup that contains users", "含有用户的备份")
+            tr!("a backup that contains users", "含有用户的备份")
         } else {
-            name
+            tr!("{name}", "备份 {name}")
         };
         let error = OperationError::new(
             RefusalKind::Blocked,
@@ -97,9 +97,9 @@ fn not_copied(error: &dyn std::error::Error) -> OperationError {
 /// The key for which copies are encrypted.
 fn recipient(inventory: &Inventory) -> Result<Box<dyn age::Recipient + Send>, OperationError> {
     inventory.backup.recipient().ok_or_else(|| {
-        let error = choose("the inventory has no key for which the backup can be encrypted", "清单中没有可用于加密备份的公钥");
+        let error = choose("the inventory has no public key to encrypt the backup with", "清单中没有可用于加密备份的公钥");
         OperationError::new(RefusalKind::Blocked, error).hint(
-            choose("create one with `age-keygen -o key.txt`, keep that file in a safe place, and write the public key to the inventory:\n  \
+            choose("create one with `age-keygen -o key.txt`, keep that file in a safe place, and add the public key to the inventory:\n  \
              backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，并把公钥写入清单：\n  backup: { encrypt_to: age1… }\n如果使用 --plain，能读取备份文件的人就能控制所有已导入的集群"),
         )
     })

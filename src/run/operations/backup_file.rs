@@ -158,7 +158,7 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
         .any(|line| line.starts_with(b"--- ") && line.ends_with(b"\n"));
     if !has_whole_header {
         let error = io::Error::other(tr!(
-            "its header is damaged, or has more than {LARGEST_HEADER} bytes",
+            "its header is damaged, or is larger than {LARGEST_HEADER} bytes",
             "它的文件头已损坏，或者超过了 {LARGEST_HEADER} 字节"
         ));
         return Err(unusable(path, &error));
@@ -277,7 +277,7 @@ fn identities(path: &Path) -> Result<Vec<Box<dyn age::Identity + Send + Sync>>, 
         IdentityFile::from_buffer(text.as_bytes()).ok().and_then(|file| file.into_identities().ok());
     identities.filter(|identities| !identities.is_empty()).ok_or_else(|| {
         unusable_key(path).hint(choose(
-            "use a file that `age-keygen` has written, with a line AGE-SECRET-KEY-1…",
+            "use a file written by `age-keygen`, which contains a line AGE-SECRET-KEY-1…",
             "请使用 `age-keygen` 生成的文件，其中有一行 AGE-SECRET-KEY-1…",
         ))
     })

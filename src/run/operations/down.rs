@@ -25,7 +25,7 @@ pub fn phase(inventory: &Inventory, options: &DownOptions<'_>) -> Result<Phase, 
     let extent = match options.delete_data {
         Some(name) if name != inventory.cluster => {
             let error = tr!(
-                "--delete-data names the cluster {name}, but the inventory describes {}",
+                "--delete-data was given the cluster name {name}, but the inventory describes {}",
                 "--delete-data 指定的集群是 {name}，而清单描述的是 {}",
                 inventory.cluster
             );

@@ -2,6 +2,8 @@
 //!
 //! They reach hosts and the user only through [`Platform`], so the same code runs on simulated hosts. [`exec`] keeps its
 //! connections between its parts, and has its own trait for that.
+//!
+//! An operation checks everything before it changes anything: before its first step, it plans the later phases from predicted facts.
 
 mod audit_log;
 pub mod backup;

@@ -113,11 +113,11 @@ fn only(inventory: &Inventory, login: &NamedHost) -> (HostName, Inventory) {
 fn no_room(error: &std::io::Error) -> OperationError {
     OperationError::new(
         RefusalKind::Local,
-        choose("cannot store the data of the old Kuboard on this machine", "无法在本机保存旧 Kuboard 的数据"),
+        choose("cannot store the old Kuboard's data on this machine", "无法在本机保存旧 Kuboard 的数据"),
     )
     .because(error)
     .hint(choose(
-        "set TMPDIR to a folder with more space, then run the same command again",
+        "set TMPDIR to a directory with more free space, then run the same command again",
         "把 TMPDIR 设为空间更大的目录，再次执行同一条命令",
     ))
 }

@@ -154,13 +154,13 @@ fn require_same_format(inventory: &Inventory, file: &BackupFile, path: &Path) ->
             choose("only Kuboard's objects from an external etcd", "只是外部 etcd 中 Kuboard 的对象")
         }
         (Some(BackupFormat::Snapshot), Some(_)) => choose(
-            "the data of a whole etcd, but the inventory has `etcd.external`",
-            "是整个 etcd 的数据，但清单中有 `etcd.external`",
+            "a snapshot of an entire etcd, but the inventory has `etcd.external`",
+            "是整个 etcd 的快照，但清单中有 `etcd.external`",
         ),
         _ => return Ok(()),
     };
     let path = path.display();
-    Err(OperationError::new(RefusalKind::Blocked, tr!("{path} contains {content}", "{path} 中{content}")).hint(tr!("restore it with an inventory like the one that it contains:\n  kuboard-ha backup --inventory {path}", "请用与其中所含清单相似的清单来恢复：\n  kuboard-ha backup --inventory {path}"
+    Err(OperationError::new(RefusalKind::Blocked, tr!("{path} contains {content}", "{path} 中{content}")).hint(tr!("restore it with an inventory like the one stored in the backup. To print that inventory:\n  kuboard-ha backup --inventory {path}", "恢复所用的清单应与备份中保存的清单一致或相近。查看该清单：\n  kuboard-ha backup --inventory {path}"
     )))
 }
 
@@ -173,10 +173,10 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
 
     let mut fitting = Vec::new();
     if is_path && (path.exists() || !is_name) {
-        fitting.push((Source::File(path), choose("a file in this folder", "当前目录中的文件")));
+        fitting.push((Source::File(path), choose("a file in this directory", "当前目录中的文件")));
     }
     if inventory.hosts.contains_key(&host) {
-        fitting.push((Source::Member(host), choose("a host of the inventory", "清单中的主机")));
+        fitting.push((Source::Member(host), choose("a host in the inventory", "清单中的主机")));
     }
     if is_name {
         fitting.push((Source::Backup, choose("the name of a backup", "备份名")));
@@ -186,11 +186,11 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
         let hint = match source {
             Source::File(_) => {
                 tr!(
-                    "for the file, write ./{text}. Otherwise run the command in another folder",
+                    "if you mean the file, write ./{text}. Otherwise, run the command in a different directory",
                     "如果指文件，请写 ./{text}。否则请在其他目录中执行"
                 )
             }
-            _ => tr!("give the host another name in the inventory", "请在清单中给这台主机改名"),
+            _ => tr!("rename the host in the inventory", "请在清单中给这台主机改名"),
         };
         let error = tr!("{text} is both {first} and {second}", "{text} 既是{first}，又是{second}");
         return Err(OperationError::new(RefusalKind::Usage, error).hint(hint));
@@ -221,7 +221,7 @@ fn means_newest(text: &str) -> bool {
 pub(super) fn unknown_source(inventory: &Inventory, source: &str, old: &OldHost) -> Option<OperationError> {
     let HostState::Unreachable { why, hint, answered } = old.facts.hosts.get(&old.name)? else { return None };
     let error = tr!(
-        "{source} is no backup, file or reachable host ({why})",
+        "{source} is not a backup, a file or a reachable host ({why})",
         "{source} 不是备份、文件或能连接的主机（{why}）"
     );
 

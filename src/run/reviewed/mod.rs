@@ -25,7 +25,7 @@ pub(crate) use tag::{pulls_tag, resolve_tag};
 const SCHEMA: &str = "kuboard-ha.saved-plan/1";
 const STALE: &str = "plan.stale";
 const NEXT: Text = Text(
-    "save the plan again, and read it:\n  kuboard-ha plan --diff --out FILE",
+    "save the plan again, and review it:\n  kuboard-ha plan --diff --out FILE",
     "重新保存计划并审阅：\n  kuboard-ha plan --diff --out FILE",
 );
 /// How many new changes a refusal lists.
@@ -156,7 +156,7 @@ impl SavedPlan {
         if let Some(mut warning) = earlier_plans::warning(self.revision, self.is_format_3(), NEXT) {
             if !unread.is_empty() {
                 warning.message += &tr!(
-                    " These files get another content than the plan has shown: {}.",
+                    " The content of these files will differ from what the plan showed: {}.",
                     "这些文件写入的内容与计划中显示的不同：{}。",
                     Vec::from_iter(unread).join(", ")
                 );
@@ -220,17 +220,17 @@ impl SavedPlan {
         lines.extend(new_changes);
 
         let message = if has_other_inventory || self.cluster != target.inventory.cluster {
-            choose("The plan was saved for another inventory.", "这份计划是为另一份清单保存的。")
+            choose("The plan was saved for a different inventory.", "这份计划是为另一份清单保存的。")
         } else if lines.is_empty() || planning.is_blocked() {
             return;
         } else if has_other_start {
             choose(
-                "The plan was saved for another state of the hosts or the image.",
+                "The hosts or the image have changed since the plan was saved.",
                 "保存这份计划时，主机或镜像的状态与现在不同。",
             )
         } else {
             choose(
-                "`up` would make changes that the saved plan does not have.",
+                "`up` would make changes that are not in the saved plan.",
                 "`up` 要做的一些变更不在保存的计划中。",
             )
         };
@@ -239,7 +239,8 @@ impl SavedPlan {
             lines.push(tr!("and {more} more", "另有 {more} 项"));
         }
 
-        let heading = if lines.is_empty() { "" } else { choose("this is new:\n", "新增的变更：\n") };
+        let heading =
+            if lines.is_empty() { "" } else { choose("these changes are new:\n", "新增的变更：\n") };
         let list: String = lines.iter().map(|line| format!("  {line}\n")).collect();
         let finding = Finding::cluster(Severity::Blocked, STALE, message);
         planning.findings.insert(0, finding.hint(format!("{heading}{list}{NEXT}")));
@@ -291,7 +292,7 @@ impl SavedPlan {
 
         let saved = self.tag.as_ref()?;
         let now = self.tag_now.as_ref().map_or(
-            choose("unknown, because it does not answer", "未知，因为仓库没有响应"),
+            choose("unknown, because the registry does not answer", "未知，因为仓库没有响应"),
             Sha256Digest::short,
         );
         Some(tr!("{image} in its registry: {} -> {now}", "镜像仓库中的 {image}：{} -> {now}", saved.short()))

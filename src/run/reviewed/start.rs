@@ -77,7 +77,7 @@ impl Start {
                 && saved.as_ref().map_or(!has_begun, |saved| *saved != id)
             {
                 lines.insert(tr!(
-                    "{host}: has got another image named {}",
+                    "{host}: the name {} now refers to a different image",
                     "{host}：名为 {} 的镜像已被更换",
                     spec.image
                 ));

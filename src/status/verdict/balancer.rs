@@ -156,10 +156,8 @@ fn machines(port: &PortStatus, has_kuboard: bool, reasons: &mut Reasons) {
     let number = port.port;
     if failing.len() == port.machines.len() {
         let evidence = if has_kuboard { Evidence::Defect } else { Evidence::FailedRequest };
-        reasons.add(
-            evidence,
-            tr!("no machine answers behind port {number}", "端口 {number} 的后端机器都没有响应"),
-        );
+        reasons
+            .add(evidence, tr!("no backend of port {number} answers", "端口 {number} 的后端机器都没有响应"));
         return;
     }
     for machine in failing {
@@ -167,7 +165,7 @@ fn machines(port: &PortStatus, has_kuboard: bool, reasons: &mut Reasons) {
         reasons.add(
             Evidence::Defect,
             tr!(
-                "{} fails behind port {number}: {why}",
+                "backend {} of port {number} is failing: {why}",
                 "端口 {number} 的后端 {} 异常：{why}",
                 machine.machine
             ),

@@ -49,7 +49,7 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
     let has_failed_read = status.kuboard.is_none() && etcd.quorum.can_lose.is_some();
     let arithmetic = tr!(
         "{} of {} members healthy, {} needed",
-        "{1} 个成员中 {0} 个健康，至少需要 {2} 个",
+        "{}/{} 个成员健康，至少需要 {} 个",
         etcd.quorum.healthy,
         etcd.quorum.voters,
         etcd.quorum.needed()
@@ -60,7 +60,7 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
         ClusterState::Emptied => (Evidence::Lockout, EMPTIED.to_string()),
         ClusterState::Fresh => (
             unusable,
-            tr!("nothing is built yet: no etcd member has data", "集群尚未部署：所有 etcd 成员都没有数据"),
+            tr!("nothing is deployed yet: no etcd member has data", "集群尚未部署：所有 etcd 成员都没有数据"),
         ),
         ClusterState::InterruptedBootstrap => (
             unusable,
@@ -87,14 +87,14 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
         ClusterState::DataMissing => (
             Evidence::FailedRequest,
             tr!(
-                "the data of etcd is missing: its disks are not mounted, or it was deleted",
+                "etcd's data is missing: its disks are not mounted, or it was deleted",
                 "etcd 的数据不见了：磁盘没有挂载，或者数据被删除"
             ),
         ),
         ClusterState::Split if !has_two_quorums(facts) => (
             Evidence::Suspicion,
             tr!(
-                "an etcd member belongs to another cluster: run `kuboard-ha up`",
+                "an etcd member belongs to a different cluster: run `kuboard-ha up`",
                 "有 etcd 成员属于另一个集群：请执行 `kuboard-ha up`"
             ),
         ),
@@ -103,7 +103,10 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
         }
         ClusterState::Foreign if etcd.leader.is_some() => (
             Evidence::Defect,
-            tr!("etcd runs, but kuboard-ha did not build it", "etcd 正在运行，但不是 kuboard-ha 部署的"),
+            tr!(
+                "etcd is running, but kuboard-ha did not deploy it",
+                "etcd 正在运行，但不是 kuboard-ha 部署的"
+            ),
         ),
         ClusterState::Foreign => (
             unusable,
@@ -129,7 +132,7 @@ fn invalid_certificates(inventory: &Inventory, facts: &Facts) -> Option<String> 
     let names = hosts.join(choose(", ", "、"));
     (!hosts.is_empty()).then(|| {
         tr!(
-            "the certificate for etcd has expired or is not valid yet on {names}",
+            "the etcd certificate has expired or is not yet valid on {names}",
             "{names} 上用于 etcd 的证书已过期，或者尚未生效"
         )
     })
@@ -184,7 +187,7 @@ pub(super) fn external_etcd(status: &Status, availability: &Availability, reason
         reasons.add(
             Evidence::FailedRequest,
             choose(
-                "no replica reaches a healthy member of the external etcd",
+                "no replica can reach a healthy member of the external etcd",
                 "所有副本都连接不到外部 etcd 的健康成员",
             ),
         );

@@ -1,4 +1,7 @@
-//! Describes what a reason rests on. A request or an observed state decides that a cluster is down; an inference only explains it.
+//! The kind of evidence behind each reason that `status` gives.
+//!
+//! Only a failed request or a directly observed state can make the verdict "down". A conclusion that is inferred from other facts
+//! may explain a failure, but never decides that the cluster is down.
 
 use std::cmp::Reverse;
 
@@ -55,7 +58,7 @@ impl Reasons {
         self.0.sort_by_key(|(evidence, _)| *evidence != Evidence::Cause);
         if contact == Contact::Login && worst == Verdict::Degraded {
             let overruled = choose(
-                "Kuboard starts a login for this machine, although checks on the hosts fail",
+                "a login can be started from this machine, although checks on the hosts fail",
                 "主机上的检查失败，但本机可以在 Kuboard 上发起登录",
             );
             self.0.insert(0, (Evidence::Defect, overruled.to_owned()));

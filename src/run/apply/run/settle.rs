@@ -122,7 +122,7 @@ impl<'a> Run<'a> {
         if diagnosis.is_stuck {
             let seconds = self.scheduler.wait(index).0.started.elapsed().as_secs();
             let error = tr!(
-                "gave up after {seconds} s, because waiting longer does not help: {observed}",
+                "gave up after {seconds} s, because waiting longer would not help: {observed}",
                 "{seconds} 秒后放弃，因为继续等待没有用：{observed}"
             );
             self.stuck_hosts.insert(job.host.clone());

@@ -19,8 +19,10 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
         loop {
             let answer = self.state(host).await;
             let observed = match &answer {
-                Ok(state) if state.is_running => tr!("the command still runs", "命令仍在运行"),
-                Ok(state) if state.is_shutting_down && state.has_started => tr!("it shuts down", "正在关机"),
+                Ok(state) if state.is_running => tr!("the command is still running", "命令仍在运行"),
+                Ok(state) if state.is_shutting_down && state.has_started => {
+                    tr!("it is shutting down", "正在关机")
+                }
                 Ok(state) => {
                     if !paused.is_zero() {
                         self.announce_end(job, host, state.has_rebooted, started.elapsed());
@@ -75,7 +77,7 @@ impl<H: CommandHosts, O: Operator> Execution<'_, H, O> {
 
     async fn state(&mut self, host: &HostName) -> Result<CommandState, String> {
         let mut states = self.hosts.states(self.request, std::slice::from_ref(host)).await;
-        states.remove(host).unwrap_or_else(|| Err(tr!("it was not asked", "没有询问它")))
+        states.remove(host).unwrap_or_else(|| Err(tr!("its state was not read", "没有读取它的状态")))
     }
 
     fn announce_wait(&self, job: &str, host: &HostName) {

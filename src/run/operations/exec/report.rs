@@ -47,7 +47,7 @@ impl CommandResult {
             _ if !state.has_started => CommandEnd::NotRun,
             _ if was_killed && (state.has_rebooted || state.is_shutting_down) => CommandEnd::Rebooted,
             Some(status) => CommandEnd::Exited(status),
-            None if state.is_running => CommandEnd::Unknown(tr!("it still runs", "它仍在运行")),
+            None if state.is_running => CommandEnd::Unknown(tr!("it is still running", "它仍在运行")),
             None => CommandEnd::Unknown(tr!("its shell was killed", "它的 shell 被终止了")),
         };
         Self { end, state, is_unverified: false }
