@@ -23,7 +23,7 @@ use serde_json::Value;
 const READMES: [&str; 2] = ["README.md", "README.zh-CN.md"];
 /// The folders of the other pages, in the same order.
 const FOLDERS: [&str; 2] = ["docs", "docs/zh-CN"];
-const PAGES: [&str; 18] = [
+const PAGES: [&str; 15] = [
     "adoption",
     "availability",
     "backup",
@@ -38,10 +38,7 @@ const PAGES: [&str; 18] = [
     "security",
     "systems",
     "reference",
-    "kubesphere",
-    "kubespray",
-    "rainbond",
-    "kubeadm",
+    "installers",
 ];
 
 /// The paths of all pages in one language.
