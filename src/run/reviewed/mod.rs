@@ -17,6 +17,7 @@ use crate::plan::title::step_title;
 use crate::resource::{HostName, Sha256Digest};
 use crate::run::Target;
 use crate::services::common::earlier_plans;
+use crate::services::common::saved_titles::saved_title;
 use crate::services::{backup, questdb};
 
 use start::Start;
@@ -83,7 +84,7 @@ impl SavedChange {
     }
 
     fn titled(job: &Job, step: &Step, title: &str) -> Self {
-        let title = earlier_plans::saved_title(title);
+        let title = saved_title(title);
         // Arguments of procedures and sources of archives may change between two runs. Their titles and resources name what matters.
         let is_named = matches!(step.action, Action::Call(_) | Action::Install { .. } | Action::Image { .. });
         let content = (!is_named).then_some(&step.action);

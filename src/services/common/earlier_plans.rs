@@ -155,11 +155,6 @@ pub(crate) fn lacks_outgoing_filter(observed: &HostFacts) -> bool {
     lacks(observed, units::OUTGOING.file)
 }
 
-/// The title of a step in saved plans, which compare it as a text.
-pub(crate) fn saved_title(title: &str) -> String {
-    title.replace("aside-…", "aside-RUN")
-}
-
 /// Format 3 has no apiservers in its titles.
 pub(crate) fn format_3_title(title: &str) -> &str {
     title.split("; its apiservers: ").next().unwrap_or_default()

@@ -8,6 +8,7 @@ pub(crate) mod jobs;
 pub(crate) mod names;
 pub(crate) mod owners;
 pub(crate) mod placement;
+pub(crate) mod saved_titles;
 pub(crate) mod timers;
 pub(crate) mod units;
 pub(crate) mod unread;
