@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use super::model::{EnvValue, Inventory};
+use crate::language::choose;
 use crate::resource::Network;
 
 impl Inventory {
@@ -54,7 +55,10 @@ impl Inventory {
             all.extend(host.ssh.proxy_jump.iter().map(|jump| ("ssh.proxy_jump", jump)));
         }
         all.extend(
-            self.clusters.values().flat_map(|cluster| &cluster.apiservers).map(|url| ("an apiserver", url)),
+            self.clusters
+                .values()
+                .flat_map(|cluster| &cluster.apiservers)
+                .map(|url| (choose("an apiserver", "某个 apiserver"), url)),
         );
         all.extend(
             self.etcd.download.iter().flat_map(|download| &download.url).map(|url| ("etcd.download", url)),

@@ -67,8 +67,8 @@ impl PackageSet {
     pub(crate) fn fault(&self) -> Option<String> {
         if !is_plain(&self.os) || !is_plain(&self.version) {
             return Some(tr!(
-                "the system {:?} has an odd name",
-                "系统名称 {:?} 不正常",
+                "the system name {:?} is not valid",
+                "系统名称 {:?} 无效",
                 shortened(&self.title())
             ));
         }
@@ -77,8 +77,8 @@ impl PackageSet {
         for file in &self.files {
             if !is_plain(&file.name) || !(file.is_package() || file.is_list()) || !names.insert(&file.name) {
                 return Some(tr!(
-                    "the package file {:?} has an odd name",
-                    "软件包的文件名 {:?} 不正常",
+                    "the package file name {:?} is not valid",
+                    "软件包的文件名 {:?} 无效",
                     shortened(&file.name)
                 ));
             }

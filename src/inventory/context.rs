@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::problem::ValueError;
+use crate::language::tr;
 
 /// The machine that reads the inventory.
 #[derive(Clone, Copy)]
@@ -21,7 +22,7 @@ impl Context<'_> {
     pub(crate) fn read_file(&self, path: &Path, failure: &str, hint: &str) -> Result<String, ValueError> {
         (self.read)(path).map_err(|error| {
             let (why, hint) = error.split_once('\n').unwrap_or((&error, hint));
-            ValueError::new(format!("{failure}: {why}"), hint)
+            ValueError::new(tr!("{failure}: {why}", "{failure}：{why}"), hint)
         })
     }
 

@@ -15,13 +15,16 @@ const SAVE_AS_UTF8: &str = "save the file as UTF-8";
 pub(crate) enum NotText {
     #[error("{}", tr!("line {line}, column {column}: this is not UTF-8 text", "第 {line} 行第 {column} 列：不是 UTF-8 文本"))]
     Encoding { line: usize, column: usize },
-    #[error("it is damaged UTF-16, or UTF-32")]
+    #[error("{}", choose("it is either damaged UTF-16 or UTF-32", "文件是损坏的 UTF-16，或者是 UTF-32"))]
     Utf16,
-    #[error("it is a binary certificate or key (DER)")]
+    #[error("{}", choose("it is a binary certificate or key (DER)", "文件是二进制的证书或私钥（DER）"))]
     Der,
-    #[error("it is a binary archive of certificates (PFX, PKCS#12)")]
+    #[error(
+        "{}",
+        choose("it is a binary certificate archive (PFX, PKCS#12)", "文件是二进制的证书包（PFX、PKCS#12）")
+    )]
     Pfx,
-    #[error("it is a binary file")]
+    #[error("{}", choose("it is a binary file", "这是二进制文件"))]
     Binary,
 }
 
@@ -30,15 +33,16 @@ impl NotText {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Encoding { .. } | Self::Utf16 => choose(SAVE_AS_UTF8, "请把文件另存为 UTF-8"),
-            Self::Der => {
-                "convert a certificate or a key to PEM:\n  openssl x509 -inform der -in FILE -out certificate.pem\n  \
-                 openssl pkey -inform der -in FILE -out key.pem"
-            }
-            Self::Pfx => {
+            Self::Der => choose(
+                "convert the certificate or key to PEM:\n  openssl x509 -inform der -in FILE -out certificate.pem\n  openssl pkey -inform der -in FILE -out key.pem",
+                "请把证书或私钥转换为 PEM：\n  openssl x509 -inform der -in FILE -out certificate.pem\n  openssl pkey -inform der -in FILE -out key.pem",
+            ),
+            Self::Pfx => choose(
                 "extract the certificates and the key as PEM:\n  openssl pkcs12 -in FILE -nokeys -out certificate.pem\n  \
-                 openssl pkcs12 -in FILE -nocerts -nodes -out key.pem"
-            }
-            Self::Binary => "check that this is the right file",
+                 openssl pkcs12 -in FILE -nocerts -nodes -out key.pem",
+                "请把证书和私钥导出为 PEM：\n  openssl pkcs12 -in FILE -nokeys -out certificate.pem\n  openssl pkcs12 -in FILE -nocerts -nodes -out key.pem",
+            ),
+            Self::Binary => choose("check that this is the right file", "请确认没有选错文件"),
         }
     }
 

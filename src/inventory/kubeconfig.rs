@@ -13,6 +13,7 @@ use super::lookalike::first_in_layout;
 use super::problem::{Problem, ValueError};
 use super::text::quoted;
 use super::tree::{Node, ParseError, Shape, parse_up_to};
+use crate::language::{Text, choose, tr};
 use crate::secret::Secret;
 
 /// A Kubernetes cluster that is imported into Kuboard.
@@ -72,54 +73,80 @@ const MAX_NODES: usize = 100_000;
 /// What `kubectl config view` prints in place of tokens and keys (`ShortenConfig` in client-go).
 const PLACEHOLDERS: [&str; 2] = ["REDACTED", "DATA+OMITTED"];
 const CONTENT: &str = "kubectl config view --raw --flatten --minify";
-const CREDENTIALS_HINT: &str = "use a client certificate, or import the cluster with a token on Kuboard's web page. See `kuboard-ha explain kubernetes.credentials`";
+const CREDENTIALS_HINT: Text = Text(
+    "use a client certificate, or import the cluster with a token on Kuboard's web page. See `kuboard-ha explain kubernetes.credentials`",
+    "请使用客户端证书，或者在 Kuboard 的页面上用 token 导入集群。参见 `kuboard-ha explain kubernetes.credentials`",
+);
 
 /// Reads the current context of the kubeconfig at `path`. Paths in it start at its folder.
 pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueError> {
     let file = file_name(path);
-    let rewrite = format!(
-        "write a kubeconfig that contains everything, on a machine where kubectl works:\n  {CONTENT}"
+    let rewrite = tr!(
+        "create a self-contained kubeconfig on a machine where kubectl works:\n  {CONTENT}",
+        "在能使用 kubectl 的机器上生成一份内容完整的 kubeconfig：\n  {CONTENT}"
     );
     let other = |what: &str| ValueError::new(format!("{file} {what}"), &rewrite);
 
-    let hint = "write the path of a kubeconfig on this machine";
+    let hint = choose("write the path of a kubeconfig on this machine", "请填写本机上 kubeconfig 的路径");
     let text =
-        context.read_file(path, &format!("cannot read {file}"), hint).map_err(|error| match error.hint {
-            Some(own) if own != hint => ValueError::new(error.message, format!("{own}\nor {rewrite}")),
-            _ => error,
+        context.read_file(path, &tr!("cannot read {file}", "无法读取 {file}"), hint).map_err(|error| {
+            match error.hint {
+                Some(own) if own != hint => {
+                    ValueError::new(error.message, tr!("{own}\nor {rewrite}", "{own}\n或者{rewrite}"))
+                }
+                _ => error,
+            }
         })?;
 
     let malformed = |what: &str| match first_in_layout(&text) {
-        Some((line, message)) => other(&format!("cannot be read: {message} (line {line})")),
+        Some((line, message)) => {
+            other(&tr!("cannot be read: {message} (line {line})", "无法读取：{message}（第 {line} 行）"))
+        }
         None => other(what),
     };
     let tree = parse_up_to(&text, MAX_NODES).map_err(|problem| malformed(&unreadable(&problem)))?;
-    let (cluster, user) =
-        current(&tree).ok_or_else(|| malformed("has no current context with a cluster and a user"))?;
+    let (cluster, user) = current(&tree).ok_or_else(|| {
+        malformed(choose(
+            "has no current context with a cluster and a user",
+            "中没有同时指定了集群和用户的当前 context",
+        ))
+    })?;
     if let Some(key) = [user, cluster].into_iter().find_map(redacted) {
-        return Err(other(&format!(
-            "has a placeholder in `{key}`: `kubectl config view` hides this value without `--raw`"
+        return Err(other(&tr!(
+            "has a placeholder in `{key}`: `kubectl config view` hides this value without `--raw`",
+            "的 `{key}` 只是占位符：不带 `--raw` 时，`kubectl config view` 会隐藏这个值"
         )));
     }
 
     let pem = |section: &Node, key: &str| -> Result<Option<String>, ValueError> {
         if let Some(data) = value(section, &format!("{key}-data")) {
             let text = embedded(data).filter(|text| text.contains("-----BEGIN "));
-            return text.map(Some).ok_or_else(|| other(&format!("has no PEM text in `{key}-data`")));
+            return text.map(Some).ok_or_else(|| {
+                other(&tr!("has no PEM text in `{key}-data`", "的 `{key}-data` 中没有 PEM 文本"))
+            });
         }
         let Some(named) = value(section, key) else { return Ok(None) };
-        let failure = format!("{file} names {named} as `{key}`, which cannot be read");
+        let failure =
+            tr!("cannot read {named}, the `{key}` in {file}", "无法读取 {file} 中 `{key}` 指向的 {named}");
         context.read_file(&beside(path, named), &failure, &rewrite).map(Some)
     };
 
     if value(cluster, "proxy-url").is_some() {
         return Err(ValueError::new(
-            format!("{file} uses `proxy-url`, which kuboard-ha does not support"),
-            "use an address that the replicas can connect to directly",
+            tr!(
+                "{file} uses `proxy-url`, which kuboard-ha does not support",
+                "{file} 使用了 `proxy-url`，kuboard-ha 不支持它"
+            ),
+            choose(
+                "use an address that the replicas can connect to directly",
+                "请使用副本可以直接连接的地址",
+            ),
         ));
     }
     let server_name = value(cluster, "tls-server-name").map(str::to_owned);
-    let server = value(cluster, "server").ok_or_else(|| other("has no `server`"))?.to_owned();
+    let server = value(cluster, "server")
+        .ok_or_else(|| other(choose("has no `server`", "中没有 `server`")))?
+        .to_owned();
 
     let mut lines = Vec::new();
     if let Some(ca) = pem(cluster, "certificate-authority")? {
@@ -137,9 +164,11 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
 fn unreadable(error: &ParseError) -> String {
     match error {
         ParseError::Refused(Problem { line, message, .. }) => {
-            format!("cannot be read: {message} (line {line})")
+            tr!("cannot be read: {message} (line {line})", "无法读取：{message}（第 {line} 行）")
         }
-        ParseError::Invalid(Problem { line, .. }) => format!("is not valid YAML (line {line})"),
+        ParseError::Invalid(Problem { line, .. }) => {
+            tr!("is not valid YAML (line {line})", "不是有效的 YAML（第 {line} 行）")
+        }
     }
 }
 
@@ -173,16 +202,21 @@ fn credentials(
     let file = file_name(path);
     let is_set = |key: &&str| user.get(&[key]).is_some_and(|node| !matches!(node.shape, Shape::Null));
     if let Some(key) = ["exec", "auth-provider"].into_iter().find(is_set) {
-        let message =
-            format!("{file} gets its credentials from a program (`{key}`), which Kuboard does not have");
-        return Err(ValueError::new(message, CREDENTIALS_HINT));
+        let message = tr!(
+            "{file} runs a program to get its credentials (`{key}`), and that program is not available to Kuboard",
+            "{file} 通过外部程序获取凭据（`{key}`），而 Kuboard 中没有这个程序"
+        );
+        return Err(ValueError::new(message, CREDENTIALS_HINT.get()));
     }
 
     let token = match (value(user, "token"), value(user, "tokenFile")) {
         (Some(token), _) => Some(token.to_owned()),
         (None, Some(named)) => {
-            let failure = format!("{file} names {named} as `tokenFile`, which cannot be read");
-            Some(context.read_file(&beside(path, named), &failure, CREDENTIALS_HINT)?)
+            let failure = tr!(
+                "cannot read {named}, the `tokenFile` in {file}",
+                "无法读取 {file} 中 `tokenFile` 指向的 {named}"
+            );
+            Some(context.read_file(&beside(path, named), &failure, CREDENTIALS_HINT.get())?)
         }
         (None, None) => None,
     };
@@ -192,7 +226,10 @@ fn credentials(
     let token = token.trim();
     let is_plain = token.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte));
     if token.is_empty() || !is_plain {
-        return Err(ValueError::new(format!("the token in {file} is not valid"), CREDENTIALS_HINT));
+        return Err(ValueError::new(
+            tr!("the token in {file} is not valid", "{file} 中的 token 无效"),
+            CREDENTIALS_HINT.get(),
+        ));
     }
 
     // Kuboard needs the certificate. The token is enough to log in, so an unusable certificate only leads to advice.
@@ -205,14 +242,23 @@ fn key_pair(file: &str, user: &Node, pem: &PemReader<'_>) -> Result<Credentials,
     let (certificate, key) = (pem(user, "client-certificate")?, pem(user, "client-key")?);
     let Some((certificate, key)) = certificate.zip(key) else {
         return Err(ValueError::new(
-            format!("{file} has neither a client certificate with its key nor a token"),
-            CREDENTIALS_HINT,
+            tr!(
+                "{file} contains neither a token nor a client certificate with its key",
+                "{file} 中既没有 token，也没有客户端证书及其私钥"
+            ),
+            CREDENTIALS_HINT.get(),
         ));
     };
     if !key.contains("PRIVATE KEY-----") || key.contains("ENCRYPTED") {
-        let hint = "remove its passphrase with `openssl pkey -in OLD -out NEW`";
+        let hint = choose(
+            "remove its passphrase with `openssl pkey -in OLD -out NEW`",
+            "请用 `openssl pkey -in OLD -out NEW` 去掉私钥的口令",
+        );
         return Err(ValueError::new(
-            format!("the client key in {file} is not a private key, or it is encrypted"),
+            tr!(
+                "the client key in {file} is encrypted, or is not a private key",
+                "{file} 中的客户端私钥已加密，或者不是私钥"
+            ),
             hint,
         ));
     }
@@ -224,7 +270,10 @@ fn key_pair(file: &str, user: &Node, pem: &PemReader<'_>) -> Result<Credentials,
 }
 
 fn file_name(path: &Path) -> String {
-    path.file_name().map_or_else(|| "the kubeconfig".to_owned(), |name| name.to_string_lossy().into_owned())
+    path.file_name().map_or_else(
+        || choose("the kubeconfig", "kubeconfig").to_owned(),
+        |name| name.to_string_lossy().into_owned(),
+    )
 }
 
 /// A path in a kubeconfig, which starts at its folder.

@@ -3,7 +3,7 @@
 
 use super::mask;
 use super::problem::{Position, ValueError};
-use crate::language::{counted, tr};
+use crate::language::{choose, counted, tr};
 
 /// Longer lines are shortened in the hint. Characters.
 const LONGEST: usize = 80;
@@ -49,8 +49,11 @@ pub(super) fn mistake(text: &str, error_line: usize) -> Option<(Position, ValueE
             let place =
                 Position { line: index + 1, column: 1, start: line_start, end: line_start + content.len() };
             let error = ValueError::new(
-                "this line is a code fence of Markdown, not YAML",
-                "remove the lines that start with ```",
+                choose(
+                    "this line is a Markdown code fence, not YAML",
+                    "这一行是 Markdown 的代码块标记，不是 YAML",
+                ),
+                choose("remove the lines that start with ```", "请删除以 ``` 开头的行"),
             );
             return Some((place, error));
         }

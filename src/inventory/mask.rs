@@ -68,7 +68,7 @@ fn hidden_part(text: &str, shown: &str, problem: &Problem) -> String {
 
 /// The message with `***` for each word that is a part of `hidden`.
 fn without_quotes_of(message: &str, hidden: &str) -> String {
-    let words = message.split(|c: char| c.is_whitespace() || "`:,@()…（），：。".contains(c));
+    let words = message.split(|c: char| c.is_whitespace() || "`:,@()…（），：。；、？".contains(c));
     let mut quotes: Vec<&str> =
         words.filter(|word| word.len() >= SHORTEST_QUOTE && hidden.contains(word)).collect();
     quotes.sort_by_key(|quote| Reverse(quote.len()));

@@ -8,7 +8,7 @@ use crate::inventory::SCHEMA;
 use crate::inventory::problem::Report;
 use crate::inventory::read::{listed, shown};
 use crate::inventory::tree::{MapEntry, Shape};
-use crate::language::tr;
+use crate::language::{choose, tr};
 
 static ROOT: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(SCHEMA).unwrap_or_default());
 
@@ -26,7 +26,7 @@ pub(super) fn repeated(first: &MapEntry, again: &MapEntry) -> String {
             return tr!(
                 "move {} into the section on line {line}",
                 "请把 {} 移到第 {line} 行的同名部分中",
-                keys.join(", ")
+                keys.join(choose(", ", "、"))
             );
         }
     }
@@ -46,7 +46,7 @@ pub(super) fn place_of(key: &str, path: &str, report: &Report) -> Option<String>
     let has = |section: &str, key: &str| keys_at(section).is_some_and(|keys| keys.get(key).is_some());
     if path == "kuboard" && ["version", "tag"].contains(&key) {
         return Some(tr!(
-            "the version is the tag of the image: write `image: eipwork/kuboard:VERSION`",
+            "the version is set by the image tag: write `image: eipwork/kuboard:VERSION`",
             "版本就是镜像的标签：请写 `image: eipwork/kuboard:VERSION`"
         ));
     }

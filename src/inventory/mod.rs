@@ -31,6 +31,7 @@ pub mod sample;
 pub(crate) mod scalar;
 mod service;
 pub(crate) mod sources;
+mod syntax;
 pub mod text;
 mod tree;
 mod validate;

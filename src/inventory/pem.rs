@@ -1,5 +1,7 @@
 //! Finds mistakes in the layout of PEM text. OpenSSL skips such a block or stops at it, and HAProxy does not say why.
 
+use crate::language::{Text, choose, tr};
+
 /// The first place at which PEM text cannot be read.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct PemFlaw {
@@ -14,8 +16,14 @@ pub(crate) struct PemFlaw {
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
-const OWN_LINES: &str = "write each `-----BEGIN …-----` and `-----END …-----` on a line of its own";
-const COPY_AGAIN: &str = "copy the file again, with the line `-----END …-----` of each block";
+const OWN_LINES: Text = Text(
+    "put each `-----BEGIN …-----` and `-----END …-----` on a line of its own",
+    "每个 `-----BEGIN …-----` 和 `-----END …-----` 都要单独占一行",
+);
+const COPY_AGAIN: Text = Text(
+    "copy the file again, including the `-----END …-----` line of each block",
+    "请重新复制文件，不要漏掉每一段的 `-----END …-----` 行",
+);
 
 /// A block whose END has not come yet.
 struct OpenBlock {
@@ -34,7 +42,13 @@ pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
         let Some(marker) = content.strip_prefix(BEGIN).or_else(|| content.strip_prefix(END)) else {
             let Some(block) = &mut open else { continue };
             if content.is_empty() && block.has_data {
-                return found(format!("line {number} is empty, inside a block"), "remove the empty lines");
+                return found(
+                    tr!(
+                        "line {number} is an empty line inside a block",
+                        "第 {number} 行是 BEGIN 和 END 之间的空行"
+                    ),
+                    choose("remove the empty lines", "请删除空行"),
+                );
             }
             // An empty line may follow headers such as `Proc-Type: 4,ENCRYPTED`.
             block.has_data |= !content.is_empty() && !content.contains(':');
@@ -43,38 +57,61 @@ pub(crate) fn flaw(text: &str, kind: &str) -> Option<PemFlaw> {
 
         if content != line {
             return found(
-                format!("line {number} is indented"),
-                "remove the spaces at the start of all lines",
+                tr!("line {number} is indented", "第 {number} 行有缩进"),
+                choose("remove the spaces at the start of all lines", "请删除各行开头的空格"),
             );
         }
         let label = match marker.split_once(DASHES) {
             Some((label, "")) => label,
             Some((_, rest)) if rest.contains(BEGIN) && content.starts_with(END) => {
-                return found(format!("line {number} has END and BEGIN on one line"), OWN_LINES);
+                return found(
+                    tr!("line {number} contains both END and BEGIN", "第 {number} 行同时含有 END 和 BEGIN"),
+                    OWN_LINES.get(),
+                );
             }
-            _ => return found(format!("line {number} does not end after its BEGIN or END"), OWN_LINES),
+            _ => {
+                return found(
+                    tr!(
+                        "line {number} does not end with the dashes that close its BEGIN or END marker",
+                        "第 {number} 行没有在 BEGIN 或 END 标记之后结束"
+                    ),
+                    OWN_LINES.get(),
+                );
+            }
         };
 
         match open.take() {
-            Some(block) if content.starts_with(BEGIN) => return found(without_end(&block), COPY_AGAIN),
+            Some(block) if content.starts_with(BEGIN) => return found(without_end(&block), COPY_AGAIN.get()),
             Some(_) => follows_complete |= label.ends_with(kind),
             None if content.starts_with(BEGIN) => open = Some(OpenBlock { line: number, has_data: false }),
-            None => return found(format!("the END in line {number} has no BEGIN"), OWN_LINES),
+            None => {
+                return found(
+                    tr!(
+                        "the END on line {number} has no matching BEGIN",
+                        "第 {number} 行的 END 没有对应的 BEGIN"
+                    ),
+                    OWN_LINES.get(),
+                );
+            }
         }
     }
 
     match open {
-        Some(block) => Some(PemFlaw { cause: without_end(&block), hint: COPY_AGAIN, follows_complete }),
+        Some(block) => Some(PemFlaw { cause: without_end(&block), hint: COPY_AGAIN.get(), follows_complete }),
         None if follows_complete => None,
         None => {
-            let cause = format!("no line starts with the BEGIN of a {}", kind.to_lowercase());
-            Some(PemFlaw { cause, hint: OWN_LINES, follows_complete })
+            let cause = tr!(
+                "no line starts with the BEGIN marker of a {}",
+                "没有以 `{}` 的 BEGIN 标记开头的行",
+                kind.to_lowercase()
+            );
+            Some(PemFlaw { cause, hint: OWN_LINES.get(), follows_complete })
         }
     }
 }
 
 fn without_end(block: &OpenBlock) -> String {
-    format!("the BEGIN in line {} has no END", block.line)
+    tr!("the BEGIN on line {} has no matching END", "第 {} 行的 BEGIN 没有对应的 END", block.line)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::model::Inventory;
 use super::service::Service;
+use crate::language::choose;
 use crate::resource::HostName;
 
 /// QuestDB's port for PostgreSQL clients; fixed, because Kuboard's manual names it.
@@ -120,9 +121,11 @@ pub(crate) fn metrics_source(service: Service, inventory: &Inventory, host: &Hos
 fn metrics_listener(service: Service, inventory: &Inventory, host: &HostName) -> Option<Port> {
     let source = metrics_source(service, inventory, host).filter(|source| source.ip() == LOOPBACK)?;
     let (key, name) = match service {
-        Service::Etcd => (METRICS_KEY, "etcd's metrics (monitoring.port)"),
-        Service::Questdb => ("monitoring", "QuestDB's metrics"),
-        _ => ("monitoring", "HAProxy's metrics"),
+        Service::Etcd => {
+            (METRICS_KEY, choose("etcd's metrics (monitoring.port)", "etcd 的指标（monitoring.port）"))
+        }
+        Service::Questdb => ("monitoring", choose("QuestDB's metrics", "QuestDB 的指标")),
+        _ => ("monitoring", choose("HAProxy's metrics", "HAProxy 的指标")),
     };
     let callers = Callers::SameHost;
     Some(Port { service, number: source.port(), address: LOOPBACK, callers, key, name: Some(name) })
@@ -154,7 +157,7 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             let clients = Callers::Services(&[Service::Kuboard]);
             let balancers = Callers::Services(&[Service::LoadBalancer]);
             let health = inventory.strict_audit_log().map(|_| Port {
-                name: Some("QuestDB's health page"),
+                name: Some(choose("QuestDB's health page", "QuestDB 的健康检查页")),
                 ..port(QUESTDB_HEALTH_PORT, ANY, balancers, "questdb")
             });
             let pgwire = Port { name: Some("QuestDB"), ..port(QUESTDB_PORT, ANY, clients, "questdb") };
@@ -164,8 +167,11 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             let key = if inventory.external_etcd.is_some() { "etcd/external" } else { "etcd/tls" };
             let container = port(ETCD_PROXY_PORT, ETCD_PROXY_ADDRESS, Callers::OwnContainer, key);
             let health = port(ETCD_PROXY_HEALTH_PORT, LOOPBACK, Callers::SameHost, key);
-            let name = Some("the health page of the proxy to etcd");
-            vec![Port { name: Some("the proxy to etcd"), ..container }, Port { name, ..health }]
+            let name = Some(choose("the etcd proxy's health page", "etcd 代理的健康检查页"));
+            vec![
+                Port { name: Some(choose("the proxy to etcd", "etcd 代理")), ..container },
+                Port { name, ..health },
+            ]
         }
         Service::Kuboard => vec![
             port(inventory.kuboard.http_port, own, Callers::Anyone, "kuboard/http_port"),
@@ -189,7 +195,10 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             ports.extend(forwarded.iter().map(|(number, _)| public(*number, "load_balancer/forward")));
             if inventory.uses_haproxy() {
                 let health = port(HEALTH_PORT, LOOPBACK, Callers::SameHost, "load_balancer");
-                ports.push(Port { name: Some("HAProxy's health page"), ..health });
+                ports.push(Port {
+                    name: Some(choose("HAProxy's health page", "HAProxy 的健康检查页")),
+                    ..health
+                });
             }
             ports
         }

@@ -2,16 +2,23 @@
 
 use super::problem::Report;
 use super::tree::{Node, Shape};
+use crate::language::{Text, choose, tr};
 use crate::secret::{Secret, SecretId};
 
 /// Values from Kuboard's public manual and images. Anyone who knows them can forge logins, agents or audit
 /// records on installations that copied them.
-const PUBLISHED: [(&str, &str); 5] = [
-    ("7e5514b1a1c70c779c7a32b9", "the manual's SSO secret"),
-    ("32b7d6572c6255211b4eec9009e4a816", "the agent key of every Kuboard image"),
-    ("kuboard_etcd_cluster_token", "the manual's etcd token"),
-    ("Kuboard123", "Kuboard's default password"),
-    ("quest", "QuestDB's default password"),
+const PUBLISHED: [(&str, Text); 5] = [
+    ("7e5514b1a1c70c779c7a32b9", Text("the SSO secret from Kuboard's manual", "Kuboard 手册中的 SSO 凭据")),
+    (
+        "32b7d6572c6255211b4eec9009e4a816",
+        Text("the agent key built into every Kuboard image", "每个 Kuboard 镜像内置的 agent 密钥"),
+    ),
+    (
+        "kuboard_etcd_cluster_token",
+        Text("the etcd token from Kuboard's manual", "Kuboard 手册中的 etcd token"),
+    ),
+    ("Kuboard123", Text("Kuboard's default password", "Kuboard 的默认密码")),
+    ("quest", Text("QuestDB's default password", "QuestDB 的默认密码")),
 ];
 
 /// Length from which a value is refused anywhere in a text. A shorter one can be an ordinary word (`quest`
@@ -23,13 +30,19 @@ const SHORTEST_UNAMBIGUOUS: usize = 10;
 pub fn check_secret_value(id: &SecretId, value: &Secret<String>) -> Result<(), String> {
     let value = value.reveal();
     if let Some((_, what)) = PUBLISHED.iter().find(|(known, _)| known == value) {
-        return Err(format!("the value of {id} is {what}, which is public: choose another"));
+        return Err(tr!(
+            "the value of {id} is {what}, which is public: choose a different one",
+            "{id} 的值是公开的（{what}），请换一个"
+        ));
     }
     if value.is_empty() {
-        return Err(format!("the value of {id} is empty"));
+        return Err(tr!("the value of {id} is empty", "{id} 的值为空"));
     }
     if !id.is_file() && value.chars().any(char::is_control) {
-        return Err(format!("the value of {id} contains a line break or a control character"));
+        return Err(tr!(
+            "the value of {id} contains a line break or a control character",
+            "{id} 的值含有换行或控制字符"
+        ));
     }
     Ok(())
 }
@@ -44,8 +57,15 @@ pub(super) fn refuse_in(node: &Node, report: &Report) {
             {
                 let path = format!("published#{}", node.place.start);
                 report.mark(&path, node.place);
-                let hint = "remove it: kuboard-ha generates its own secrets on the hosts";
-                report.problem(path, format!("this value contains {what}, which is public"), hint);
+                let hint = choose(
+                    "remove it: kuboard-ha generates its own secrets on the hosts",
+                    "请删除它：kuboard-ha 会在主机上自行生成所需的敏感信息",
+                );
+                report.problem(
+                    path,
+                    tr!("this value contains {what}, which is public", "这个值含有公开的内容：{what}"),
+                    hint,
+                );
             }
         }
         Shape::List(items) => items.iter().for_each(|item| refuse_in(item, report)),
@@ -54,7 +74,7 @@ pub(super) fn refuse_in(node: &Node, report: &Report) {
 }
 
 fn published(text: &str) -> Option<&'static str> {
-    PUBLISHED.iter().find(|(known, _)| contains_published(text, known)).map(|(_, what)| *what)
+    PUBLISHED.iter().find(|(known, _)| contains_published(text, known)).map(|(_, what)| what.get())
 }
 
 fn contains_published(text: &str, known: &str) -> bool {

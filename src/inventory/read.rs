@@ -214,7 +214,8 @@ impl<'a> SectionReader<'a> {
 
     /// All entries with their paths, for mappings with keys that the user chooses.
     pub fn all(&self) -> impl Iterator<Item = (&'a MapEntry, String)> {
-        // A host has no default. Without its address, it must not pass for a removed one.
+        // `key: null` normally counts as absent. Under `hosts` we keep it and report the missing address, because `up` would otherwise
+        // treat the host as removed from the inventory.
         let set = self.entries.iter().filter(|entry| !entry.is_unset || self.path == "hosts");
         set.map(|entry| (*entry, self.at(&entry.key)))
     }
@@ -229,7 +230,7 @@ impl<'a> SectionReader<'a> {
             let hint = similar
                 .map(|word| tr!("did you mean `{word}`?", "是不是想写 `{word}`？"))
                 .or_else(|| misplaced::place_of(&shown(&entry.key), &self.path, report))
-                .unwrap_or_else(|| tr!("valid keys: {}", "可用的键：{}", requested.join(", ")));
+                .unwrap_or_else(|| tr!("valid keys: {}", "可用的键：{}", requested.join(choose(", ", "、"))));
 
             let place = if self.path.is_empty() {
                 String::new()
@@ -265,7 +266,7 @@ pub(crate) fn scalar_at<T>(
         Shape::Scalar(text) => match scalar::line(text).and_then(|text| parse(&text)) {
             Ok(value) => return Some(value),
             Err(error) => {
-                ValueError { message: format!("{}: {}", title(path), error.message), hint: error.hint }
+                ValueError { message: tr!("{}: {}", "{}：{}", title(path), error.message), hint: error.hint }
             }
         },
         Shape::Null => ValueError::new(
@@ -324,7 +325,7 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
         (Some(_), Some(_)) => {
             reading.report.problem(
                 path,
-                tr!("{} has two sources", "{} 有两个来源", title(path)),
+                tr!("{} has both `env` and `file`", "{} 同时写了 `env` 和 `file`", title(path)),
                 choose("remove `env` or `file`", "请删除 `env` 或 `file`"),
             );
             None
@@ -336,7 +337,11 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
 
     section.report_unknown_keys();
     if source.is_none() {
-        reading.report.problem(path, tr!("{} has no source", "{} 没有来源", title(path)), form);
+        reading.report.problem(
+            path,
+            tr!("{} has neither `env` nor `file`", "{} 缺少 `env` 或 `file`", title(path)),
+            form,
+        );
     }
     source
 }
@@ -368,9 +373,20 @@ pub(crate) fn title(path: &str) -> String {
 
 /// `a`, `b` or `c`.
 pub(crate) fn listed<T: AsRef<str>>(words: &[T]) -> String {
+    joined(words, choose("or", "或"))
+}
+
+/// `a`, `b` and `c`.
+pub(super) fn all_of<T: AsRef<str>>(words: &[T]) -> String {
+    joined(words, choose("and", "和"))
+}
+
+fn joined<T: AsRef<str>>(words: &[T], conjunction: &str) -> String {
     let quoted: Vec<String> = words.iter().map(|word| format!("`{}`", word.as_ref())).collect();
     match quoted.split_last() {
-        Some((last, rest)) if !rest.is_empty() => tr!("{} or {last}", "{} 或 {last}", rest.join(", ")),
+        Some((last, rest)) if !rest.is_empty() => {
+            format!("{} {conjunction} {last}", rest.join(choose(", ", "、")))
+        }
         _ => quoted.concat(),
     }
 }

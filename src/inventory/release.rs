@@ -5,7 +5,7 @@ use crate::catalog::{
     DOCKER_VERSION, docker_digest, docker_versions, etcd_digest, has_intermediate_release, image_tag,
     questdb_no_jre_digest,
 };
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::resource::{Arch, Artifact, Sha256Digest, shown_address};
 
 /// The product name of an image archive, which `docker load` unpacks.
@@ -16,7 +16,7 @@ pub(crate) const DOCKER: &str = "docker";
 
 /// A release without a known digest, which is therefore not installed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}", tr!("no SHA-256 digest is known for {product} {version} ({arch})", "不知道 {product} {version}（{arch}）的 SHA-256 摘要"))]
+#[error("{}", tr!("no SHA-256 digest is known for {product} {version} ({arch})", "缺少 {product} {version}（{arch}）的 SHA-256 摘要"))]
 pub struct NoDigest {
     /// As in [`Artifact::product`].
     pub product: String,
@@ -77,7 +77,11 @@ pub fn questdb_artifact(questdb: &Questdb, arch: Arch) -> Result<Artifact, NoDig
         Release { product: "questdb", version: &questdb.version, upstream, key: "questdb.download" };
     if questdb.flavour == QuestdbFlavour::Rt && arch == Arch::Arm64 {
         return Err(NoDigest {
-            hint: "QuestDB's release with Java exists for amd64 only; write `flavour: no-jre`".to_owned(),
+            hint: choose(
+                "the QuestDB release that includes Java is only available for amd64; write `flavour: no-jre`",
+                "自带 Java 的 QuestDB 只有 amd64 版本；请写 `flavour: no-jre`",
+            )
+            .to_owned(),
             ..release.no_digest(arch, "")
         });
     }

@@ -24,8 +24,8 @@ const LONGEST: usize = 32 * 1024;
 pub(crate) fn line(text: &str) -> Parsed<String> {
     if text.len() > LONGEST {
         return Err(ValueError::new(
-            format!("the value is too long: {} bytes", text.len()),
-            "the limit is 32768 bytes",
+            tr!("the value is too long: {} bytes", "值太长：{} 字节", text.len()),
+            choose("the limit is 32768 bytes", "上限是 32768 字节"),
         ));
     }
     if text.chars().any(char::is_control) {
@@ -41,7 +41,7 @@ pub(crate) fn line(text: &str) -> Parsed<String> {
 pub(crate) fn port(text: &str) -> Parsed<u16> {
     whole::<u16>(text).filter(|port| *port > 0).ok_or_else(|| {
         ValueError::new(
-            tr!("`{text}` is not a port", "`{text}` 不是端口"),
+            tr!("`{text}` is not a valid port", "`{text}` 不是有效的端口"),
             choose("write a number from 1 to 65535", "请填写 1 到 65535 之间的数字"),
         )
     })
@@ -51,7 +51,7 @@ pub(crate) fn port(text: &str) -> Parsed<u16> {
 pub(crate) fn router_id(text: &str) -> Parsed<u8> {
     whole::<u8>(text).filter(|id| *id > 0).ok_or_else(|| {
         ValueError::new(
-            tr!("`{text}` is not a virtual router id", "`{text}` 不是虚拟路由器 ID"),
+            tr!("`{text}` is not a valid virtual router ID", "`{text}` 不是有效的虚拟路由器 ID"),
             choose("write a number from 1 to 255", "请填写 1 到 255 之间的数字"),
         )
     })
@@ -165,7 +165,7 @@ pub(crate) fn endpoint(text: &str) -> Parsed<String> {
     Err(ValueError::new(
         tr!("`{text}` is neither a host name nor an IP address", "`{text}` 既不是主机名，也不是 IP 地址"),
         choose(
-            "write only the name (letters, digits, `.`, `_`, `-`) or the address, without user and port",
+            "write only the name (letters, digits, `.`, `_`, `-`) or the address, without a user or a port",
             "只写名称（字母、数字、`.`、`_`、`-`）或地址，不要带用户和端口",
         ),
     ))
@@ -303,7 +303,7 @@ pub(crate) fn host_address(text: &str) -> Parsed<IpAddr> {
         Ok(socket) => {
             let entry = format!("{{ address: {}, ssh: {{ port: {} }} }}", socket.ip(), socket.port());
             let hint = tr!(
-                "the port of SSH belongs in `ssh.port`:\n  {entry}",
+                "the SSH port belongs in `ssh.port`:\n  {entry}",
                 "SSH 的端口写在 `ssh.port` 中：\n  {entry}"
             );
             ValueError::new(error.message, hint)
@@ -319,7 +319,7 @@ pub(crate) fn host_address(text: &str) -> Parsed<IpAddr> {
 fn address_hint(text: &str) -> String {
     if text == CHANGE {
         return tr!(
-            "replace {CHANGE} with a free address in the network of the hosts",
+            "replace {CHANGE} with an unused address in the hosts' network",
             "请把 {CHANGE} 换成主机所在网段中的空闲地址"
         );
     }
@@ -336,7 +336,7 @@ fn address_hint(text: &str) -> String {
             "请写 `{host}`，不要带端口；端口有单独的键"
         );
     }
-    choose("write an IPv4 or IPv6 address, not a name; a name for SSH belongs in `ssh.host`, one for browsers in `kuboard.url`", "请写 IPv4 或 IPv6 地址；SSH 用的域名写在 `ssh.host`，浏览器用的域名写在 `kuboard.url`")
+    choose("write an IPv4 or IPv6 address, not a name; put a DNS name for SSH in `ssh.host`, and a DNS name for browsers in `kuboard.url`", "请写 IPv4 或 IPv6 地址；SSH 用的域名写在 `ssh.host`，浏览器用的域名写在 `kuboard.url`")
         .to_owned()
 }
 

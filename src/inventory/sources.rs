@@ -160,18 +160,17 @@ pub(crate) fn other_sources(source: &str) -> &'static str {
     let prefixes = [CN_ETCD, CN_GITHUB, CN_DOCKER, CN_IMAGE].map(|address| address.split('{').next());
     if fetches_on_demand(source) {
         choose(
-            "this source is that of `mirror: cn`. It fetches a file at its first request, so try again in some minutes. Remove this key to use GitHub, or see `kuboard-ha bundle --help`",
-            "这是 `mirror: cn` 的下载源，它在首次请求时才去获取文件，请几分钟后重试。删除这个键可改用 GitHub，或参见 `kuboard-ha bundle --help`",
+            "this source comes from `mirror: cn`. It fetches each file when it is first requested, so try again in a few minutes. Remove `mirror` to use GitHub, or see `kuboard-ha bundle --help`",
+            "这是 `mirror: cn` 的下载源，它在首次请求时才去获取文件，请几分钟后重试。删除 `mirror` 可改用 GitHub，或参见 `kuboard-ha bundle --help`",
         )
     } else if prefixes.into_iter().flatten().any(|prefix| source.starts_with(prefix)) {
         choose(
-            "this source is that of `mirror: cn`. Remove this key to use GitHub and Docker Hub, or see `kuboard-ha bundle --help`",
-            "这是 `mirror: cn` 的下载源。删除这个键可改用 GitHub 和 Docker Hub，或参见 `kuboard-ha bundle --help`",
+            "this source comes from `mirror: cn`. Remove `mirror` to use GitHub and Docker Hub, or see `kuboard-ha bundle --help`",
+            "这是 `mirror: cn` 的下载源。删除 `mirror` 可改用 GitHub 和 Docker Hub，或参见 `kuboard-ha bundle --help`",
         )
     } else {
         choose(
-            "in mainland China, `mirror: cn` in the inventory replaces GitHub and Docker Hub. Without internet access, see \
-         `kuboard-ha bundle --help`",
+            "in mainland China, add `mirror: cn` to the inventory to use mirrors instead of GitHub and Docker Hub. Without internet access, see `kuboard-ha bundle --help`",
             "在中国大陆，可在清单中加上 `mirror: cn` 代替 GitHub 和 Docker Hub。无法联网时请参见 `kuboard-ha bundle --help`",
         )
     }

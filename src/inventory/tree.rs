@@ -4,10 +4,12 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::budget::BudgetBreach;
-use serde_saphyr::{DuplicateKeyPolicy, MergeKeyPolicy, NonFiniteFloatPolicy, Options, Spanned};
+use serde_saphyr::{
+    DuplicateKeyPolicy, ExternalMessageSource, MergeKeyPolicy, NonFiniteFloatPolicy, Options, Spanned,
+};
 
-use super::layout;
 use super::problem::{Position, Problem, ValueError};
+use super::{layout, syntax};
 use crate::language::{choose, tr};
 
 /// The size limit of an inventory in bytes: far above any real one, small enough to parse quickly.
@@ -305,7 +307,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
             ValueError::new(
                 choose("the file contains more than one YAML document", "文件包含多个 YAML 文档"),
                 choose(
-                    "write one file for each cluster: move what follows the line `---` to another file",
+                    "use one file per cluster: move everything after the `---` line to a separate file",
                     "每个集群使用一个文件：请把 `---` 之后的内容移到另一个文件",
                 ),
             )
@@ -314,7 +316,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
         | Error::UnknownAnchor { .. } => ValueError::new(
             choose(
                 "YAML anchors and aliases (`&`, `*`) are not supported here",
-                "YAML 锚点和别名（`&`、`*`）在这里不受支持",
+                "这里不支持 YAML 锚点和别名（`&`、`*`）",
             ),
             choose(
                 "write the value itself; put a value that starts with `&` or `*` in quotes",
@@ -334,7 +336,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
         ),
         // The message does not repeat the tag: it may be the start of a password.
         Error::UnsupportedTag { .. } => ValueError::new(
-            choose("YAML tags (`!…`) are not supported here", "YAML 标签（`!…`）在这里不受支持"),
+            choose("YAML tags (`!…`) are not supported here", "这里不支持 YAML 标签（`!…`）"),
             choose(
                 "remove the tag; put a value that starts with `!` in quotes",
                 "请删除标签；以 `!` 开头的值要加引号",
@@ -346,17 +348,19 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
                 return ParseError::Invalid(place.problem(error, false));
             }
 
-            let error = ValueError::new(
-                tr!("invalid YAML: {}", "不是有效的 YAML：{}", first_line(&other.to_string())),
-                choose(
-                    "check this line and the lines above it for a missing bracket, quote or colon",
-                    "请检查这一行及上面几行：缩进要用空格并对齐，括号、引号和冒号不能遗漏",
-                ),
-            );
-            return ParseError::Invalid(place.problem(error, false));
+            return ParseError::Invalid(place.problem(explained(other), false));
         }
     };
     ParseError::Refused(place.problem(error, false))
+}
+
+fn explained(error: &serde_saphyr::Error) -> ValueError {
+    if let serde_saphyr::Error::ExternalMessage { source, .. } = error
+        && let ExternalMessageSource::Parser(cause) = &**source
+    {
+        return syntax::explain(cause);
+    }
+    syntax::unexplained(&first_line(&error.to_string()))
 }
 
 /// The crate appends its own position, which the problem already has.

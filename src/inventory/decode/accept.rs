@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::codes;
 use crate::inventory::read::{Reading, SectionReader, title};
+use crate::language::{choose, tr};
 
 /// Longer texts are not typing mistakes, and comparing them takes time.
 const LONGEST: usize = 64;
@@ -17,16 +18,31 @@ pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet
         let path = format!("{}/{index}", root.at("accept"));
         let closest = (code.len() <= LONGEST).then(|| codes::closest(code)).flatten();
         let hint = closest.map_or_else(
-            || "`kuboard-ha explain` lists all codes".to_owned(),
-            |close| format!("did you mean `{close}`?"),
+            || {
+                choose("`kuboard-ha explain` lists all codes", "`kuboard-ha explain` 会列出所有代码")
+                    .to_owned()
+            },
+            |close| tr!("did you mean `{close}`?", "是不是想写 `{close}`？"),
         );
-        reading.report.problem(&path, format!("{}: unknown code `{code}`", title(&path)), hint);
+        reading.report.problem(
+            &path,
+            tr!("{}: unknown code `{code}`", "{}：未知的代码 `{code}`", title(&path)),
+            hint,
+        );
     }
 
     if let Some(index) = accepted.iter().position(|code| code == codes::LIFTED_BLOCK) {
         let path = format!("{}/{index}", root.at("accept"));
-        let message = format!("{}: `{}` cannot be hidden", title(&path), codes::LIFTED_BLOCK);
-        reading.report.problem(&path, message, "remove it: a block that `accept` lifts is always printed");
+        let message =
+            tr!("{}: `{}` cannot be hidden", "{}：`{}` 不能隐藏", title(&path), codes::LIFTED_BLOCK);
+        reading.report.problem(
+            &path,
+            message,
+            choose(
+                "remove it: when `accept` overrides a blocking finding, kuboard-ha always says so",
+                "请删除它：`accept` 放行了本来无法继续的问题时，kuboard-ha 总会提示",
+            ),
+        );
     }
     accepted.into_iter().collect()
 }

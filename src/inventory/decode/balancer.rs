@@ -51,7 +51,10 @@ fn parse_address(text: &str) -> Result<IpAddr, ValueError> {
         // The validation decides whether a loopback address is useful.
         Ok(address) if address.is_loopback() => Ok(address),
         Ok(_) => scalar::address(text).map_err(|error| {
-            ValueError::new(error.message, "write an address in the network of the balancer")
+            ValueError::new(
+                error.message,
+                choose("write an address in the balancer's network", "请填写负载均衡所在网段的地址"),
+            )
         }),
         Err(_) => scalar::address(text),
     }

@@ -6,13 +6,18 @@ use crate::inventory::kubeconfig::{self, Access, KubernetesCluster};
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, key_of};
 use crate::inventory::{UrlError, WebUrl, scalar};
-use crate::language::{choose, tr};
+use crate::language::{Text, choose, tr};
 use crate::resource::shown_address;
 use crate::secret::Secret;
 
-const FORM: &str =
-    "write the path of a kubeconfig on this machine, as in `kubeconfig: { file: prod.kubeconfig }`";
-const LIST_HINT: &str = "list the masters of this cluster, as in `apiservers: [https://10.99.15.11:6443]`";
+const FORM: Text = Text(
+    "write the path of a kubeconfig on this machine, as in `kubeconfig: { file: prod.kubeconfig }`",
+    "请填写本机上 kubeconfig 的路径，例如 `kubeconfig: { file: prod.kubeconfig }`",
+);
+const LIST_HINT: Text = Text(
+    "list this cluster's masters, as in `apiservers: [https://10.99.15.11:6443]`",
+    "请列出这个集群的 master，例如 `apiservers: [https://10.99.15.11:6443]`",
+);
 
 /// Reads the section.
 pub(super) fn clusters(
@@ -26,8 +31,9 @@ pub(super) fn clusters(
         }
 
         let cluster = SectionReader::open(reading, &entry.value, &path);
-        let source = cluster.required("kubeconfig", FORM);
-        let access = source.required_value("file", |text| read_kubeconfig(reading, text), FORM).flatten();
+        let source = cluster.required("kubeconfig", FORM.get());
+        let access =
+            source.required_value("file", |text| read_kubeconfig(reading, text), FORM.get()).flatten();
         source.report_unknown_keys();
 
         let apiservers = match cluster.list("apiservers") {
@@ -35,7 +41,7 @@ pub(super) fn clusters(
             None => match access.as_ref().map(server) {
                 Some(Ok(url)) => vec![url],
                 Some(Err(error)) => {
-                    let message = format!("in the kubeconfig, {}", error.message);
+                    let message = tr!("in the kubeconfig, {}", "在 kubeconfig 中，{}", error.message);
                     reading.report.refuse(format!("{path}/kubeconfig"), ValueError { message, ..error });
                     Vec::new()
                 }
@@ -77,11 +83,11 @@ fn advise_context(reading: Reading<'_>, name: &str, path: &str) {
         format!("{path}/kubeconfig"),
         "kubernetes.other-context",
         tr!(
-            "the kubeconfig has a context {name}, but clusters.{name} gets its current context, which is another one",
+            "the kubeconfig has a context called {name}, but clusters.{name} uses the current context, which is a different one",
             "kubeconfig 中有名为 {name} 的 context，但 clusters.{name} 使用的是它的当前 context，两者不同"
         ),
         tr!(
-            "write a file with only this context:\n  kubectl config view --raw --flatten --minify --context {name}",
+            "create a kubeconfig that contains only this context:\n  kubectl config view --raw --flatten --minify --context {name}",
             "请生成只含这个 context 的文件：\n  kubectl config view --raw --flatten --minify --context {name}"
         ),
     );
@@ -100,8 +106,11 @@ fn advise_certificate(reading: Reading<'_>, name: &str, path: &str) {
 /// The apiservers in the list at `path`.
 fn listed(reading: Reading<'_>, texts: &[String], path: &str) -> Vec<String> {
     if texts.is_empty() {
-        let hint = "list them, or remove the key to use the address in the kubeconfig";
-        reading.report.problem(path, "`apiservers` is empty", hint);
+        let hint = choose(
+            "list the apiservers, or remove the key to use the address in the kubeconfig",
+            "请列出 apiserver；或者删除这个键，使用 kubeconfig 中的地址",
+        );
+        reading.report.problem(path, choose("`apiservers` is empty", "`apiservers` 为空"), hint);
     }
     let mut urls = Vec::new();
     for (index, text) in texts.iter().enumerate() {
@@ -119,8 +128,14 @@ fn server(access: &Access) -> Result<String, ValueError> {
     // The import file has no known field for this name, so Kuboard may compare the certificate with the address.
     if access.server_name.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case(url.host)) {
         return Err(ValueError::new(
-            "`tls-server-name` is set, and Kuboard's import has no known setting for it",
-            format!("{LIST_HINT}. Use addresses that their certificates contain"),
+            choose(
+                "`tls-server-name` is set, but Kuboard's import has no known equivalent",
+                "设置了 `tls-server-name`，但 Kuboard 的导入功能没有已知的对应设置",
+            ),
+            tr!(
+                "{LIST_HINT}. Use addresses that are listed in their certificates",
+                "{LIST_HINT}。请使用它们的证书中列出的地址"
+            ),
         ));
     }
     let text = access.server.trim_end_matches('/');
@@ -131,8 +146,12 @@ fn server(access: &Access) -> Result<String, ValueError> {
 fn listed_apiserver(text: &str) -> Result<String, ValueError> {
     let url = text.trim_end_matches('/');
     if apiserver(text)?.written_port.is_none() {
-        let message = format!("`{text}` has no port, and Kuboard needs one");
-        let hint = format!("write {url}:443 if this is the port, or {url}:6443, which most clusters use");
+        let message =
+            tr!("`{text}` has no port, and Kuboard needs one", "`{text}` 没有端口，而 Kuboard 要求写明端口");
+        let hint = tr!(
+            "write {url}:6443, as for most clusters, or {url}:443 if the port really is 443",
+            "大多数集群应写 {url}:6443；如果端口确实是 443，请写 {url}:443"
+        );
         return Err(ValueError::new(message, hint));
     }
     Ok(url.to_owned())
@@ -140,23 +159,41 @@ fn listed_apiserver(text: &str) -> Result<String, ValueError> {
 
 /// An HTTPS URL without a path that a replica can reach.
 fn apiserver(text: &str) -> Result<WebUrl<'_>, ValueError> {
-    let form = "write `https://ADDRESS:PORT`; most clusters use port 6443";
+    let form = choose(
+        "write `https://ADDRESS:PORT`; most clusters use port 6443",
+        "请写 `https://ADDRESS:PORT`；大多数集群使用端口 6443",
+    );
     let (fault, hint) = match WebUrl::parse(text) {
-        Ok(url) if !url.is_https => ("is not the HTTPS URL of an apiserver", form),
+        Ok(url) if !url.is_https => {
+            (choose("is not the HTTPS URL of an apiserver", "不是 apiserver 的 HTTPS URL"), form)
+        }
         Ok(url) if !url.is_root() => (
-            "has a path, as with Rancher's proxy, but the import needs the apiserver itself",
-            "use a kubeconfig of the cluster itself, from one of its masters, and its address without a path",
+            choose(
+                "contains a path, as Rancher's proxy URLs do, but the import must connect to the apiserver itself",
+                "带有路径（例如 Rancher 的代理地址），但导入时必须直接连接 apiserver",
+            ),
+            choose(
+                "use the cluster's own kubeconfig from one of its masters, with an address that has no path",
+                "请使用集群某台 master 上的 kubeconfig，地址中不要带路径",
+            ),
         ),
-        Ok(url) if url.is_local() => {
-            ("is a local address: a replica would connect to its own container", LIST_HINT)
-        }
+        Ok(url) if url.is_local() => (
+            choose(
+                "is a local address: a replica would connect to its own container",
+                "是本机地址：副本会连接到它自己的容器",
+            ),
+            LIST_HINT.get(),
+        ),
         Ok(url) => return Ok(url),
-        Err(UrlError::NoScheme | UrlError::Scheme(_)) => ("is not the HTTPS URL of an apiserver", form),
-        Err(UrlError::Brackets(_)) => {
-            ("has an IPv6 address without brackets", "write `https://[ADDRESS]:PORT`")
+        Err(UrlError::NoScheme | UrlError::Scheme(_)) => {
+            (choose("is not the HTTPS URL of an apiserver", "不是 apiserver 的 HTTPS URL"), form)
         }
-        Err(UrlError::Port(_)) => ("has an invalid port", form),
-        Err(_) => ("is not the URL of an apiserver", form),
+        Err(UrlError::Brackets(_)) => (
+            choose("has an IPv6 address without brackets", "中的 IPv6 地址缺少方括号"),
+            choose("write `https://[ADDRESS]:PORT`", "请写 `https://[ADDRESS]:PORT`"),
+        ),
+        Err(UrlError::Port(_)) => (choose("has an invalid port", "的端口无效"), form),
+        Err(_) => (choose("is not the URL of an apiserver", "不是 apiserver 的 URL"), form),
     };
     // `shown_address` would hide an IPv6 address without brackets.
     let shown = if text.contains(['@', '?']) { shown_address(text) } else { text.to_owned() };

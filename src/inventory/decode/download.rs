@@ -6,6 +6,7 @@ use crate::inventory::model::Download;
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
 use crate::inventory::{UrlError, WebUrl, scalar};
+use crate::language::{choose, tr};
 use crate::resource::{Arch, shown_address};
 
 /// Reads the section.
@@ -30,15 +31,18 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
     while let Some((_, after)) = rest.split_once('{') {
         let Some((name, after)) = after.split_once('}') else { break };
         if !["version", "arch"].contains(&name) {
-            let message = format!("unknown placeholder `{{{name}}}`");
-            return Err(ValueError::new(message, "write `{version}` or `{arch}`"));
+            let message = tr!("unknown placeholder `{{{name}}}`", "未知的占位符 `{{{name}}}`");
+            return Err(ValueError::new(
+                message,
+                choose("write `{version}` or `{arch}`", "请写 `{version}` 或 `{arch}`"),
+            ));
         }
         rest = after;
     }
     if rest.contains(['{', '}']) {
         return Err(ValueError::new(
-            format!("`{}` has an unmatched brace", shown_address(text)),
-            "write placeholders as `{version}` and `{arch}`",
+            tr!("`{}` has an unmatched brace", "`{}` 中的花括号不配对", shown_address(text)),
+            choose("write placeholders as `{version}` and `{arch}`", "占位符请写成 `{version}` 和 `{arch}`"),
         ));
     }
 
@@ -50,16 +54,28 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
             Ok(reading.context.resolve(scalar::path(text)?).to_string_lossy().into_owned())
         }
         Err(UrlError::Scheme(scheme)) => Err(ValueError::new(
-            format!("`{scheme}://` is not supported"),
-            "write an `http://` or `https://` address, or the path of a file on this machine",
+            tr!("`{scheme}://` is not supported", "不支持 `{scheme}://`"),
+            choose(
+                "write an `http://` or `https://` address, or the path of a file on this machine",
+                "请填写 `http://` 或 `https://` 地址，或本机上的文件路径",
+            ),
         )),
         Err(UrlError::Login) => Err(ValueError::new(
-            "the address contains a login, which every plan would show",
-            "use an address without a login, or download the file yourself and write its path",
+            choose(
+                "the address contains credentials, which would appear in every plan",
+                "地址中含有凭据，它们会出现在每份计划中",
+            ),
+            choose(
+                "use an address without credentials, or download the file yourself and write its path",
+                "请使用不含凭据的地址，或者自行下载文件并填写它的路径",
+            ),
         )),
         _ => Err(ValueError::new(
-            format!("`{}` is not a valid address", shown_address(text)),
-            "write it as in `https://mirror.example/FILE`",
+            tr!("`{}` is not a valid address", "`{}` 不是有效的地址", shown_address(text)),
+            choose(
+                "write an address such as `https://mirror.example/FILE`",
+                "请写成 `https://mirror.example/FILE` 的形式",
+            ),
         )),
     }
 }

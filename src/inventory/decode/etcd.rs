@@ -9,6 +9,7 @@ use crate::inventory::model::{Etcd, Host, UpgradeVia};
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, scalar_at};
 use crate::inventory::{EtcdTls, scalar};
+use crate::language::tr;
 use crate::resource::HostName;
 
 /// Reads the section. The defaults are those of Kuboard's manual.
@@ -49,8 +50,12 @@ fn intermediate_version(text: &str) -> Result<String, ValueError> {
         return Ok(text.to_owned());
     }
     Err(ValueError::new(
-        format!("etcd cannot be upgraded to 3.6 from `{}`", text.escape_debug()),
-        format!("write a release of 3.5 from {oldest} on, for example `{}`", newest_etcd()),
+        tr!("etcd cannot be upgraded to 3.6 from `{}`", "etcd 不能从 `{}` 升级到 3.6", text.escape_debug()),
+        tr!(
+            "write a 3.5 release that is {oldest} or later, for example `{}`",
+            "请填写不低于 {oldest} 的 3.5 版本，例如 `{}`",
+            newest_etcd()
+        ),
     ))
 }
 

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use super::tls;
 use crate::inventory::model::{ClientTls, ExternalEtcd};
 use crate::inventory::problem::ValueError;
-use crate::inventory::read::{Reading, SectionReader, listed, title};
+use crate::inventory::read::{Reading, SectionReader, all_of, title};
 use crate::inventory::{WebUrl, scalar};
+use crate::language::{choose, tr};
 
 /// Reads the section `external` of `etcd`, if there is one.
 pub(super) fn external_etcd(reading: Reading<'_>, etcd: &SectionReader<'_>) -> Option<ExternalEtcd> {
@@ -14,9 +15,11 @@ pub(super) fn external_etcd(reading: Reading<'_>, etcd: &SectionReader<'_>) -> O
     let others: Vec<&str> =
         etcd.all().map(|(entry, _)| entry.key.as_str()).filter(|key| *key != "external").collect();
     if !others.is_empty() {
-        let message =
-            "`etcd.external` is an etcd that kuboard-ha does not manage, so `etcd` can have no other key";
-        let hint = format!("remove {}, or remove `external`", listed(&others).replace(" or ", " and "));
+        let message = choose(
+            "`etcd` cannot have other keys next to `external`, because kuboard-ha does not manage an external etcd",
+            "kuboard-ha 不管理外部 etcd，所以 `etcd` 下有 `external` 时不能再有其他键",
+        );
+        let hint = tr!("remove {}, or remove `external`", "请删除 {}，或删除 `external`", all_of(&others));
         reading.report.problem(&section.path, message, hint);
     }
     let endpoints = endpoints(reading, &section);
@@ -32,13 +35,20 @@ pub(super) fn external_etcd(reading: Reading<'_>, etcd: &SectionReader<'_>) -> O
 }
 
 fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAddr> {
-    let hint = "list the members, as in `endpoints: [https://10.99.16.11:2379]`";
+    let hint = choose(
+        "list the members, as in `endpoints: [https://10.99.16.11:2379]`",
+        "请列出成员，例如 `endpoints: [https://10.99.16.11:2379]`",
+    );
     let texts = section.list("endpoints");
     let has_tls = section.node("tls").is_some();
     match &texts {
         None => section.missing("endpoints", hint),
         Some(texts) if texts.is_empty() => {
-            reading.report.problem(section.at("endpoints"), "etcd.external.endpoints is empty", hint);
+            reading.report.problem(
+                section.at("endpoints"),
+                choose("etcd.external.endpoints is empty", "etcd.external.endpoints 为空"),
+                hint,
+            );
         }
         Some(_) => {}
     }
@@ -48,7 +58,10 @@ fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAdd
     for (index, text) in texts.iter().enumerate() {
         let endpoint = endpoint(text, has_tls).and_then(|endpoint| {
             if endpoints.contains(&endpoint) {
-                return Err(ValueError::new(format!("`{text}` is listed twice"), "remove one of them"));
+                return Err(ValueError::new(
+                    tr!("`{text}` is listed twice", "`{text}` 出现了两次"),
+                    choose("remove one of them", "请删除其中一个"),
+                ));
             }
             Ok(endpoint)
         });
@@ -56,7 +69,7 @@ fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAdd
             Ok(endpoint) => endpoints.push(endpoint),
             Err(error) => {
                 let path = format!("{}/{index}", section.at("endpoints"));
-                let message = format!("{}: {}", title(&path), error.message);
+                let message = tr!("{}: {}", "{}：{}", title(&path), error.message);
                 reading.report.refuse(&path, ValueError { message, ..error });
             }
         }
@@ -66,21 +79,34 @@ fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAdd
 
 /// The address of `https://10.99.16.11:2379`.
 fn endpoint(text: &str, has_tls: bool) -> Result<SocketAddr, ValueError> {
-    let form = "write `https://ADDRESS:PORT` with the IP address of the member";
-    let invalid = || ValueError::new(format!("`{text}` is not the URL of an etcd member"), form);
+    let form = choose(
+        "write `https://ADDRESS:PORT` with the member's IP address",
+        "请写 `https://ADDRESS:PORT`，其中的地址是成员的 IP 地址",
+    );
+    let invalid = || {
+        ValueError::new(
+            tr!("`{text}` is not the URL of an etcd member", "`{text}` 不是 etcd 成员的 URL"),
+            form,
+        )
+    };
     let url = WebUrl::parse(text).ok().filter(WebUrl::is_root).ok_or_else(invalid)?;
     let endpoint = SocketAddr::from(url.address.zip(url.written_port).ok_or_else(invalid)?);
     scalar::address(&endpoint.ip().to_string())?;
     match (url.is_https, has_tls) {
         (true, true) | (false, false) => Ok(endpoint),
         (true, false) => Err(ValueError::new(
-            format!("`{text}` needs `etcd.external.tls`"),
-            "add `tls` with `ca`, `certificate` and `key`. kubeadm has these files in /etc/kubernetes/pki: etcd/ca.crt, \
-             apiserver-etcd-client.crt and apiserver-etcd-client.key",
+            tr!("`{text}` needs `etcd.external.tls`", "`{text}` 需要 `etcd.external.tls`"),
+            choose(
+                "add `tls` with `ca`, `certificate` and `key`. kubeadm keeps these files in /etc/kubernetes/pki: etcd/ca.crt, apiserver-etcd-client.crt and apiserver-etcd-client.key",
+                "请添加 `tls`，并填写 `ca`、`certificate` 和 `key`。kubeadm 把这些文件放在 /etc/kubernetes/pki 下：etcd/ca.crt、apiserver-etcd-client.crt 和 apiserver-etcd-client.key",
+            ),
         )),
         (false, true) => Err(ValueError::new(
-            format!("`{text}` is not encrypted, but `etcd.external.tls` is set"),
-            "write `https://`, or remove `tls`",
+            tr!(
+                "`{text}` is not encrypted, but `etcd.external.tls` is set",
+                "`{text}` 没有加密，但设置了 `etcd.external.tls`"
+            ),
+            choose("write `https://`, or remove `tls`", "请改用 `https://`，或删除 `tls`"),
         )),
     }
 }

@@ -9,6 +9,7 @@ use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, key_of, scalar_at};
 use crate::inventory::scalar;
 use crate::inventory::tree::{Node, Shape};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// The most machines behind all ports together. A machine counts once for each of its ports.
@@ -25,11 +26,17 @@ pub(super) fn forward(
     for (entry, path) in section.all() {
         targets += entry.key.split(',').count() * entry.value.items().len().max(1);
         if targets > MOST_TARGETS {
-            let message = format!("the forwarded ports have more than {MOST_TARGETS} machines in total");
+            let message = tr!(
+                "the forwarded ports list more than {MOST_TARGETS} machines in total",
+                "转发端口后面的机器总数超过 {MOST_TARGETS} 台"
+            );
             reading.report.problem(
                 &section.path,
                 message,
-                "forward fewer ports, or list fewer machines for each",
+                choose(
+                    "forward fewer ports, or list fewer machines for each",
+                    "请减少转发的端口，或减少每个端口后面的机器",
+                ),
             );
             break;
         }
@@ -44,8 +51,15 @@ pub(super) fn forward(
             };
             let machines = machines(reading, &entry.value, &path, port, all);
             if forward.insert(port, machines).is_some() {
-                let message = format!("port {port} is forwarded twice");
-                reading.report.problem(key_of(&path), message, "list all machines of a port on one line");
+                let message = tr!("port {port} is forwarded twice", "端口 {port} 被转发了两次");
+                reading.report.problem(
+                    key_of(&path),
+                    message,
+                    choose(
+                        "list all the machines for a port on one line",
+                        "请把同一个端口的所有机器写在一行",
+                    ),
+                );
             }
         }
     }
@@ -62,8 +76,15 @@ fn machines(
     let items = match &node.shape {
         Shape::List(items) if !items.is_empty() => items,
         _ => {
-            let hint = format!("list the machines behind it, as in `{port}: [192.168.0.1, 192.168.0.2]`");
-            reading.report.problem(path, format!("port {port} has no list of machines"), hint);
+            let hint = tr!(
+                "list the machines behind this port, as in `{port}: [192.168.0.1, 192.168.0.2]`",
+                "请列出这个端口后面的机器，例如 `{port}: [192.168.0.1, 192.168.0.2]`"
+            );
+            reading.report.problem(
+                path,
+                tr!("port {port} needs a list of machines", "端口 {port} 缺少机器列表"),
+                hint,
+            );
             return Vec::new();
         }
     };
@@ -77,8 +98,9 @@ fn machines(
         };
 
         if machines.contains(&machine) {
-            let message = format!("port {port} lists `{}` twice", machine.name);
-            reading.report.problem(here, message, "remove one of them");
+            let message =
+                tr!("port {port} lists `{}` twice", "端口 {port} 的列表中 `{}` 出现了两次", machine.name);
+            reading.report.problem(here, message, choose("remove one of them", "请删除其中一个"));
         } else {
             machines.push(machine);
         }
@@ -101,8 +123,11 @@ fn machine(text: &str, port: u16, all: &BTreeMap<HostName, Host>) -> Result<Mach
     } else {
         let host = hosts::known(name, all).map_err(|error| {
             let hint = error.hint.unwrap_or_default();
-            let end = if hint.ends_with('?') { "" } else { "." };
-            let hint = format!("{hint}{end} For a machine that is not in `hosts`, write its IP address");
+            let end = if hint.ends_with(['?', '？']) { "" } else { choose(".", "。") };
+            let hint = tr!(
+                "{hint}{end} For a machine that is not in `hosts`, write its IP address",
+                "{hint}{end}不在 `hosts` 中的机器请写 IP 地址"
+            );
             ValueError::new(error.message, hint)
         })?;
         all.get(&host).map_or(IpAddr::from([0, 0, 0, 0]), |host| host.address)

@@ -83,7 +83,7 @@ pub(super) fn names(
         } else if let Err(error) = known(name.as_str(), hosts) {
             reading.report.refuse(
                 &path,
-                ValueError { message: format!("{}: {}", title(&path), error.message), ..error },
+                ValueError { message: tr!("{}: {}", "{}：{}", title(&path), error.message), ..error },
             );
         } else {
             names.push(name);
@@ -120,8 +120,10 @@ fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Ho
     }
 
     let section = SectionReader::open(reading, node, path);
-    let hint =
-        choose("write the IP address on which other hosts reach it", "请填写其他主机访问它所用的 IP 地址");
+    let hint = choose(
+        "write the IP address at which other hosts can reach this host",
+        "请填写其他主机访问这台主机所用的 IP 地址",
+    );
     let address = section.required_value("address", scalar::host_address, hint).unwrap_or(BROKEN);
     let agent_address = section.value("agent_address", scalar::endpoint);
     let interface = section.value("interface", scalar::interface);
@@ -163,10 +165,13 @@ fn persist(text: &str) -> Result<Duration, ValueError> {
     if text == "off" {
         return Ok(Duration::ZERO);
     }
-    let hint = "write `off`, or how long connections stay open: `60s`, `5m`";
+    let hint = choose(
+        "write `off`, or how long connections should stay open: `60s`, `5m`",
+        "请写 `off`，或连接保持的时长，例如 `60s`、`5m`",
+    );
     let duration = scalar::duration(text).map_err(|error| ValueError::new(error.message, hint))?;
     if duration.is_zero() || text.ends_with("ms") {
-        return Err(ValueError::new(format!("`{text}` is too short"), hint));
+        return Err(ValueError::new(tr!("`{text}` is too short", "`{text}` 太短"), hint));
     }
     Ok(duration)
 }
@@ -198,7 +203,7 @@ fn filled_in(text: &str) -> Result<&str, ValueError> {
     if text == CHANGE {
         return Err(ValueError::new(
             tr!("`{CHANGE}` is a placeholder", "`{CHANGE}` 只是占位符"),
-            choose("write the value, or remove the key", "请填写实际的值，或删除这个键"),
+            choose("replace it with the real value, or remove the key", "请填写实际的值，或删除这个键"),
         ));
     }
     Ok(text)

@@ -12,7 +12,7 @@ use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, key_of, scalar_at, secret};
 use crate::inventory::scalar;
 use crate::inventory::tree::Shape;
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 const AUDIT: [(&str, Audit); 3] =
@@ -96,24 +96,43 @@ fn docker_archive(reading: Reading<'_>, section: SectionReader<'_>) -> Option<Do
 }
 
 fn docker_version(text: &str) -> Result<String, ValueError> {
-    let hint = format!("write a release from 20.10.10 on, for example `{DOCKER_VERSION}`");
+    let hint = tr!(
+        "write version 20.10.10 or later, for example `{DOCKER_VERSION}`",
+        "请填写 20.10.10 或更高的版本，例如 `{DOCKER_VERSION}`"
+    );
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let numbers: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
     match numbers.filter(|numbers| is_plain && numbers.len() == 3) {
-        None => Err(ValueError::new(format!("`{}` is not a Docker version", text.escape_debug()), hint)),
-        Some(numbers) if numbers[..] < [20, 10, 10][..] => {
-            Err(ValueError::new(format!("Docker {text} is too old for Kuboard's image"), hint))
-        }
+        None => Err(ValueError::new(
+            tr!("`{}` is not a Docker version", "`{}` 不是 Docker 的版本号", text.escape_debug()),
+            hint,
+        )),
+        Some(numbers) if numbers[..] < [20, 10, 10][..] => Err(ValueError::new(
+            tr!(
+                "Docker {text} is too old for Kuboard's image",
+                "Docker {text} 太旧，无法运行 Kuboard 的镜像"
+            ),
+            hint,
+        )),
         Some(_) => Ok(text.to_owned()),
     }
 }
 
 fn registry(section: SectionReader<'_>) -> Option<Registry> {
-    let username =
-        section.required_value("username", scalar::line, "write the user name for the image registry");
+    let username = section.required_value(
+        "username",
+        scalar::line,
+        choose("write the user name for the image registry", "请填写镜像仓库的用户名"),
+    );
     let password = section.secret("password");
     if section.node("password").is_none() {
-        section.missing("password", "write where the value comes from: `{ env: NAME }` or `{ file: PATH }`");
+        section.missing(
+            "password",
+            choose(
+                "write where the value comes from: `{ env: NAME }` or `{ file: PATH }`",
+                "请写明值的来源：`{ env: NAME }` 或 `{ file: PATH }`",
+            ),
+        );
     }
     section.report_unknown_keys();
     username.zip(password).map(|(username, password)| Registry { username, password })

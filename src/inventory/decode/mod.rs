@@ -28,7 +28,7 @@ const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("prese
 pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let root = SectionReader::open(reading, tree, "");
     let hint = choose(
-        "write `cluster: kuboard`, for example; the hosts have a folder with this name",
+        "write `cluster: kuboard`, for example; the name is also used for a directory on the hosts",
         "例如写 `cluster: kuboard`；主机上会有一个同名目录",
     );
     let cluster = root.required_value("cluster", scalar::cluster, hint).unwrap_or_default();
@@ -46,9 +46,9 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let etcd = Optional::new(etcd, root.node("etcd").is_some() && external_etcd.is_none());
 
     let questdb = root.section("questdb");
-    let audit_days = questdb
-        .as_ref()
-        .and_then(|section| section.value("retention", |text| backup::period("audit records", text)));
+    let audit_days = questdb.as_ref().and_then(|section| {
+        section.value("retention", |text| backup::period(choose("audit records", "审计记录"), text))
+    });
     let questdb = questdb.map(|section| questdb::questdb(reading, section, &hosts));
 
     let load_balancer = root.section("load_balancer");

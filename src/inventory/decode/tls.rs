@@ -27,7 +27,10 @@ pub(super) fn pem(
     section: &SectionReader<'_>,
     key: &'static str,
 ) -> Option<(PathBuf, String)> {
-    let hint = "write the path of the PEM chain on this machine";
+    let hint = choose(
+        "write the path of the PEM certificate chain on this machine",
+        "请填写本机上 PEM 证书链的路径",
+    );
     section.required_value(key, |text| read_certificates(reading, &section.at(key), text), hint)
 }
 
@@ -43,14 +46,14 @@ fn read_certificates(
     }
 
     let hint = choose(
-        "write the path of a PEM file on this machine; a relative path starts at the inventory's folder",
+        "write the path of a PEM file on this machine; a relative path starts from the inventory's directory",
         "请填写本机上 PEM 文件的路径；相对路径从清单所在的目录算起",
     );
     let pem = reading.context.read_file(&path, &tr!("cannot read `{text}`", "无法读取 `{text}`"), hint)?;
 
     if pem.contains("PRIVATE KEY-----") {
         let hint = choose(
-            "move the key to a separate file and name that file under `key`; the certificate is public",
+            "the certificate is public, so move the private key to a separate file and set `key` to that file",
             "证书是公开的：请把私钥移到单独的文件，并写在 `key` 下",
         );
         return Err(ValueError::new(
@@ -64,11 +67,11 @@ fn read_certificates(
             "请转换它，并把服务器证书放在最前面：\n  openssl pkcs7 -print_certs -in {} -out NEW.pem",
             word(text)
         );
-        return Err(ValueError::new(tr!("`{text}` is in the format P7B", "`{text}` 是 P7B 格式"), hint));
+        return Err(ValueError::new(tr!("`{text}` is in P7B format", "`{text}` 是 P7B 格式"), hint));
     }
     if !pem.contains("-----BEGIN CERTIFICATE-----") {
         let hint = choose(
-            "write a PEM file with the server's certificate first (`-----BEGIN CERTIFICATE-----`), then its chain",
+            "use a PEM file that starts with the server's certificate (`-----BEGIN CERTIFICATE-----`), followed by its chain",
             "PEM 文件应先放服务器证书（`-----BEGIN CERTIFICATE-----`），再放证书链",
         );
         return Err(ValueError::new(
@@ -79,11 +82,14 @@ fn read_certificates(
 
     if let Some(PemFlaw { cause, hint, follows_complete }) = flaw(&pem, "CERTIFICATE") {
         if !follows_complete {
-            return Err(ValueError::new(format!("`{text}` is not valid PEM: {cause}"), hint));
+            return Err(ValueError::new(
+                tr!("`{text}` is not valid PEM: {cause}", "`{text}` 不是有效的 PEM：{cause}"),
+                hint,
+            ));
         }
         // HAProxy starts with the certificates before the flaw, so a cluster may run with this file.
         let message =
-            tr!("not all certificates in {text} can be read: {cause}", "{text} 中有证书无法读取：{cause}");
+            tr!("some certificates in {text} cannot be read: {cause}", "{text} 中有证书无法读取：{cause}");
         reading.report.advise(key_path, "inventory.incomplete-pem", message, hint);
     }
     Ok((path, pem))

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use super::endpoint::{ClusterEndpoint, endpoint};
 use super::forward::{self, Forwarding, overlap};
 use super::machine::{Installation, ListedMachine, group_name};
-use super::{READABLE, mistake};
+use super::{mistake, what_init_reads};
 use crate::inventory::problem::Problem;
+use crate::language::tr;
 
 pub(super) const CONTROL_PLANE: &[&str] =
     &["kube-control-plane", "kube-controlplane", "kube-master", "control-plane", "controlplane", "master"];
@@ -56,10 +57,16 @@ pub(super) struct Balancing<'m> {
 pub(super) fn choose(installation: &Installation) -> Result<Balancing<'_>, Problem> {
     let control_plane = installation.in_groups(CONTROL_PLANE);
     if control_plane.is_empty() {
-        let hint = format!(
-            "`init` reads {READABLE}. List the control plane in a group such as `kube_control_plane` or `master`"
+        let hint = tr!(
+            "{}. List the control plane hosts in a group such as `kube_control_plane` or `master`",
+            "{}。请把控制平面的主机列在 `kube_control_plane` 或 `master` 这样的组中",
+            what_init_reads()
         );
-        return Err(mistake(1, "the file has no host in the control plane of Kubernetes", hint));
+        return Err(mistake(
+            1,
+            tr!("the file lists no Kubernetes control plane host", "文件中没有 Kubernetes 控制平面的主机"),
+            hint,
+        ));
     }
     let gateways = installation.in_groups(RAINBOND_GATEWAYS);
     let behind = if gateways.is_empty() { &control_plane } else { &gateways };

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde_saphyr::granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, Tag, options};
 
 use super::limits::{LEVELS, NAME, VALUES};
-use super::mistake;
 use super::value::{FileEntry, FileMapping, FileValue, ValueShape};
-use crate::inventory::layout;
+use super::{mistake, refused};
 use crate::inventory::problem::Problem;
+use crate::inventory::{layout, syntax};
+use crate::language::choose;
 
 const MERGE_KEY: &str = "<<";
 
@@ -69,7 +70,14 @@ impl DocumentBuilder {
             }
             Event::Alias(anchor) => {
                 let repeated = self.anchors.get(&anchor).cloned().ok_or_else(|| {
-                    mistake(line, "this alias is inside the value of its own anchor", "remove the alias")
+                    mistake(
+                        line,
+                        choose(
+                            "this alias refers to the value that contains it",
+                            "这个别名引用了包含它自己的值",
+                        ),
+                        choose("remove the alias", "请删除这个别名"),
+                    )
                 })?;
                 self.count(repeated.values, repeated.levels, line)?;
                 self.place(repeated, 0);
@@ -137,8 +145,15 @@ fn mapping(items: &[FileValue]) -> Result<ValueShape, Problem> {
             }
             ValueShape::Null => {}
             _ => {
-                let hint = "write `key: value`; put a value that starts with `{{` in quotes";
-                return Err(mistake(key.line, "a key must be a single value", hint));
+                let hint = choose(
+                    "write `key: value`; put a value that starts with `{{` in quotes",
+                    "请写成 `key: value`；以 `{{` 开头的值要加引号",
+                );
+                return Err(mistake(
+                    key.line,
+                    choose("a key must be a single value", "键必须是单个值"),
+                    hint,
+                ));
             }
         }
     }
@@ -152,16 +167,18 @@ fn syntax_problem(error: &ScanError, text: &str) -> Problem {
         ErrorKind::RecursionLimitExceeded => LEVELS.exceeded(line),
         ErrorKind::UnknownAnchor => mistake(
             line,
-            "this alias (`*`) has no anchor (`&`) above it",
-            "correct its name; put a value that starts with `*` in quotes",
+            choose(
+                "this alias (`*`) has no anchor (`&`) above it",
+                "这个别名（`*`）前面没有对应的锚点（`&`）",
+            ),
+            choose(
+                "correct its name; put a value that starts with `*` in quotes",
+                "请更正名称；以 `*` 开头的值要加引号",
+            ),
         ),
         _ => match layout::mistake(text, line) {
             Some((place, error)) => place.problem(error, false),
-            None => mistake(
-                line,
-                format!("invalid YAML: {}", error.info()),
-                "check this line and the lines above it for a missing bracket, quote or colon",
-            ),
+            None => refused(line, syntax::explain(error)),
         },
     }
 }

@@ -7,6 +7,7 @@ use super::limits::{GROUPS, NAME};
 use super::mistake;
 use super::value::{FileMapping, FileValue};
 use crate::inventory::problem::Problem;
+use crate::language::{choose, tr};
 
 /// The group of all hosts.
 pub(super) const ALL: &str = "all";
@@ -48,12 +49,29 @@ impl HostGroups {
         };
         for (name, group) in &self.0 {
             if !is_declared(name) {
-                let hint = format!("add a section `[{name}]`, or correct the name");
-                return Err(mistake(group.line, format!("`[{name}:vars]` belongs to no group"), hint));
+                let hint = tr!(
+                    "add a section `[{name}]`, or correct the name",
+                    "请添加 `[{name}]` 这一节，或更正名称"
+                );
+                return Err(mistake(
+                    group.line,
+                    tr!(
+                        "`[{name}:vars]` refers to a group that does not exist",
+                        "`[{name}:vars]` 对应的组不存在"
+                    ),
+                    hint,
+                ));
             }
             if let Some((child, line)) = group.children.iter().find(|(child, _)| !is_declared(child)) {
-                let message = format!("the group `{name}` contains the unknown group `{child}`");
-                return Err(mistake(*line, message, "add this group, or correct the name"));
+                let message = tr!(
+                    "the group `{name}` contains the unknown group `{child}`",
+                    "组 `{name}` 包含未知的组 `{child}`"
+                );
+                return Err(mistake(
+                    *line,
+                    message,
+                    choose("add this group, or correct the name", "请添加这个组，或更正名称"),
+                ));
             }
         }
         Ok(())
@@ -80,8 +98,11 @@ impl HostGroups {
         let line = self.0.values().flat_map(|group| group.children.values()).min().copied().unwrap_or(1);
         Err(mistake(
             line,
-            "some groups contain each other",
-            "remove one of them from the children of the other",
+            choose("some groups contain each other", "有些组互相包含"),
+            choose(
+                "remove one of these groups from the other's children",
+                "请把其中一个组从另一个组的子组中删除",
+            ),
         ))
     }
 

@@ -8,6 +8,7 @@ use super::setting::is_template;
 use super::value::{FileMapping, FileValue};
 use super::{documents, mistake, words};
 use crate::inventory::problem::Problem;
+use crate::language::{choose, tr};
 
 /// What the lines of a section are.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,15 +33,32 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
                 Some("children") => SectionKind::Children,
                 Some("vars") => SectionKind::Vars,
                 Some(other) => {
-                    let message = format!("`[{name}:{other}]` is no kind of section");
-                    return Err(mistake(number, message, "write `children` or `vars` after the colon"));
+                    let message = tr!(
+                        "`[{name}:{other}]` is not a known kind of section",
+                        "`[{name}:{other}]` 的类型无法识别"
+                    );
+                    return Err(mistake(
+                        number,
+                        message,
+                        choose(
+                            "write `children` or `vars` after the colon",
+                            "请在冒号后面写 `children` 或 `vars`",
+                        ),
+                    ));
                 }
             };
             name.clone_into(&mut group);
             file.groups.open(name, number)?.is_declared |= kind != SectionKind::Vars;
         } else if line.starts_with('[') && line.ends_with(']') {
-            let hint = "write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces";
-            return Err(mistake(number, "this is not the start of a section", hint));
+            let hint = choose(
+                "write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces",
+                "请写 `[GROUP]`、`[GROUP:children]` 或 `[GROUP:vars]`，不要带空格",
+            );
+            return Err(mistake(
+                number,
+                choose("this is not a valid section header", "这一节的标题无效"),
+                hint,
+            ));
         } else {
             match kind {
                 SectionKind::Hosts => add_host(&mut file, &group, line, number)?,
@@ -68,14 +86,22 @@ fn section(line: &str) -> Option<(&str, Option<&str>)> {
 
 /// Adds `NAME key=value …`. No message repeats a word: it may be part of a password.
 fn add_host(file: &mut GroupedMachines, group: &str, line: &str, number: usize) -> Result<(), Problem> {
-    let words = words::split(line)
-        .ok_or_else(|| mistake(number, "a quote is not closed", "close it, or put the value in quotes"))?;
+    let words = words::split(line).ok_or_else(|| {
+        mistake(
+            number,
+            choose("a quote is not closed", "引号没有闭合"),
+            choose(
+                "add the closing quote, or put the whole value in quotes",
+                "请补上引号，或给整个值加上引号",
+            ),
+        )
+    })?;
     let Some((pattern, variables)) = words.split_first() else { return Ok(()) };
     let mut settings = FileMapping::default();
     for variable in variables {
         let (key, value) = variable.split_once('=').ok_or_else(|| {
-            let hint = "write `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; put a value with spaces in quotes";
-            mistake(number, "a word after the name of the host has no `=`", hint)
+            let hint = choose("write `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; put a value with spaces in quotes", "请写 `NAME KEY=VALUE KEY=VALUE`，`=` 两边不要有空格；含有空格的值要加引号");
+            mistake(number, choose("a word after the host name has no `=`", "主机名后面有一项缺少 `=`"), hint)
         })?;
         settings.set(key, value_of(value, number));
     }
@@ -84,9 +110,13 @@ fn add_host(file: &mut GroupedMachines, group: &str, line: &str, number: usize) 
 
 /// Adds `key = value`.
 fn add_variable(file: &mut GroupedMachines, group: &str, line: &str, number: usize) -> Result<(), Problem> {
-    let (key, value) = line
-        .split_once('=')
-        .ok_or_else(|| mistake(number, "this variable has no `=`", "write `KEY=VALUE`, one on each line"))?;
+    let (key, value) = line.split_once('=').ok_or_else(|| {
+        mistake(
+            number,
+            choose("this variable has no `=`", "这个变量缺少 `=`"),
+            choose("write one `KEY=VALUE` per line", "请每行写一个 `KEY=VALUE`"),
+        )
+    })?;
     file.groups.open(group, number)?.variables.set(key.trim(), value_of(value.trim(), number));
     Ok(())
 }

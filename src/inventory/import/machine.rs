@@ -10,6 +10,7 @@ use super::value::FileValue;
 use super::{mistake, refused};
 use crate::inventory::problem::Problem;
 use crate::inventory::scalar;
+use crate::language::tr;
 
 /// A machine of the file.
 pub(super) struct ListedMachine {
@@ -111,9 +112,17 @@ impl ListedMachine {
     }
 
     fn address(&self, names: &[&'static str]) -> Result<MachineAddress, Problem> {
-        let hint = format!("write its IP address as `{}`", self.keys.own_address[0]);
+        let hint = tr!(
+            "set `{}` to the host's IP address",
+            "请在 `{}` 中填写这台主机的 IP 地址",
+            self.keys.own_address[0]
+        );
         let Some(setting) = self.setting(names).or_else(|| self.name_as_address()) else {
-            return Err(mistake(self.line, format!("`{}` has no IP address", self.name), hint));
+            return Err(mistake(
+                self.line,
+                tr!("`{}` has no IP address", "`{}` 没有 IP 地址", self.name),
+                hint,
+            ));
         };
         let Some(text) = setting.known() else {
             return Ok(MachineAddress { ip: None, origin: setting.why_unknown() });
@@ -122,7 +131,11 @@ impl ListedMachine {
             return Ok(MachineAddress { ip: None, origin: format!("{} is a DNS name", setting.key) });
         }
         let ip = scalar::address(of_dual_stack(text)).map_err(|error| {
-            mistake(setting.line, format!("{} of `{}`: {}", setting.key, self.name, error.message), hint)
+            mistake(
+                setting.line,
+                tr!("{0} of `{1}`: {2}", "`{1}` 的 {0}：{2}", setting.key, self.name, error.message),
+                hint,
+            )
         })?;
         Ok(MachineAddress { ip: Some(ip), origin: setting.key.to_owned() })
     }

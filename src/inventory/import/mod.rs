@@ -33,12 +33,21 @@ mod yaml;
 
 use self::machine::{Installation, ListedMachine};
 use super::problem::{Position, Problem, ValueError};
+use crate::language::{choose, tr};
 pub(super) use setting::CHANGE;
 pub(crate) use variables::VariableFile;
 
 /// What [`import`] reads, for messages.
 pub const READABLE: &str =
     "the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond";
+
+/// The hint for a file that [`import`] does not recognise.
+fn what_init_reads() -> String {
+    tr!(
+        "`init` reads {READABLE}",
+        "`init` 可以读取 Ansible（KubeSphere 2.1、kubespray、kubeasz）、KubeKey、RKE 或 Rainbond 的清单"
+    )
+}
 
 /// An inventory made from an installer's file.
 #[derive(Clone, Debug)]
@@ -75,12 +84,16 @@ pub(crate) fn is_installers_file(text: &str) -> bool {
 fn read(text: &str) -> Result<Installation, Problem> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text).replace("\r\n", "\n").replace('\r', "\n");
     if text.contains('\0') {
-        return Err(mistake(1, "this is not UTF-8 text", "save the file as UTF-8"));
+        return Err(mistake(
+            1,
+            choose("this is not UTF-8 text", "这不是 UTF-8 文本"),
+            choose("save the file as UTF-8", "请把文件另存为 UTF-8"),
+        ));
     }
     let Some(first) =
         text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(['#', ';']))
     else {
-        return Err(mistake(1, "the file is empty", format!("`init` reads {READABLE}")));
+        return Err(mistake(1, choose("the file is empty", "文件是空的"), what_init_reads()));
     };
     let installation = if is_yaml(first) { yaml::read(&text) } else { ini::read(&text) };
     installation.map(balancer::guess_control_plane)

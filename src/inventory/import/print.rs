@@ -12,6 +12,7 @@ use super::setting::CHANGE;
 use crate::inventory::problem::Problem;
 use crate::inventory::scalar;
 use crate::inventory::text::{numbered, quoted, row};
+use crate::language::{choose, tr};
 
 /// The name of the cluster if the file has none.
 const CLUSTER: &str = "kubernetes";
@@ -124,8 +125,12 @@ fn balancer_hosts(balancing: &Balancing<'_>) -> Result<Vec<BalancerHost>, Proble
     let host = |machine: &&ListedMachine| {
         let name = machine.host_name()?;
         if let Some(first) = lines.insert(name.clone(), machine.line) {
-            let message = format!("`{}` and the host on line {first} both become `{name}`", machine.name);
-            return Err(mistake(machine.line, message, "rename one of them"));
+            let message = tr!(
+                "`{}` and the host on line {first} would both be named `{name}`",
+                "`{}` 和第 {first} 行的主机都会被命名为 `{name}`",
+                machine.name
+            );
+            return Err(mistake(machine.line, message, choose("rename one of them", "请给其中一台改名")));
         }
         Ok(BalancerHost { name, address: machine.own_address()? })
     };

@@ -3,13 +3,14 @@
 use super::limits::{HOSTS, NAME};
 use super::mistake;
 use crate::inventory::problem::Problem;
+use crate::language::{Text, choose};
 
-const TOO_MANY: &str = "the name stands for more than 5000 hosts";
+const TOO_MANY: Text = Text("the name expands to more than 5000 hosts", "这个名称展开后超过 5000 台主机");
 
 /// The names that a name on this line stands for.
 pub(super) fn names(name: &str, line: usize) -> Result<Vec<String>, Problem> {
     NAME.check(name.len(), line)?;
-    expand(name).map_err(|why| mistake(line, why, "correct the name of the host"))
+    expand(name).map_err(|why| mistake(line, why, choose("correct the host name", "请更正主机名")))
 }
 
 /// Expands all ranges of a name. `[01:10]` keeps the zeros, `[a:c]` counts letters, and a third number is the step. The error
@@ -18,10 +19,11 @@ fn expand(name: &str) -> Result<Vec<String>, &'static str> {
     let mut names = vec![String::new()];
     let mut rest = name;
     while let Some((before, after)) = rest.split_once('[') {
-        let (range, tail) = after.split_once(']').ok_or("`[` has no `]`")?;
+        let (range, tail) =
+            after.split_once(']').ok_or(choose("`[` has no closing `]`", "`[` 缺少对应的 `]`"))?;
         let values = values(range)?;
         if names.len() * values.len() > HOSTS.most {
-            return Err(TOO_MANY);
+            return Err(TOO_MANY.get());
         }
         names = names
             .iter()
@@ -37,14 +39,17 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
     let (start, end, step) = match parts[..] {
         [start, end] => (start, end, 1),
         [start, end, step] => (start, end, step.parse().ok().filter(|step| *step > 0).unwrap_or(0)),
-        _ => return Err("a range is written as `[1:3]`"),
+        _ => return Err(choose("a range must look like `[1:3]`", "范围应写成 `[1:3]` 的形式")),
     };
     let all: Vec<String> = match (single_letter(start), single_letter(end)) {
         (Some(start), Some(end)) => (start..=end).map(|letter| char::from(letter).to_string()).collect(),
         _ => numbers(if start.is_empty() { "0" } else { start }, end)?,
     };
     if all.is_empty() || step == 0 {
-        return Err("the range is empty: write the smaller value first");
+        return Err(choose(
+            "the range is empty: write the smaller value first",
+            "范围为空：请把较小的值写在前面",
+        ));
     }
     Ok(all.into_iter().step_by(step).collect())
 }
@@ -57,14 +62,19 @@ fn single_letter(text: &str) -> Option<u8> {
 }
 
 fn numbers(start: &str, end: &str) -> Result<Vec<String>, &'static str> {
-    let number = |text: &str| text.parse::<u32>().map_err(|_| "a range is written as `[1:3]`");
+    let number = |text: &str| {
+        text.parse::<u32>().map_err(|_| choose("a range must look like `[1:3]`", "范围应写成 `[1:3]` 的形式"))
+    };
     let width = if start.starts_with('0') && start.len() > 1 { start.len() } else { 0 };
     if width > 0 && width != end.len() {
-        return Err("both ends of the range need the same number of digits");
+        return Err(choose(
+            "both ends of the range need the same number of digits",
+            "范围两端的位数必须相同",
+        ));
     }
     let (start, end) = (number(start)?, number(end)?);
     if end.saturating_sub(start) > 100_000 {
-        return Err(TOO_MANY);
+        return Err(TOO_MANY.get());
     }
     Ok((start..=end).map(|number| format!("{number:0width$}")).collect())
 }

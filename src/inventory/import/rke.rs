@@ -7,6 +7,7 @@ use super::mistake;
 use super::setting::is_template;
 use super::value::FileValue;
 use crate::inventory::problem::Problem;
+use crate::language::{choose, tr};
 
 const ROLES: [&str; 3] = ["controlplane", "etcd", "worker"];
 
@@ -25,14 +26,24 @@ pub(super) fn read(tree: &FileValue) -> Result<Installation, Problem> {
 
         for role in node.names_at("role") {
             if !ROLES.contains(&&*role.key) {
-                let hint = "write `controlplane`, `etcd` or `worker`";
-                return Err(mistake(role.line, format!("RKE has no role `{}`", role.key), hint));
+                let hint = choose(
+                    "write `controlplane`, `etcd` or `worker`",
+                    "请写 `controlplane`、`etcd` 或 `worker`",
+                );
+                return Err(mistake(
+                    role.line,
+                    tr!("RKE has no role `{}`", "RKE 没有 `{}` 这个角色", role.key),
+                    hint,
+                ));
             }
             machine.groups.insert(role.key);
         }
         if machine.groups.is_empty() {
-            let hint = "write `role: [controlplane, etcd, worker]`, or some of these";
-            return Err(mistake(node.line, format!("`{name}` has no role"), hint));
+            let hint = choose(
+                "write `role: [controlplane, etcd, worker]`, or only some of these roles",
+                "请写 `role: [controlplane, etcd, worker]`，或其中的一部分",
+            );
+            return Err(mistake(node.line, tr!("`{name}` has no role", "`{name}` 没有角色"), hint));
         }
         machines.push(machine);
     }
@@ -56,7 +67,11 @@ fn nodes(tree: &FileValue) -> &[FileValue] {
 /// The name that RKE gives to a node, or its number if that name is a template.
 fn name(node: &FileValue, number: usize) -> Result<String, Problem> {
     let Some(address) = node.text_at(&["address"]) else {
-        return Err(mistake(node.line, "this node has no address", "write `address: ADDRESS`"));
+        return Err(mistake(
+            node.line,
+            choose("this node has no address", "这个节点没有地址"),
+            choose("write `address: ADDRESS`", "请写 `address: ADDRESS`"),
+        ));
     };
     let name = node.text_at(&["hostname_override"]).unwrap_or(address);
     NAME.check(name.len(), node.line)?;

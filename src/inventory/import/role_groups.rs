@@ -9,6 +9,7 @@ use super::machine::{Installation, ListedMachine, group_name};
 use super::value::{FileValue, ValueShape};
 use super::{mistake, range};
 use crate::inventory::problem::Problem;
+use crate::language::{choose, tr};
 
 /// Reads the machines in `content`, which is the whole file or its `spec`.
 pub(super) fn read(
@@ -17,8 +18,11 @@ pub(super) fn read(
     groups: &FileValue,
 ) -> Result<Installation, Problem> {
     let ValueShape::List(items) = &hosts.shape else {
-        let hint = "write `- { name: NAME, address: ADDRESS }` for each host";
-        return Err(mistake(hosts.line, "`hosts` is not a list", hint));
+        let hint = choose(
+            "write `- { name: NAME, address: ADDRESS }` for each host",
+            "请为每台主机写一行 `- { name: NAME, address: ADDRESS }`",
+        );
+        return Err(mistake(hosts.line, choose("`hosts` is not a list", "`hosts` 不是列表"), hint));
     };
     let shared = content.only(&["controlPlaneEndpoint", "kubernetes", "rainbond"]);
     let mut machines: Vec<ListedMachine> = Vec::new();
@@ -27,12 +31,20 @@ pub(super) fn read(
         let line = item.line;
         HOSTS.check(machines.len() + 1, line)?;
         let Some(name) = item.text_at(&["name"]) else {
-            return Err(mistake(line, "this host has no name", "write `name: NAME`"));
+            return Err(mistake(
+                line,
+                choose("this host has no name", "这台主机没有名称"),
+                choose("write `name: NAME`", "请写 `name: NAME`"),
+            ));
         };
         NAME.check(name.len(), line)?;
         if let Some(first) = places.insert(name, machines.len()) {
-            let hint = format!("it is already on line {}; give each host its own name", machines[first].line);
-            return Err(mistake(line, format!("a second host has the name `{name}`"), hint));
+            let hint = tr!(
+                "the first one is on line {}; give each host its own name",
+                "第 {} 行已有这个名称；每台主机要有自己的名称",
+                machines[first].line
+            );
+            return Err(mistake(line, tr!("two hosts are named `{name}`", "有两台主机都叫 `{name}`"), hint));
         }
         machines.push(ListedMachine::new(name, line, &ROLE_GROUPS, vec![item.clone(), shared.clone()]));
     }
@@ -55,9 +67,19 @@ fn add_groups(
                 members += 1;
                 MEMBERS.check(members, member.line)?;
                 let place = places.get(name.as_str()).ok_or_else(|| {
-                    let message =
-                        format!("`roleGroups.{}` names `{name}`, which is not in `hosts`", group.key);
-                    mistake(member.line, message, "add this host to `hosts`, or correct the name")
+                    let message = tr!(
+                        "`roleGroups.{}` lists `{name}`, which is not in `hosts`",
+                        "`roleGroups.{}` 列出了 `{name}`，但 `hosts` 中没有它",
+                        group.key
+                    );
+                    mistake(
+                        member.line,
+                        message,
+                        choose(
+                            "add this host to `hosts`, or correct the name",
+                            "请把这台主机加入 `hosts`，或更正名称",
+                        ),
+                    )
                 })?;
                 machines[*place].groups.insert(label.clone());
             }

@@ -4,15 +4,16 @@ use super::documents::{self, YamlDocuments};
 use super::machine::Installation;
 use super::setting::Setting;
 use super::value::FileValue;
-use super::{READABLE, host_tree, mistake, rke, role_groups};
+use super::{host_tree, mistake, rke, role_groups, what_init_reads};
 use crate::inventory::problem::Problem;
-use crate::language::tr;
+use crate::language::{choose, tr};
 
 pub(super) fn read(text: &str) -> Result<Installation, Problem> {
     let YamlDocuments { complete, problem } = documents::parse(text, 1);
     let Some(installation) = complete.iter().find_map(installation) else {
-        let hint = format!("`init` reads {READABLE}");
-        return Err(problem.unwrap_or_else(|| mistake(1, "the file has no groups of hosts", hint)));
+        let hint = what_init_reads();
+        return Err(problem
+            .unwrap_or_else(|| mistake(1, choose("the file has no host groups", "文件中没有主机组"), hint)));
     };
     // Later documents add at most the console.
     let unread_from = problem.map(|problem| problem.line);
@@ -23,8 +24,8 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
 fn installation(tree: &FileValue) -> Option<Result<Installation, Problem>> {
     if let Some(tool) = unread_tool(tree) {
         let message = tr!(
-            "this is a file of {tool}, which `init` does not read",
-            "这是 {tool} 的文件，`init` 不读取这种文件"
+            "this is a {tool} file, which `init` cannot read",
+            "这是 {tool} 的文件，`init` 无法读取这种文件"
         );
         let hint = tr!(
             "start with the output of `kuboard-ha init`, and copy the addresses into it",
@@ -36,8 +37,12 @@ fn installation(tree: &FileValue) -> Option<Result<Installation, Problem>> {
     let installation = match (content.get(&["hosts"]), content.get(&["roleGroups"])) {
         (Some(hosts), Some(groups)) => role_groups::read(content, hosts, groups),
         (Some(_), None) if tree.text_at(&["cluster"]).is_some() => {
-            let hint = "check it with `kuboard-ha check FILE`";
-            Err(mistake(1, "this is already an inventory of kuboard-ha", hint))
+            let hint = choose("check it with `kuboard-ha check FILE`", "请用 `kuboard-ha check FILE` 检查它");
+            Err(mistake(
+                1,
+                choose("this is already a kuboard-ha inventory", "这已经是 kuboard-ha 的清单"),
+                hint,
+            ))
         }
         _ if tree.get(&["spec", "groups"]).is_some() => host_tree::kubekey(content),
         _ if rke::has_nodes(tree) => return Some(rke::read(tree)),

@@ -186,10 +186,10 @@ fn message(mark: &Lookalike) -> String {
         c if is_other_space(c) => choose("a typographic space", "特殊空格"),
         _ => choose("a full-width character", "全角字符"),
     };
-    let character = format!("{name} (U+{:04X})", u32::from(mark.found));
+    let character = tr!("{name} (U+{:04X})", "{name}（U+{:04X}）", u32::from(mark.found));
     match (mark.place, mark.ascii.trim()) {
         (MarkPlace::BeforeComment, _) => tr!(
-            "{character} is before `#`, so YAML does not see a comment",
+            "{character} comes before `#`, so YAML does not treat the rest of the line as a comment",
             "`#` 前面是{character}，所以 YAML 不把它当作注释"
         ),
         _ if mark.ascii.is_empty() => tr!("the line contains {character}", "这一行含有{character}"),

@@ -10,7 +10,7 @@ pub(crate) fn path(text: &str) -> Parsed<&str> {
         return Err(ValueError::new(
             choose("the path is empty", "路径为空"),
             choose(
-                "write a path; a relative path starts at the inventory's folder",
+                "write a path; a relative path starts from the inventory's directory",
                 "请填写路径；相对路径从清单所在的目录算起",
             ),
         ));
@@ -38,7 +38,7 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
         return refuse(
             choose("is not a normalized path", "不是规范的路径"),
             choose(
-                "remove `//`, `/./`, `/../` and a `/` at the end",
+                "remove `//`, `/./`, `/../` and any trailing `/`",
                 "请去掉 `//`、`/./`、`/../` 和末尾的 `/`",
             ),
         );
@@ -48,7 +48,10 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
     if ["/tmp", "/run", "/var/run", "/var/tmp", "/dev", "/proc", "/sys"].into_iter().any(under) {
         return refuse(
             choose("is emptied by the system", "会被系统清空"),
-            choose("use a permanent folder, as in `/var/lib/NAME`", "请使用持久的目录，例如 `/var/lib/NAME`"),
+            choose(
+                "use a permanent directory, such as `/var/lib/NAME`",
+                "请使用持久的目录，例如 `/var/lib/NAME`",
+            ),
         );
     }
     if ["/root", "/home", "/etc", "/usr", "/boot", "/bin", "/sbin", "/lib", "/lib64"].into_iter().any(under) {
@@ -60,13 +63,16 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
     if ["/var/lib/kuboard-ha", "/opt/kuboard-ha", "/var/lib/docker"].into_iter().any(under) {
         return refuse(
             choose("is used by kuboard-ha or Docker", "已被 kuboard-ha 或 Docker 使用"),
-            choose("use another folder, as in `/var/lib/NAME`", "请换一个目录，例如 `/var/lib/NAME`"),
+            choose(
+                "use a different directory, such as `/var/lib/NAME`",
+                "请换一个目录，例如 `/var/lib/NAME`",
+            ),
         );
     }
     if ["/var", "/var/lib", "/var/log", "/var/cache", "/opt", "/srv"].contains(&text) {
         return refuse(
             choose("is shared with other programs", "是与其他程序共用的目录"),
-            choose("use a folder inside it, as in `/var/lib/NAME`", "请使用它的子目录，例如 `/var/lib/NAME`"),
+            choose("use a subdirectory, such as `/var/lib/NAME`", "请使用它的子目录，例如 `/var/lib/NAME`"),
         );
     }
 

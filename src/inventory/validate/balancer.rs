@@ -15,12 +15,12 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
 
     if balancer.tls.is_some() && balancer.port == 443 {
         let hint = choose(
-            "write the http port here, such as 80; with `tls`, https always uses port 443",
-            "这里填写 http 端口，例如 80；设置 `tls` 后 https 固定使用 443",
+            "write the HTTP port here, such as 80; with `tls`, HTTPS always uses port 443",
+            "这里填写 HTTP 端口，例如 80；设置 `tls` 后 HTTPS 固定使用 443",
         );
         report.problem(
             "load_balancer/port",
-            choose("port 443 is needed for https", "端口 443 要留给 https"),
+            choose("port 443 is reserved for HTTPS", "端口 443 要留给 HTTPS"),
             hint,
         );
     }
@@ -39,7 +39,7 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
     if balancer.is_local() && (inventory.kuboard.is_present() || !managed) {
         let (message, hint) = if managed {
             let hint = choose(
-                "write a free address in the network of `load_balancer.hosts`: it moves between these hosts",
+                "write an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
                 "请填写 `load_balancer.hosts` 所在网段的一个空闲地址，它会在这些主机之间漂移",
             );
             (
@@ -50,8 +50,17 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
                 hint,
             )
         } else {
-            let hint = "add `load_balancer.hosts`: each of them gets its own HAProxy at this address";
-            ("a load balancer at a loopback address needs load_balancer.hosts", hint)
+            let hint = choose(
+                "add `load_balancer.hosts`: each of these hosts will run its own HAProxy at this address",
+                "请添加 `load_balancer.hosts`：其中每台主机都会在这个地址上运行自己的 HAProxy",
+            );
+            (
+                choose(
+                    "a load balancer at a loopback address needs load_balancer.hosts",
+                    "使用回环地址的负载均衡需要 load_balancer.hosts",
+                ),
+                hint,
+            )
         };
         report.problem(ADDRESS_KEY, message, hint);
     }
@@ -61,13 +70,12 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
     {
         let hint = if report.is_set("load_balancer/hosts") {
             choose(
-                "write a free address in the network of `load_balancer.hosts`: it moves between these hosts",
+                "write an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
                 "请填写 `load_balancer.hosts` 所在网段的一个空闲地址，它会在这些主机之间漂移",
             )
         } else {
             choose(
-                "write the address of your own balancer; for a managed balancer, write a free address and add \
-             `load_balancer.hosts`",
+                "write the address of your own balancer; for a managed balancer, write an unused address and add `load_balancer.hosts`",
                 "请填写自备负载均衡的地址；如由 kuboard-ha 管理，请填写空闲地址并添加 `load_balancer.hosts`",
             )
         };
@@ -82,15 +90,46 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
 /// The user's own balancer takes none of the keys of a managed one.
 fn check_unmanaged(report: &Report) {
     for (key, why) in [
-        ("tls", "your own balancer terminates TLS; write `kuboard: { url: https://… }`"),
-        ("virtual_router_id", "it is a setting of Keepalived, which runs on `load_balancer.hosts`"),
-        ("failover", "it is a setting of Keepalived, which runs on `load_balancer.hosts`"),
-        ("packages", "nothing is installed for your own balancer"),
+        (
+            "tls",
+            choose(
+                "your own balancer terminates TLS; write `kuboard: { url: https://… }`",
+                "TLS 由自备的负载均衡终止，请写 `kuboard: { url: https://… }`",
+            ),
+        ),
+        (
+            "virtual_router_id",
+            choose(
+                "it is a Keepalived setting, and Keepalived runs only on `load_balancer.hosts`",
+                "这是 Keepalived 的设置，而 Keepalived 只运行在 `load_balancer.hosts` 上",
+            ),
+        ),
+        (
+            "failover",
+            choose(
+                "it is a Keepalived setting, and Keepalived runs only on `load_balancer.hosts`",
+                "这是 Keepalived 的设置，而 Keepalived 只运行在 `load_balancer.hosts` 上",
+            ),
+        ),
+        (
+            "packages",
+            choose(
+                "kuboard-ha installs nothing for your own balancer",
+                "kuboard-ha 不会为自备的负载均衡安装任何软件",
+            ),
+        ),
     ] {
         let path = format!("load_balancer/{key}");
         if report.is_set(&path) {
-            let message = format!("load_balancer.{key} needs load_balancer.hosts");
-            report.problem(path, message, format!("add `hosts`, or remove `{key}`: {why}"));
+            let message = tr!(
+                "load_balancer.{key} needs load_balancer.hosts",
+                "load_balancer.{key} 需要 load_balancer.hosts"
+            );
+            report.problem(
+                path,
+                message,
+                tr!("add `hosts`, or remove `{key}`: {why}", "请添加 `hosts`，或删除 `{key}`：{why}"),
+            );
         }
     }
 }
@@ -113,11 +152,14 @@ fn check_hosts(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) 
     for (index, name) in balancer.hosts.iter().enumerate() {
         let own = inventory.address(name);
         if own.is_ipv4() != address.is_ipv4() && !own.is_unspecified() && !address.is_unspecified() {
-            let message = format!("`{name}` ({own}) cannot hold {address}: one is IPv4, the other IPv6");
+            let message = tr!(
+                "`{name}` ({own}) cannot hold {address}: one address is IPv4 and the other is IPv6",
+                "`{name}`（{own}）无法持有 {address}：一个是 IPv4 地址，另一个是 IPv6 地址"
+            );
             report.problem(
                 format!("load_balancer/hosts/{index}"),
                 message,
-                "use IPv4 for both or IPv6 for both",
+                choose("use IPv4 for both or IPv6 for both", "请都使用 IPv4，或都使用 IPv6"),
             );
         }
     }
@@ -130,7 +172,7 @@ fn check_hosts(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) 
             "load_balancer/hosts",
             "load_balancer.single-host",
             choose(
-                "the balancer has only one host: its address does not answer while this host is down",
+                "the balancer has only one host: its address will be unreachable while that host is down",
                 "负载均衡只有一台主机：它宕机时地址无法访问",
             ),
             choose(
@@ -144,8 +186,8 @@ fn check_hosts(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) 
         report.advise(
             ADDRESS_KEY,
             LOAD_BALANCER_ROUTER_ID_DERIVED,
-            tr!("virtual_router_id {} was chosen from the address", "virtual_router_id {} 是根据地址推算的", balancer.virtual_router_id),
-            choose("write `virtual_router_id`, and check that no other VRRP router in this network uses the same number", "请填写 `virtual_router_id`，并确认本网段没有其他 VRRP 路由器使用同一编号"),
+            tr!("virtual_router_id {} was derived from the address", "virtual_router_id {} 是根据地址推算的", balancer.virtual_router_id),
+            choose("set `virtual_router_id`, and check that no other VRRP router in this network uses the same number", "请填写 `virtual_router_id`，并确认本网段没有其他 VRRP 路由器使用同一编号"),
         );
     }
 }

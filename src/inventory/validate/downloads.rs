@@ -51,8 +51,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         if archive.url.is_none() {
             report.problem(
                 format!("{path}/url"),
-                "kuboard.image_archive.url is missing",
-                "write the path or the address of the archive",
+                choose("kuboard.image_archive.url is missing", "缺少 kuboard.image_archive.url"),
+                choose("write the archive's path or URL", "请填写镜像文件的路径或 URL"),
             );
         }
         check_archive_digest(inventory, report);
@@ -78,7 +78,11 @@ fn check_digest(
         let path = format!("{section}/version");
         let path = if report.is_set(&path) { path } else { format!("{section}/download") };
         let hint = match other {
-            Some(other) => format!("write `version: {other}`, which has built-in digests; or {}", first.hint),
+            Some(other) => tr!(
+                "write `version: {other}`, which has built-in digests; or {}",
+                "请写 `version: {other}`，这个版本的摘要已内置。如果要用现在的版本，{}",
+                first.hint
+            ),
             None => first.hint.clone(),
         };
         report.problem(path, first.to_string(), hint);
@@ -101,11 +105,18 @@ fn check_shared_file(path: &str, download: &Download, report: &Report) {
         && let (Some(one), Some(other)) = (digests.next(), digests.next())
         && one != other
     {
-        let message = format!("{}.url is one file, but its two digests differ", title(path));
+        let message = tr!(
+            "{}.url is the same file for both architectures, but the two digests differ",
+            "{}.url 对两种架构是同一个文件，但两个摘要不同",
+            title(path)
+        );
         report.problem(
             format!("{path}/url"),
             message,
-            "write `{arch}` in the address instead of amd64 or arm64",
+            choose(
+                "write `{arch}` in the address instead of amd64 or arm64",
+                "请把地址中的 amd64 或 arm64 写成 `{arch}`",
+            ),
         );
     }
 }
@@ -113,12 +124,17 @@ fn check_shared_file(path: &str, download: &Download, report: &Report) {
 fn check_pull(path: &str, download: &Download, transfer: Transfer, report: &Report) {
     let Some(url) = &download.url else { return };
     if transfer == Transfer::Pull && !url.starts_with("http://") && !url.starts_with("https://") {
-        let message =
-            "this file is on this machine, but with `transfer: pull` each host downloads for itself";
+        let message = choose(
+            "this is a local file, but with `transfer: pull` each host downloads the file itself",
+            "这是本机上的文件，但设置了 `transfer: pull` 后，各主机要自行下载",
+        );
         report.problem(
             format!("{path}/url"),
             message,
-            "write `transfer: push`, or an address that the hosts can reach",
+            choose(
+                "write `transfer: push`, or an address that the hosts can reach",
+                "请写 `transfer: push`，或填写主机可以访问的地址",
+            ),
         );
     }
 }

@@ -23,9 +23,9 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             "etcd/clients",
             "etcd.clients",
             tr!("clients at {} need no password for etcd: they can read and change every kubeconfig that Kuboard stores", "{} 上的客户端访问 etcd 不需要密码：它们能读取和修改 Kuboard 保存的所有 kubeconfig",
-                clients.join(", ")
+                clients.join(choose(", ", "、"))
             ),
-            choose("allow only single machines that need access", "请只允许确实需要访问的单台机器"),
+            choose("allow only the individual machines that need access", "请只允许确实需要访问的单台机器"),
         );
     }
 }
@@ -39,11 +39,11 @@ pub(super) fn advise_tls(etcd: &Etcd, report: &Report) {
         "etcd/tls",
         "etcd.no-tls",
         choose(
-            "every user of the etcd and Kuboard hosts can read the admin tokens of all imported clusters",
+            "anyone with an account on the etcd or Kuboard hosts can read the admin tokens of all imported clusters",
             "etcd 主机和 Kuboard 主机上的任何用户都能读取所有已导入集群的管理员令牌",
         ),
         choose(
-            "set `etcd.tls: all`. `up` applies it while the cluster serves its users",
+            "set `etcd.tls: all`. The cluster keeps serving users while `up` applies this setting",
             "请设置 `etcd.tls: all`。`up` 应用这项设置时，集群照常提供服务",
         ),
     );
@@ -57,7 +57,7 @@ fn members(count: usize, report: &Report) {
             path,
             choose("etcd.hosts is empty", "etcd.hosts 为空"),
             choose(
-                "list 3 hosts to survive the loss of one, or 5 for two",
+                "list 3 hosts to survive the loss of one, or 5 to survive the loss of two",
                 "列出 3 台主机可容忍 1 台故障，5 台可容忍 2 台",
             ),
         ),
@@ -76,11 +76,11 @@ fn members(count: usize, report: &Report) {
             let fewer = count - 1;
             let message = match loss {
                 0 => tr!(
-                    "{count} etcd members are no safer than {fewer}: both survive the loss of none",
+                    "{count} etcd members are no safer than {fewer}: neither setup survives the loss of a member",
                     "{count} 个 etcd 成员并不比 {fewer} 个更安全：两者都不能容忍任何故障"
                 ),
                 _ => tr!(
-                    "{count} etcd members are no safer than {fewer}: both survive the loss of {loss}",
+                    "{count} etcd members are no safer than {fewer}: both setups survive the loss of only {loss}",
                     "{count} 个 etcd 成员并不比 {fewer} 个更安全：两者都只能容忍 {loss} 个故障"
                 ),
             };
@@ -147,7 +147,7 @@ fn version(version: &str, report: &Report) {
         report.problem(
             path,
             tr!("etcd {version} is not supported: kuboard-ha installs 3.5 and 3.6", "不支持 etcd {version}：kuboard-ha 只安装 3.5 和 3.6"),
-            tr!("write `version: {}` or `version: {}`; other versions do not have all the settings that are written here", "请写 `version: {}` 或 `version: {}`；其他版本缺少这里用到的设置",
+            tr!("write `version: {}` or `version: {}`; other versions do not support all the settings that kuboard-ha uses", "请写 `version: {}` 或 `version: {}`；其他版本不支持 kuboard-ha 用到的部分设置",
                 catalog::newest_etcd(),
                 catalog::Minor::V3_6.newest()
             ),
@@ -187,24 +187,43 @@ fn timing(etcd: &Etcd, report: &Report) {
         "etcd/heartbeat_interval"
     };
     if heartbeat < Duration::from_millis(10) {
-        let message =
-            format!("a heartbeat interval of {} is too short: the minimum is 10ms", shown(heartbeat));
+        let message = tr!(
+            "a heartbeat interval of {} is too short: the minimum is 10ms",
+            "心跳间隔 {} 太短：最小值是 10ms",
+            shown(heartbeat)
+        );
         report.problem(
             "etcd/heartbeat_interval",
             message,
-            "write about the round-trip time between the members, at least `100ms`",
+            choose(
+                "use roughly the round-trip time between the members, and at least `100ms`",
+                "请大致按成员之间的往返时间填写，至少 `100ms`",
+            ),
         );
     }
     if election > ELECTION_MAX {
-        let message = format!("an election timeout of {} is too long: the maximum is 50s", shown(election));
-        report.problem("etcd/election_timeout", message, "write `50s` or less");
+        let message = tr!(
+            "an election timeout of {} is too long: the maximum is 50s",
+            "选举超时 {} 太长：最大值是 50s",
+            shown(election)
+        );
+        report.problem(
+            "etcd/election_timeout",
+            message,
+            choose("write `50s` or less", "请写 `50s` 或更短的时间"),
+        );
     } else if election < heartbeat.saturating_mul(5) {
-        let message = format!(
-            "an election timeout of {} is too short: etcd needs at least five heartbeats of {}",
+        let message = tr!(
+            "an election timeout of {} is too short: etcd needs at least five times the heartbeat interval of {}",
+            "选举超时 {} 太短：etcd 要求它至少是心跳间隔（{}）的 5 倍",
             shown(election),
             shown(heartbeat)
         );
-        let hint = format!("write `election_timeout: {}` or more", shown(heartbeat.saturating_mul(5)));
+        let hint = tr!(
+            "write `election_timeout: {}` or more",
+            "请写 `election_timeout: {}` 或更长的时间",
+            shown(heartbeat.saturating_mul(5))
+        );
         report.problem(path, message, hint);
     }
 }

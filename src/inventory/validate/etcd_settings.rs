@@ -110,15 +110,23 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         let key = key_of(&path);
         let Some(setting) = name.strip_prefix("ETCD_") else {
             let hint = match known(name) {
-                Some(_) => format!("write `ETCD_{name}`"),
-                None => "write the name of etcd's environment variable, `ETCD_…`".to_owned(),
+                Some(_) => tr!("write `ETCD_{name}`", "请写 `ETCD_{name}`"),
+                None => choose(
+                    "write the name of etcd's environment variable, `ETCD_…`",
+                    "请写 etcd 的环境变量名 `ETCD_…`",
+                )
+                .to_owned(),
             };
-            report.problem(key, format!("`{name}` is not an etcd setting"), hint);
+            report.problem(key, tr!("`{name}` is not an etcd setting", "`{name}` 不是 etcd 的设置"), hint);
             continue;
         };
 
         if let Some((why, hint)) = refusal(setting) {
-            report.problem(key, format!("`{name}` cannot be set here: {why}"), hint);
+            report.problem(
+                key,
+                tr!("`{name}` cannot be set here: {why}", "这里不能设置 `{name}`：{why}"),
+                hint,
+            );
             continue;
         }
 
@@ -130,10 +138,20 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         let Some(form) = known(former.as_deref().unwrap_or(setting)) else {
             let names = KNOWN.iter().chain(NEWER).map(|(name, _)| *name);
             let hint = closest(setting, names).map_or_else(
-                || "check the name with `etcd --help`; etcd itself would only log a warning".to_owned(),
-                |name| format!("did you mean `ETCD_{name}`?"),
+                || {
+                    choose(
+                        "check the name with `etcd --help`; etcd itself would only log a warning",
+                        "请用 `etcd --help` 核对名称；etcd 自己只会在日志中给出警告",
+                    )
+                    .to_owned()
+                },
+                |name| tr!("did you mean `ETCD_{name}`?", "是不是想写 `ETCD_{name}`？"),
             );
-            report.problem(key, format!("etcd {minor} has no setting `{name}`"), hint);
+            report.problem(
+                key,
+                tr!("etcd {minor} has no setting `{name}`", "etcd {minor} 没有 `{name}` 这项设置"),
+                hint,
+            );
             continue;
         };
 
@@ -142,19 +160,30 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
         let is_large_quota = setting == "QUOTA_BACKEND_BYTES"
             && scalar::whole::<u64>(value).is_some_and(|quota| quota > QUOTA_ADVISED);
         if is_too_new {
-            let hint = format!("write `version: {}`, which has it", catalog::newest_etcd());
-            report.problem(key, format!("etcd {} has no setting `{name}`", etcd.version), hint);
+            let hint = tr!(
+                "write `version: {}`, which supports it",
+                "请写 `version: {}`，该版本支持这项设置",
+                catalog::newest_etcd()
+            );
+            report.problem(
+                key,
+                tr!("etcd {} has no setting `{name}`", "etcd {} 没有 `{name}` 这项设置", etcd.version),
+                hint,
+            );
         } else if value.is_empty() {
             report.problem(
                 path,
-                format!("{name} is empty, so etcd would ignore it"),
-                "write a value, or remove the key",
+                tr!("{name} is empty, so etcd would ignore it", "{name} 为空，etcd 会忽略它"),
+                choose("write a value, or remove the key", "请填写一个值，或删除这个键"),
             );
         } else if let Some(expected) = expected_form(form, value) {
             report.problem(
                 path,
-                format!("{name}: `{value}` is not valid, so etcd would not start"),
-                format!("write {expected}"),
+                tr!(
+                    "{name}: `{value}` is not valid, so etcd would not start",
+                    "{name}：`{value}` 无效，etcd 将无法启动"
+                ),
+                tr!("write {expected}", "可用的值：{expected}"),
             );
         } else if is_large_quota {
             let message = tr!(
@@ -175,12 +204,18 @@ fn misnamed(etcd: &Etcd, name: &str, former: &str) -> Option<(String, String)> {
     match Minor::of(&etcd.version) {
         Some(Minor::V3_6) => {}
         Some(Minor::V3_5) | None => {
-            return Some((format!("etcd 3.5 has no setting `{name}`"), format!("write `ETCD_{former}`")));
+            return Some((
+                tr!("etcd 3.5 has no setting `{name}`", "etcd 3.5 没有 `{name}` 这项设置"),
+                tr!("write `ETCD_{former}`", "请写 `ETCD_{former}`"),
+            ));
         }
     }
     etcd.settings.contains_key(&format!("ETCD_{former}")).then(|| {
-        let message = format!("`{name}` and `ETCD_{former}` are the same setting, so etcd would not start");
-        (message, "remove one of them".to_owned())
+        let message = tr!(
+            "`{name}` and `ETCD_{former}` are the same setting, so etcd would not start",
+            "`{name}` 和 `ETCD_{former}` 是同一项设置，etcd 将无法启动"
+        );
+        (message, choose("remove one of them", "请删除其中一个").to_owned())
     })
 }
 
@@ -190,51 +225,105 @@ fn known(setting: &str) -> Option<&'static Form> {
 
 /// Why users cannot change a setting, and what to do instead.
 fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
-    const OWNED: &str = "kuboard-ha sets it";
-    const TLS: &str = "kuboard-ha manages the certificates of etcd";
-    const BLIND: &str = "kuboard-ha could no longer observe etcd";
-    const ONE_WAY: &str = "its effect cannot be undone";
+    let owned = choose("kuboard-ha sets it", "它由 kuboard-ha 设置");
+    let tls = choose("kuboard-ha manages etcd's certificates", "etcd 的证书由 kuboard-ha 管理");
+    let blind =
+        choose("kuboard-ha would no longer be able to observe etcd", "kuboard-ha 将无法再获取 etcd 的状态");
+    let one_way = choose("its effect cannot be undone", "它造成的后果无法撤销");
 
     Some(match setting {
-        "NAME" => (OWNED, "remove it: a member has the name of its host"),
-        "HEARTBEAT_INTERVAL" => (OWNED, "write `etcd.heartbeat_interval`"),
-        "ELECTION_TIMEOUT" => (OWNED, "write `etcd.election_timeout`"),
-        "FORCE_NEW_CLUSTER" | "UNSAFE_NO_FSYNC" => (ONE_WAY, "remove it: it can lose acknowledged writes"),
-        "ENABLE_V2" | "EXPERIMENTAL_ENABLE_V2V3" | "V2_DEPRECATION" => {
-            (ONE_WAY, "remove it: Kuboard does not use the v2 store")
-        }
-        "STRICT_RECONFIG_CHECK" => (OWNED, "remove it: the check protects quorum when members change"),
-        "ENABLE_GRPC_GATEWAY" | "HOST_WHITELIST" => (BLIND, "remove it, and restrict access with a firewall"),
-        "MAX_LEARNERS" => (OWNED, "remove it: members are added one at a time"),
-        "FEATURE_GATES" => (
-            "etcd exits if a gate and its `ETCD_EXPERIMENTAL_…` setting are both set",
-            "write that setting instead: it works in 3.5 and 3.6",
+        "NAME" => (
+            owned,
+            choose("remove it: each member is named after its host", "请删除它：成员以所在主机的名称命名"),
         ),
-        "LOG_FORMAT" | "LOG_OUTPUTS" | "LOGGER" | "ENABLE_LOG_ROTATION" | "LOG_ROTATION_CONFIG_JSON" => {
-            (BLIND, "remove it: etcd logs to the journal, which rotates its files")
+        "HEARTBEAT_INTERVAL" => {
+            (owned, choose("use `etcd.heartbeat_interval` instead", "请改用 `etcd.heartbeat_interval`"))
         }
-        "VERSION" => (OWNED, "write `etcd.version`"),
-        _ if setting.ends_with("DATA_DIR") => (OWNED, "write `etcd.data_dir`"),
-        _ if setting.ends_with("WAL_DIR") => (OWNED, "remove it: the write-ahead log is in `etcd.data_dir`"),
-        _ if setting.ends_with("CONFIG_FILE") => {
-            (OWNED, "remove it: with a configuration file, etcd ignores all other settings")
+        "ELECTION_TIMEOUT" => {
+            (owned, choose("use `etcd.election_timeout` instead", "请改用 `etcd.election_timeout`"))
         }
-        _ if setting.starts_with("LISTEN_") || setting.starts_with("ADVERTISE_") => {
-            (OWNED, "remove it: it is derived from `hosts`, `etcd.client_port` and `etcd.peer_port`")
+        "FORCE_NEW_CLUSTER" | "UNSAFE_NO_FSYNC" => (
+            one_way,
+            choose(
+                "remove it: with this setting, etcd can lose writes that it has acknowledged",
+                "请删除它：它可能导致已确认的写入丢失",
+            ),
+        ),
+        "ENABLE_V2" | "EXPERIMENTAL_ENABLE_V2V3" | "V2_DEPRECATION" => (
+            one_way,
+            choose("remove it: Kuboard does not use the v2 store", "请删除它：Kuboard 不使用 v2 存储"),
+        ),
+        "STRICT_RECONFIG_CHECK" => (
+            owned,
+            choose(
+                "remove it: the check protects quorum when members change",
+                "请删除它：这项检查在成员变更时保护 quorum",
+            ),
+        ),
+        "ENABLE_GRPC_GATEWAY" | "HOST_WHITELIST" => {
+            (blind, choose("remove it, and restrict access with a firewall", "请删除它，改用防火墙限制访问"))
         }
-        _ if setting.starts_with("INITIAL_") => (OWNED, "remove it: it is derived from `etcd.hosts`"),
-        _ if setting.starts_with("DISCOVERY") || setting.starts_with("PROXY") => {
-            (OWNED, "remove it: `etcd.hosts` lists the members")
+        "MAX_LEARNERS" => {
+            (owned, choose("remove it: members are added one at a time", "请删除它：成员是逐个加入的"))
         }
+        "FEATURE_GATES" => (
+            choose(
+                "etcd exits if a feature gate and its `ETCD_EXPERIMENTAL_…` setting are both set",
+                "同时设置特性门控和对应的 `ETCD_EXPERIMENTAL_…` 时，etcd 会退出",
+            ),
+            choose(
+                "use the `ETCD_EXPERIMENTAL_…` setting instead: it works in both 3.5 and 3.6",
+                "请改用 `ETCD_EXPERIMENTAL_…`：它在 3.5 和 3.6 中都有效",
+            ),
+        ),
+        "LOG_FORMAT" | "LOG_OUTPUTS" | "LOGGER" | "ENABLE_LOG_ROTATION" | "LOG_ROTATION_CONFIG_JSON" => (
+            blind,
+            choose(
+                "remove it: etcd logs to the journal, which rotates its files",
+                "请删除它：etcd 的日志写入 journal，由 journal 负责轮转",
+            ),
+        ),
+        "VERSION" => (owned, choose("use `etcd.version` instead", "请改用 `etcd.version`")),
+        _ if setting.ends_with("DATA_DIR") => {
+            (owned, choose("use `etcd.data_dir` instead", "请改用 `etcd.data_dir`"))
+        }
+        _ if setting.ends_with("WAL_DIR") => (
+            owned,
+            choose(
+                "remove it: the write-ahead log is in `etcd.data_dir`",
+                "请删除它：预写日志位于 `etcd.data_dir` 中",
+            ),
+        ),
+        _ if setting.ends_with("CONFIG_FILE") => (
+            owned,
+            choose(
+                "remove it: with a configuration file, etcd ignores all other settings",
+                "请删除它：使用配置文件时，etcd 会忽略其他所有设置",
+            ),
+        ),
+        _ if setting.starts_with("LISTEN_") || setting.starts_with("ADVERTISE_") => (
+            owned,
+            choose(
+                "remove it: it is derived from `hosts`, `etcd.client_port` and `etcd.peer_port`",
+                "请删除它：它由 `hosts`、`etcd.client_port` 和 `etcd.peer_port` 决定",
+            ),
+        ),
+        _ if setting.starts_with("INITIAL_") => {
+            (owned, choose("remove it: it is derived from `etcd.hosts`", "请删除它：它由 `etcd.hosts` 决定"))
+        }
+        _ if setting.starts_with("DISCOVERY") || setting.starts_with("PROXY") => (
+            owned,
+            choose("remove it: `etcd.hosts` lists the members", "请删除它：成员已在 `etcd.hosts` 中列出"),
+        ),
         _ if setting.ends_with("_FILE")
             || setting.ends_with("AUTO_TLS")
             || setting.ends_with("CLIENT_CERT_AUTH")
             || setting.contains("CERT_") =>
         {
-            (TLS, "remove it, and write `etcd.tls`")
+            (tls, choose("remove it, and use `etcd.tls` instead", "请删除它，改用 `etcd.tls`"))
         }
         _ if setting.ends_with("PEER_SKIP_CLIENT_SAN_VERIFICATION") => {
-            (TLS, "remove it, and write `etcd.tls`")
+            (tls, choose("remove it, and use `etcd.tls` instead", "请删除它，改用 `etcd.tls`"))
         }
         _ => return None,
     })
@@ -243,11 +332,15 @@ fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
 /// The expected form, if the value does not have it.
 fn expected_form(form: &Form, value: &str) -> Option<String> {
     let (fits, expected) = match form {
-        Form::Bool => {
-            (["true", "false", "True", "False", "TRUE", "FALSE", "1", "0"].contains(&value), "true or false")
-        }
-        Form::Count => (scalar::whole::<u64>(value).is_some(), "a whole number"),
-        Form::Duration => (scalar::go_duration(value).is_some(), "a duration such as `500ms` or `1h`"),
+        Form::Bool => (
+            ["true", "false", "True", "False", "TRUE", "FALSE", "1", "0"].contains(&value),
+            choose("true or false", "true 或 false"),
+        ),
+        Form::Count => (scalar::whole::<u64>(value).is_some(), choose("a whole number", "整数")),
+        Form::Duration => (
+            scalar::go_duration(value).is_some(),
+            choose("a duration such as `500ms` or `1h`", "时长，例如 `500ms` 或 `1h`"),
+        ),
         Form::Text => return None,
         Form::Words(words) => {
             return (!words.contains(&value)).then(|| listed(words));

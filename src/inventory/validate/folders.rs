@@ -27,7 +27,10 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
                 report.problem(
                     at,
                     message,
-                    choose("use separate folders, none inside another", "请使用互不包含的目录"),
+                    choose(
+                        "use separate directories, and do not put one inside another",
+                        "请使用互不包含的目录",
+                    ),
                 );
             }
         }

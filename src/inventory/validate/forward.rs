@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::inventory::model::{Inventory, LoadBalancer, Machine};
 use crate::inventory::problem::Report;
-use crate::inventory::read::listed;
+use crate::inventory::read::all_of;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
 
@@ -16,8 +16,18 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
     for (port, machines) in &balancer.forward {
         let path = &format!("load_balancer/forward/{port}");
         if machines.iter().any(|machine| machine.address == balancer.address && machine.port == *port) {
-            let message = format!("port {port} is forwarded to the load balancer itself");
-            report.problem(path, message, "write the addresses of the machines behind it");
+            let message = tr!(
+                "port {port} is forwarded to the load balancer itself",
+                "端口 {port} 被转发给了负载均衡自己"
+            );
+            report.problem(
+                path,
+                message,
+                choose(
+                    "write the addresses of the machines behind the balancer",
+                    "请填写负载均衡后面的机器的地址",
+                ),
+            );
         }
 
         // Services such as kube-apiserver listen on all addresses of their host, so HAProxy could not use the same port there.
@@ -25,18 +35,19 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
             own_hosts(inventory, balancer, *port, machines).into_iter().map(HostName::as_str).collect();
         let is_direct = direct.contains(port) && !balancer.is_local();
         if !own.is_empty() && !is_direct {
-            let message = format!(
+            let message = tr!(
                 "{} would need port {port} twice: for HAProxy and for the service behind it",
-                listed(&own).replace(" or ", " and ")
+                "端口 {port} 在 {} 上会冲突：HAProxy 和它后面的服务都要使用这个端口",
+                all_of(&own)
             );
             let hint = if balancer.is_local() {
                 choose(
-                    "forward another port, as in `8443: [master-1:6443]`, or remove these machines from `load_balancer.hosts`",
+                    "forward a different port, as in `8443: [master-1:6443]`, or remove these machines from `load_balancer.hosts`",
                     "请转发其他端口，例如 `8443: [master-1:6443]`；或者把这些机器从 `load_balancer.hosts` 中删除",
                 )
             } else {
                 choose(
-                    "list all balancer hosts behind this port, or none of them, or forward another port, as in `8443: [master-1:6443]`",
+                    "list either all of the balancer hosts behind this port or none of them, or forward a different port, as in `8443: [master-1:6443]`",
                     "请把全部负载均衡主机都列在这个端口后面，或者都不列，或者转发其他端口，例如 `8443: [master-1:6443]`",
                 )
             };
@@ -48,11 +59,11 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
                 path,
                 "load_balancer.node-port",
                 tr!(
-                    "port {port} is a NodePort, which may not answer at an address that moves",
-                    "端口 {port} 是 NodePort，它在会漂移的地址上可能没有响应"
+                    "port {port} is a NodePort, which may not answer at a floating address",
+                    "端口 {port} 是 NodePort，它在浮动 IP 上可能没有响应"
                 ),
                 tr!(
-                    "forward another port to it, as in `80: [{}:{port}]`",
+                    "forward a different port to it, as in `80: [{}:{port}]`",
                     "请把其他端口转发给它，例如 `80: [{}:{port}]`",
                     machines[0].name
                 ),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::codes::EXAMPLE_ADDRESS;
 use crate::inventory::model::Inventory;
 use crate::inventory::problem::Report;
-use crate::inventory::read::{listed, shared};
+use crate::inventory::read::{all_of, shared};
 use crate::inventory::scalar;
 use crate::language::{choose, tr};
 use crate::resource::HostName;
@@ -30,8 +30,11 @@ fn examples(inventory: &Inventory, report: &Report) {
     let Some((first, _)) = examples.first() else { return };
     let lines: Vec<String> =
         examples.iter().filter_map(|(path, _)| Some(report.line(path)?.to_string())).collect();
-    let message =
-        tr!("these lines still have example addresses: {}", "这些行仍是示例地址：{}", lines.join(", "));
+    let message = tr!(
+        "these lines still have example addresses: {}",
+        "这些行仍是示例地址：{}",
+        lines.join(choose(", ", "、"))
+    );
     let hint = tr!(
         "change the lines marked CHANGE, then run:\n  kuboard-ha check",
         "请修改标有 CHANGE 的行，然后执行：\n  kuboard-ha check"
@@ -70,7 +73,7 @@ fn equal_logins(inventory: &Inventory, report: &Report) {
             }
             let path = format!("hosts/{name}/ssh/host");
             let message = tr!(
-                "`{name}` and `{first}` have the same SSH address, {host}: they would be one machine",
+                "`{name}` and `{first}` have the same SSH address, {host}, so they would be the same machine",
                 "`{name}` 与 `{first}` 的 SSH 地址都是 {host}，实际是同一台机器"
             );
             report.problem(
@@ -104,16 +107,30 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
                 &path,
                 message,
                 choose(
-                    "write the address on which agents of imported clusters reach this host",
+                    "write the address at which the agents in imported clusters can reach this host",
                     "请填写已导入集群的 agent 访问这台主机所用的地址",
                 ),
             );
         } else if host.agent_address.contains('%') || host.agent_address == "localhost" {
-            let message = format!("agents cannot reach `{}`", host.agent_address);
-            report.problem(&path, message, "write a name or an address that other machines can reach");
+            let message = tr!("agents cannot reach `{}`", "agent 无法访问 `{}`", host.agent_address);
+            report.problem(
+                &path,
+                message,
+                choose(
+                    "write a name or an address that other machines can reach",
+                    "请填写其他机器可以访问的域名或地址",
+                ),
+            );
         } else if balancer.as_ref() == Some(&host.agent_address) {
-            let message = format!("{} is the address of the balancer, not of `{name}`", host.agent_address);
-            let hint = "write the host's own address: agents connect to each replica, not to the balancer";
+            let message = tr!(
+                "{} is the address of the balancer, not of `{name}`",
+                "{} 是负载均衡的地址，不是 `{name}` 的地址",
+                host.agent_address
+            );
+            let hint = choose(
+                "write the host's own address: agents connect to each replica, not to the balancer",
+                "请填写这台主机自己的地址：agent 连接的是每个副本，而不是负载均衡",
+            );
             report.problem(&path, message, hint);
         }
     }
@@ -129,8 +146,14 @@ fn shared_agent_addresses(inventory: &Inventory, report: &Report) {
     for (address, names) in shared(replicas) {
         for (first, name) in duplicates(&names) {
             if inventory.address(first) != inventory.address(name) {
-                let message = format!("`{name}` and `{first}` have the same agent address, {address}");
-                let hint = "give each replica its own agent address: agents connect to every replica";
+                let message = tr!(
+                    "`{name}` and `{first}` have the same agent address, {address}",
+                    "`{name}` 与 `{first}` 的 agent 地址都是 {address}"
+                );
+                let hint = choose(
+                    "give each replica its own agent address: agents connect to every replica",
+                    "请为每个副本设置不同的 agent 地址：agent 要连接每一个副本",
+                );
                 report.problem(format!("hosts/{name}/agent_address"), message, hint);
             }
         }
@@ -159,9 +182,9 @@ fn families(inventory: &Inventory, report: &Report) {
     }
     let names: Vec<&str> = v6.iter().map(|(name, _)| name.as_str()).collect();
     let message = tr!(
-        "some hosts have IPv4 addresses and some have IPv6: {}",
-        "有的主机是 IPv4 地址，有的是 IPv6 地址：{}",
-        listed(&names).replace(" or ", choose(" and ", "、"))
+        "the hosts mix IPv4 and IPv6 addresses; IPv6 is used by {}",
+        "主机混用了 IPv4 和 IPv6 地址，使用 IPv6 的是 {}",
+        all_of(&names)
     );
     let hint = choose(
         "use one address family for all hosts, unless every host has both",
@@ -179,7 +202,7 @@ fn containers(inventory: &Inventory, report: &Report) {
     let message = tr!(
         "Kuboard's containers cannot reach etcd on {}: these hosts have IPv6 addresses, and Docker's default bridge has none",
         "Kuboard 的容器无法连接 {} 上的 etcd：这些主机是 IPv6 地址，而 Docker 的默认网桥没有 IPv6",
-        listed(&names).replace(" or ", choose(" and ", "、"))
+        all_of(&names)
     );
     let hint = choose(
         "write IPv4 addresses for the etcd hosts, or enable IPv6 in Docker on each Kuboard host",

@@ -28,7 +28,7 @@ pub(super) fn check(image: &str, report: &Report) {
         && image.contains('@')
     {
         let message = choose(
-            "next to a digest, a tag of more than 56 characters cannot be used with a bundle or a mirror",
+            "if the image has a digest, a tag of more than 56 characters does not work with a bundle or a mirror",
             "带摘要时，超过 56 个字符的标签不能用于离线包或镜像源",
         );
         report.advise(
@@ -65,8 +65,11 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
 
     let original = catalog::original_image(image);
     if original != image {
-        let message = "this is the name that kuboard-ha gives to an image with a digest on the hosts";
-        return Err(ValueError::new(message, format!("write `{original}`")));
+        let message = choose(
+            "this is the local name that kuboard-ha uses on the hosts for an image that is pinned by digest",
+            "这是 kuboard-ha 在主机上给带摘要的镜像起的本地名称",
+        );
+        return Err(ValueError::new(message, tr!("write `{original}`", "请写 `{original}`")));
     }
 
     let Some(tag) = tag else {
@@ -90,13 +93,12 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
         if MOVING_TAGS.contains(&first) {
             return Err(moving_tag(tag));
         }
-        let message =
-            tr!("the tag `{tag}` is not a version of Kuboard", "标签 `{tag}` 不是 Kuboard 的版本号");
+        let message = tr!("the tag `{tag}` is not a Kuboard version", "标签 `{tag}` 不是 Kuboard 的版本号");
         return Ok(Some(ValueError::new(
             message,
             choose(
-                "make sure that it never moves, or add the image's digest: `NAME:TAG@sha256:…`",
-                "请确保它不会变动，或者加上镜像的摘要：`NAME:TAG@sha256:…`",
+                "make sure that the tag always points to the same image, or add the image's digest: `NAME:TAG@sha256:…`",
+                "请确保这个标签始终指向同一个镜像，或者加上镜像的摘要：`NAME:TAG@sha256:…`",
             ),
         )));
     };
@@ -116,7 +118,7 @@ fn assess(image: &str) -> Result<Option<ValueError>, ValueError> {
         return Err(moving_tag(tag));
     }
     if numbers[..4] < FIRST_WITH_REPLICAS[..] {
-        let message = tr!("Kuboard {tag} does not support several replicas", "Kuboard {tag} 不支持多副本");
+        let message = tr!("Kuboard {tag} does not support multiple replicas", "Kuboard {tag} 不支持多副本");
         return Err(ValueError::new(message, choose("use v3.5.1.0 or later", "请使用 v3.5.1.0 或更高版本")));
     }
     Ok(None)
@@ -136,7 +138,7 @@ fn is_tag(tag: &str) -> bool {
 
 fn moving_tag(tag: &str) -> ValueError {
     let message = tr!(
-        "the tag `{tag}` can move: replicas could run different versions",
+        "the tag `{tag}` can change over time: replicas could run different versions",
         "标签 `{tag}` 会变动：各副本可能运行不同的版本"
     );
     ValueError::new(message, fixed_release())
@@ -144,7 +146,7 @@ fn moving_tag(tag: &str) -> ValueError {
 
 fn fixed_release() -> &'static str {
     choose(
-        "write a fixed release, as in `eipwork/kuboard:v3.5.2.9`",
+        "write an exact version, as in `eipwork/kuboard:v3.5.2.9`",
         "请写固定的版本，例如 `eipwork/kuboard:v3.5.2.9`",
     )
 }

@@ -5,30 +5,75 @@ use crate::inventory::model::{EnvValue, Inventory, Kuboard};
 use crate::inventory::problem::Report;
 use crate::inventory::read::key_of;
 use crate::inventory::{UrlError, WebUrl, scalar};
-use crate::language::{choose, tr};
+use crate::language::{Text, choose, tr};
 use crate::secret::{has_secret_address, names_secret};
 
 /// Environment variables that kuboard-ha sets, with what to do instead.
-const OWNED: &[(&str, &str)] = &[
-    ("KUBOARD_ENDPOINT", "write `kuboard.url`"),
-    ("KUBOARD_ENDPOINT_PROTOCOL", "write `kuboard.url`"),
-    ("KUBOARD_SSO_CLIENT_SECRET", "remove it: one secret is generated for all replicas"),
-    ("KUBOARD_ADMIN_DERAULT_PASSWORD", "write `kuboard.admin_password`"),
-    ("KUBOARD_ADMIN_DEFAULT_PASSWORD", "write `kuboard.admin_password`"),
-    ("KUBOARD_ETCD_ENDPOINTS", "remove it: it is derived from `etcd.hosts`"),
-    ("KUBOARD_QUEST_DB_URI", "remove it: it is derived from `questdb`"),
-    ("KUBOARD_DISABLE_AUDIT", "write `kuboard.audit`"),
-    ("KUBOARD_AGENT_ENDPOINT", "remove it: it is derived from `kuboard.hosts` and their `agent_address`"),
-    ("KUBOARD_AGENT_SERVER_TCP_PORT", "write `kuboard.agent_port`"),
-    ("KUBOARD_AGENT_SERVER_UDP_PORT", "remove it: the replicas accept agents only over TCP"),
-    ("KUBOARD_AGENT_KEY", "remove it: one key is generated for all replicas"),
-    ("KUBOARD_SERVER_NODE_PORT", "remove it: with it, Kuboard assumes that it runs inside Kubernetes"),
-    ("KUBOARD_TLS_CERT", "write `load_balancer.tls`"),
-    ("KUBOARD_TLS_KEY", "write `load_balancer.tls`"),
-    ("KUBOARD_TLS_AUTOCERT", "write `load_balancer.tls`"),
-    ("KUBOARD_TLS_DOMAIN", "write `load_balancer.tls`"),
-    ("ETCD_CLIENT_PORT", "write `etcd.client_port`"),
-    ("ETCD_PEER_PORT", "write `etcd.peer_port`"),
+const OWNED: &[(&str, Text)] = &[
+    ("KUBOARD_ENDPOINT", Text("use `kuboard.url` instead", "请改用 `kuboard.url`")),
+    ("KUBOARD_ENDPOINT_PROTOCOL", Text("use `kuboard.url` instead", "请改用 `kuboard.url`")),
+    (
+        "KUBOARD_SSO_CLIENT_SECRET",
+        Text(
+            "remove it: kuboard-ha generates one secret for all replicas",
+            "请删除它：kuboard-ha 会为所有副本生成同一个值",
+        ),
+    ),
+    (
+        "KUBOARD_ADMIN_DERAULT_PASSWORD",
+        Text("use `kuboard.admin_password` instead", "请改用 `kuboard.admin_password`"),
+    ),
+    (
+        "KUBOARD_ADMIN_DEFAULT_PASSWORD",
+        Text("use `kuboard.admin_password` instead", "请改用 `kuboard.admin_password`"),
+    ),
+    (
+        "KUBOARD_ETCD_ENDPOINTS",
+        Text("remove it: it is derived from `etcd.hosts`", "请删除它：它由 `etcd.hosts` 决定"),
+    ),
+    (
+        "KUBOARD_QUEST_DB_URI",
+        Text("remove it: it is derived from `questdb`", "请删除它：它由 `questdb` 决定"),
+    ),
+    ("KUBOARD_DISABLE_AUDIT", Text("use `kuboard.audit` instead", "请改用 `kuboard.audit`")),
+    (
+        "KUBOARD_AGENT_ENDPOINT",
+        Text(
+            "remove it: it is derived from `kuboard.hosts` and their `agent_address`",
+            "请删除它：它由 `kuboard.hosts` 及各主机的 `agent_address` 决定",
+        ),
+    ),
+    (
+        "KUBOARD_AGENT_SERVER_TCP_PORT",
+        Text("use `kuboard.agent_port` instead", "请改用 `kuboard.agent_port`"),
+    ),
+    (
+        "KUBOARD_AGENT_SERVER_UDP_PORT",
+        Text(
+            "remove it: the replicas accept agents only over TCP",
+            "请删除它：副本只通过 TCP 接受 agent 的连接",
+        ),
+    ),
+    (
+        "KUBOARD_AGENT_KEY",
+        Text(
+            "remove it: kuboard-ha generates one key for all replicas",
+            "请删除它：kuboard-ha 会为所有副本生成同一个密钥",
+        ),
+    ),
+    (
+        "KUBOARD_SERVER_NODE_PORT",
+        Text(
+            "remove it: it makes Kuboard assume that it is running inside Kubernetes",
+            "请删除它：它会让 Kuboard 以为自己运行在 Kubernetes 中",
+        ),
+    ),
+    ("KUBOARD_TLS_CERT", Text("use `load_balancer.tls` instead", "请改用 `load_balancer.tls`")),
+    ("KUBOARD_TLS_KEY", Text("use `load_balancer.tls` instead", "请改用 `load_balancer.tls`")),
+    ("KUBOARD_TLS_AUTOCERT", Text("use `load_balancer.tls` instead", "请改用 `load_balancer.tls`")),
+    ("KUBOARD_TLS_DOMAIN", Text("use `load_balancer.tls` instead", "请改用 `load_balancer.tls`")),
+    ("ETCD_CLIENT_PORT", Text("use `etcd.client_port` instead", "请改用 `etcd.client_port`")),
+    ("ETCD_PEER_PORT", Text("use `etcd.peer_port` instead", "请改用 `etcd.peer_port`")),
 ];
 
 /// The ports above 1023 that Chrome or Firefox refuse to open.
@@ -58,7 +103,7 @@ fn replicas(inventory: &Inventory, report: &Report) {
         1 => report.advise(
             "kuboard/hosts",
             "kuboard.single-replica",
-            choose("only one Kuboard replica: Kuboard is down while this host is down", "只有一个 Kuboard 副本：这台主机宕机时 Kuboard 不可用"),
+            choose("only one Kuboard replica: Kuboard will be unavailable while its host is down", "只有一个 Kuboard 副本：这台主机宕机时 Kuboard 不可用"),
             choose("use 2 replicas and a `load_balancer` to survive the loss of one", "使用 2 个副本和 `load_balancer` 可容忍 1 个故障"),
         ),
         count if inventory.load_balancer.is_none() => report.problem(
@@ -74,7 +119,7 @@ fn url(inventory: &Inventory, report: &Report) {
     let (path, url) = ("kuboard/url", inventory.kuboard.url.as_str());
     if report.is_set(path) {
         if let Some((message, hint)) = url_error(url) {
-            report.problem(path, format!("kuboard.url: {message}"), hint);
+            report.problem(path, tr!("kuboard.url: {message}", "kuboard.url：{message}"), hint);
             return;
         }
 
@@ -85,8 +130,8 @@ fn url(inventory: &Inventory, report: &Report) {
                 path,
                 "kuboard.https-elsewhere",
                 tr!(
-                    "{url} uses https, but the managed balancer serves only http",
-                    "{url} 使用 https，但负载均衡只提供 http"
+                    "{url} uses HTTPS, but the managed balancer serves only HTTP",
+                    "{url} 使用 HTTPS，但负载均衡只提供 HTTP"
                 ),
                 choose(
                     "add `load_balancer.tls`, unless another proxy in front of it terminates TLS",
@@ -101,7 +146,7 @@ fn url(inventory: &Inventory, report: &Report) {
         // `tls` works only with a managed balancer.
         let way = match &inventory.load_balancer {
             Some(balancer) if !balancer.hosts.is_empty() => choose(
-                "add `load_balancer.tls`, or terminate TLS in front",
+                "add `load_balancer.tls`, or terminate TLS in front of the balancer",
                 "请添加 `load_balancer.tls`，或在前端终止 TLS",
             ),
             Some(_) => choose(
@@ -121,8 +166,8 @@ fn url(inventory: &Inventory, report: &Report) {
                 "{url} 没有加密：密码和 kubeconfig 以明文在网络上传输"
             ),
             tr!(
-                "{way}; after a later change of the URL, agents need their YAML again",
-                "{way}；以后再改 URL 时，agent 需要重新应用它们的 YAML"
+                "{way}; if you change the URL later, you must apply the agents' YAML again",
+                "{way}；以后再改 URL 时，需要重新应用 agent 的 YAML"
             ),
         );
     }
@@ -140,7 +185,7 @@ fn port(inventory: &Inventory, report: &Report) {
             path,
             "kuboard.url-blocked-port",
             message,
-            choose("use another port, such as 80 or 8080", "请使用其他端口，例如 80 或 8080"),
+            choose("use a different port, such as 80 or 8080", "请使用其他端口，例如 80 或 8080"),
         );
         return;
     }
@@ -170,7 +215,10 @@ fn port(inventory: &Inventory, report: &Report) {
             path,
             "kuboard.url-port",
             message,
-            tr!("{way}, unless a proxy in front forwards this port", "{way}，除非前面有代理转发这个端口"),
+            tr!(
+                "{way}, unless a proxy in front of Kuboard forwards this port",
+                "{way}，除非前面有代理转发这个端口"
+            ),
         );
     }
 }
@@ -180,7 +228,7 @@ fn url_error(url: &str) -> Option<(String, String)> {
     // First, because the later messages repeat parts of the URL.
     if url.contains('@') {
         return Some((
-            choose("it contains a login", "其中含有账号").to_owned(),
+            choose("it contains credentials", "其中含有凭据").to_owned(),
             choose("remove everything before the `@`", "请删除 `@` 之前的内容").to_owned(),
         ));
     }
@@ -194,7 +242,7 @@ fn url_error(url: &str) -> Option<(String, String)> {
     if parsed.rest.ends_with('/') {
         let bare = url.trim_end_matches('/');
         return Some((
-            choose("Kuboard does not accept a `/` at the end", "Kuboard 不接受末尾的 `/`").to_owned(),
+            choose("Kuboard does not accept a trailing `/`", "Kuboard 不接受末尾的 `/`").to_owned(),
             tr!("write `{bare}`", "请写 `{bare}`"),
         ));
     }
@@ -220,7 +268,7 @@ fn url_error(url: &str) -> Option<(String, String)> {
         None if host.contains('_') => tr!("`{host}` is not a valid host name", "`{host}` 不是有效的主机名"),
         None => return None,
     };
-    Some((message, REACHABLE_HINT.to_owned()))
+    Some((message, REACHABLE_HINT.get().to_owned()))
 }
 
 fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
@@ -228,7 +276,7 @@ fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
         UrlError::NoScheme | UrlError::Login => (
             tr!("`{url}` is not a URL", "`{url}` 不是 URL"),
             choose(
-                "write it as in `https://kuboard.example.com`",
+                "write a URL such as `https://kuboard.example.com`",
                 "请写成 `https://kuboard.example.com` 的形式",
             )
             .to_owned(),
@@ -237,29 +285,41 @@ fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
             tr!("`{scheme}` is not supported", "不支持 `{scheme}`"),
             choose("use http or https", "请使用 http 或 https").to_owned(),
         ),
-        UrlError::Port(place) => {
-            (format!("`{place}` has an invalid port"), "write a port from 1 to 65535".to_owned())
-        }
+        UrlError::Port(place) => (
+            tr!("`{place}` has an invalid port", "`{place}` 的端口无效"),
+            choose("write a port from 1 to 65535", "请填写 1 到 65535 之间的端口").to_owned(),
+        ),
         UrlError::Brackets(address) => (
-            "an IPv6 address must be in brackets".to_owned(),
+            choose("an IPv6 address must be in brackets", "IPv6 地址必须写在方括号中").to_owned(),
             tr!("write `{}`", "请写 `{}`", url.replacen(address, &format!("[{address}]"), 1)),
         ),
-        UrlError::Unicode(host) | UrlError::Host(host) => {
-            (tr!("`{host}` is not a valid host name", "`{host}` 不是有效的主机名"), REACHABLE_HINT.to_owned())
-        }
+        UrlError::Unicode(host) | UrlError::Host(host) => (
+            tr!("`{host}` is not a valid host name", "`{host}` 不是有效的主机名"),
+            REACHABLE_HINT.get().to_owned(),
+        ),
     }
 }
 
-const REACHABLE_HINT: &str = "write the name or address at which browsers and agents reach Kuboard";
+const REACHABLE_HINT: Text = Text(
+    "write the name or address at which browsers and agents reach Kuboard",
+    "请填写浏览器和 agent 访问 Kuboard 所用的域名或地址",
+);
 
 fn env(kuboard: &Kuboard, report: &Report) {
     for (name, value) in &kuboard.env {
         let path = format!("kuboard/env/{name}");
         if let Some((_, hint)) = OWNED.iter().find(|(owned, _)| owned == name) {
-            report.problem(key_of(&path), format!("`{name}` cannot be set here"), *hint);
+            report.problem(key_of(&path), tr!("`{name}` cannot be set here", "这里不能设置 `{name}`"), *hint);
         } else if name.starts_with("DB_") || name.starts_with("KUBOARD_CACHE_") {
-            let message = format!("`{name}` is a setting of Kuboard v4, but this is v3");
-            report.problem(key_of(&path), message, "remove it: v3 stores its data in etcd");
+            let message = tr!(
+                "`{name}` is a Kuboard v4 setting, but kuboard-ha installs v3",
+                "`{name}` 是 Kuboard v4 的设置，但 kuboard-ha 安装的是 v3"
+            );
+            report.problem(
+                key_of(&path),
+                message,
+                choose("remove it: v3 stores its data in etcd", "请删除它：v3 把数据保存在 etcd 中"),
+            );
         } else if let EnvValue::Text(text) = value {
             let upper = name.to_ascii_uppercase();
             let is_secret = upper.contains("PASSWORD") || upper.contains("SECRET");
@@ -282,8 +342,8 @@ fn env(kuboard: &Kuboard, report: &Report) {
                     &path,
                     "kuboard.plain-secret",
                     tr!(
-                        "{name} looks like a secret, and everyone who reads the inventory sees it",
-                        "{name} 看起来是密钥，而能读到清单的人都能看到它"
+                        "{name} looks like a secret, and anyone who can read the inventory can see it",
+                        "{name} 看起来是敏感信息，而能读到清单的人都能看到它"
                     ),
                     tr!(
                         "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
@@ -294,8 +354,11 @@ fn env(kuboard: &Kuboard, report: &Report) {
                 // Elsewhere the word may be a name, but hardly in the environment.
                 report.problem(
                     path,
-                    format!("{name} is QuestDB's default password, which is public"),
-                    "choose another value",
+                    tr!(
+                        "{name} is QuestDB's default password, which is public",
+                        "{name} 是 QuestDB 公开的默认密码"
+                    ),
+                    choose("choose a different value", "请换一个值"),
                 );
             }
         }

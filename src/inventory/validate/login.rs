@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::inventory::model::{EnvValue, Kuboard};
 use crate::inventory::problem::Report;
-use crate::inventory::read::{closest, listed};
-use crate::language::tr;
+use crate::inventory::read::{all_of, closest, listed};
+use crate::language::{choose, tr};
 
 /// The login types with the variables that each needs; alternatives are grouped. Kuboard reads the issuer of
 /// `oidc` from `UPSTREAM_OIDC_ISSUER`; older documentation omits the prefix.
@@ -34,8 +34,15 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
     let kind = match env.get("KUBOARD_LOGIN_TYPE") {
         Some(EnvValue::Text(kind)) => kind.as_str(),
         Some(EnvValue::Secret(_)) => {
-            let hint = "write the login type as plain text, so that its other settings can be checked";
-            report.problem(path, "KUBOARD_LOGIN_TYPE is not a secret", hint);
+            let hint = choose(
+                "write the login type as plain text, so that its other settings can be checked",
+                "请直接写出登录类型，以便检查与它相关的其他设置",
+            );
+            report.problem(
+                path,
+                choose("KUBOARD_LOGIN_TYPE is not a secret", "KUBOARD_LOGIN_TYPE 不是敏感信息"),
+                hint,
+            );
             return;
         }
         None => "default",
@@ -43,9 +50,15 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
 
     let Some((_, needs)) = TYPES.iter().find(|(known, _)| *known == kind) else {
         let kinds: Vec<&str> = TYPES.iter().map(|(kind, _)| *kind).collect();
-        let hint = closest(kind, kinds.iter().copied())
-            .map_or_else(|| format!("write {}", listed(&kinds)), |kind| format!("did you mean `{kind}`?"));
-        report.problem(path, format!("Kuboard has no login type `{kind}`"), hint);
+        let hint = closest(kind, kinds.iter().copied()).map_or_else(
+            || tr!("write {}", "请写 {}", listed(&kinds)),
+            |kind| tr!("did you mean `{kind}`?", "是不是想写 `{kind}`？"),
+        );
+        report.problem(
+            path,
+            tr!("Kuboard has no login type `{kind}`", "Kuboard 没有 `{kind}` 这种登录类型"),
+            hint,
+        );
         return;
     };
 
@@ -63,7 +76,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
     {
         report.problem(
             format!("kuboard/env/{has}"),
-            tr!("`{has}` and `{needs}` belong together", "`{has}` 和 `{needs}` 必须同时设置"),
+            tr!("`{has}` and `{needs}` must be set together", "`{has}` 和 `{needs}` 必须同时设置"),
             tr!(
                 "add `{needs}` to `kuboard.env`, or remove `{has}`",
                 "请在 `kuboard.env` 中加上 `{needs}`，或删除 `{has}`"
@@ -74,8 +87,8 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
     if !missing.is_empty() {
         report.problem(
             path,
-            format!("login type `{kind}` also needs {}", listed(&missing).replace(" or ", " and ")),
-            "add them to `kuboard.env`: KUBOARD_ROOT_USER is Kuboard's administrator; write a secret as `{ env: NAME }`",
+            tr!("login type `{kind}` also needs {}", "登录类型 `{kind}` 还需要 {}", all_of(&missing)),
+            choose("add them to `kuboard.env`. KUBOARD_ROOT_USER is the user name of Kuboard's administrator. Write secrets as `{ env: NAME }`", "请把它们加入 `kuboard.env`。KUBOARD_ROOT_USER 是 Kuboard 管理员的用户名；敏感信息请写成 `{ env: NAME }`"),
         );
     }
 }
@@ -103,7 +116,7 @@ pub(super) fn check_callback(kuboard: &Kuboard, report: &Report) {
             format!("kuboard/env/{name}"),
             "kuboard.login-callback",
             tr!(
-                "{name} does not match kuboard.url, so logins probably fail",
+                "{name} does not match kuboard.url, so logins will probably fail",
                 "{name} 与 kuboard.url 不一致，登录很可能失败"
             ),
             tr!(

@@ -56,7 +56,7 @@ fn check_clashes(host: &HostName, listeners: &[PortUse], report: &Report) {
 
             let message = tr!(
                 "port {} is used twice on host `{host}`: by {} and by {}",
-                "端口 {} 在主机 `{host}` 上被重复使用：{} 和 {}",
+                "端口 {} 在主机 `{host}` 上被重复使用：{}、{}",
                 later.port,
                 earlier.name,
                 later.name

@@ -13,8 +13,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if inventory.kuboard.audit == Audit::Strict && !is_managed {
         report.problem(
             "kuboard/audit",
-            "`audit: strict` needs `load_balancer.hosts`: HAProxy there refuses requests while QuestDB is down",
-            "add `hosts` to `load_balancer`, or write `kuboard: { audit: enabled }`",
+            choose("`audit: strict` needs `load_balancer.hosts`, because it is HAProxy on these hosts that refuses requests while QuestDB is down", "`audit: strict` 需要 `load_balancer.hosts`：QuestDB 不可用时，要由这些主机上的 HAProxy 拒绝请求"),
+            choose("add `hosts` to `load_balancer`, or write `kuboard: { audit: enabled }`", "请在 `load_balancer` 中添加 `hosts`，或者写 `kuboard: { audit: enabled }`"),
         );
     }
 
@@ -22,8 +22,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         if inventory.kuboard.audit != Audit::Disabled {
             report.problem(
                 "kuboard/audit",
-                "the audit log needs `questdb`: without it, each replica would store only its own part",
-                "add `questdb: { host: … }`, or write `kuboard: { audit: disabled }`",
+                choose("the audit log needs `questdb`: without it, each replica would store only its own part of the log", "审计日志需要 `questdb`：否则每个副本只保存自己的那部分日志"),
+                choose("add `questdb: { host: … }`, or write `kuboard: { audit: disabled }`", "请添加 `questdb: { host: … }`，或者写 `kuboard: { audit: disabled }`"),
             );
         }
         return;
@@ -44,15 +44,22 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if inventory.address(&questdb.host).is_ipv6() {
         report.problem(
             "questdb/host",
-            format!("`{}` has an IPv6 address, but QuestDB 6.6.1 listens only on IPv4", questdb.host),
-            "give the host an IPv4 address, or write `kuboard: { audit: disabled }` and remove `questdb`",
+            tr!(
+                "`{}` has an IPv6 address, but QuestDB 6.6.1 listens only on IPv4",
+                "`{}` 是 IPv6 地址，但 QuestDB 6.6.1 只监听 IPv4",
+                questdb.host
+            ),
+            choose(
+                "give the host an IPv4 address, or write `kuboard: { audit: disabled }` and remove `questdb`",
+                "请为这台主机填写 IPv4 地址；或者写 `kuboard: { audit: disabled }` 并删除 `questdb`",
+            ),
         );
     }
     if questdb.heap < HEAP_MIN {
         report.problem(
             "questdb/heap",
-            "questdb.heap is too small",
-            "write `256MiB` or more; the default is `1GiB`",
+            choose("questdb.heap is too small", "questdb.heap 太小"),
+            choose("write `256MiB` or more; the default is `1GiB`", "至少 `256MiB`，默认值是 `1GiB`"),
         );
     }
 
@@ -62,16 +69,15 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if !is_release {
         report.problem(
             "questdb/version",
-            format!("`{}` is not a QuestDB release", questdb.version),
-            "write numbers with dots, as in `6.6.1`",
+            tr!("`{}` is not a QuestDB release", "`{}` 不是 QuestDB 的版本号", questdb.version),
+            choose("write a version number such as `6.6.1`", "请填写版本号，例如 `6.6.1`"),
         );
     } else if questdb.version != "6.6.1" {
         report.advise(
             "questdb/version",
             "questdb.version-untested",
-            tr!("QuestDB {} is not tested; Kuboard's manual uses 6.6.1", "QuestDB {} 没有经过测试；Kuboard 手册使用的是 6.6.1", questdb.version),
-            choose("write `version: 6.6.1`. Current releases need Java 25 and other options, name the `rt` archive differently, \
-             and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
+            tr!("QuestDB {} has not been tested; Kuboard's manual uses 6.6.1", "QuestDB {} 没有经过测试；Kuboard 手册使用的是 6.6.1", questdb.version),
+            choose("write `version: 6.6.1`. Current releases need Java 25 and different options, use a different name for the `rt` archive, and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
         );
     }
 
@@ -79,8 +85,11 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if questdb.flavour == QuestdbFlavour::Rt && arm64 {
         report.problem(
             "questdb/download/sha256/arm64",
-            "QuestDB's release with Java (`rt`) exists for amd64 only",
-            "write `flavour: no-jre` for arm64",
+            choose(
+                "the QuestDB release that includes Java (`rt`) is only available for amd64",
+                "自带 Java 的 QuestDB（`rt`）只有 amd64 版本",
+            ),
+            choose("write `flavour: no-jre` for arm64", "arm64 请写 `flavour: no-jre`"),
         );
     }
 }

@@ -2,27 +2,56 @@
 
 use crate::inventory::model::Inventory;
 use crate::inventory::problem::Report;
-use crate::language::choose;
+use crate::language::{choose, tr};
 
 pub(super) fn check(inventory: &Inventory, report: &Report) {
     let (etcd, kuboard) = (inventory.etcd.is_present(), inventory.kuboard.is_present());
 
     if report.is_set("clusters") && !(etcd && kuboard) {
-        let message = "kuboard-ha imports `clusters` only into a Kuboard whose etcd it manages";
-        report.problem("clusters", message, "remove `clusters`. You can import them on Kuboard's web page");
+        let message = choose(
+            "kuboard-ha can import `clusters` only if it manages both Kuboard and its etcd",
+            "只有 Kuboard 及其 etcd 都由 kuboard-ha 管理时，才能导入 `clusters`",
+        );
+        report.problem(
+            "clusters",
+            message,
+            choose(
+                "remove `clusters`. You can import the clusters on Kuboard's web page",
+                "请删除 `clusters`。可以在 Kuboard 的页面上导入这些集群",
+            ),
+        );
     }
     if !etcd && inventory.external_etcd.is_none() && report.is_set("backup") {
-        report.problem("backup", "there is no data to back up", "remove `backup`");
+        report.problem(
+            "backup",
+            choose("there is no data to back up", "没有需要备份的数据"),
+            choose("remove `backup`", "请删除 `backup`"),
+        );
     }
     if inventory.backup.audit_log && inventory.questdb.is_none() {
-        let hint = "remove `audit_log`, or add the section `questdb`";
-        report.problem("backup/audit_log", "there is no audit log to back up", hint);
+        let hint =
+            choose("remove `audit_log`, or add a `questdb` section", "请删除 `audit_log`，或添加 `questdb`");
+        report.problem(
+            "backup/audit_log",
+            choose("there is no audit log to back up", "没有需要备份的审计日志"),
+            hint,
+        );
     }
 
     if inventory.external_etcd.is_some() {
         if !kuboard {
-            let hint = "list the replica hosts, as in `kuboard: { hosts: [kuboard-1, kuboard-2] }`";
-            report.problem("kuboard", "`kuboard` is missing: without it, nothing uses `etcd.external`", hint);
+            let hint = choose(
+                "list the replica hosts, as in `kuboard: { hosts: [kuboard-1, kuboard-2] }`",
+                "请列出副本主机，例如 `kuboard: { hosts: [kuboard-1, kuboard-2] }`",
+            );
+            report.problem(
+                "kuboard",
+                choose(
+                    "`kuboard` is missing: without it, nothing uses `etcd.external`",
+                    "缺少 `kuboard`：没有它，`etcd.external` 就用不上",
+                ),
+                hint,
+            );
         }
         return;
     }
@@ -74,8 +103,8 @@ fn check_without_kuboard(inventory: &Inventory, report: &Report) {
                 choose("no Kuboard uses this etcd", "没有 Kuboard 使用这个 etcd")
             },
             choose(
-                "never use it for a real Kubernetes: whoever can connect to it controls the cluster",
-                "切勿把它用于真实的 Kubernetes：能连接它的人就能控制集群",
+                "never use it for a production Kubernetes cluster: anyone who can connect to this etcd controls the cluster",
+                "切勿把它用于生产环境的 Kubernetes：能连接这个 etcd 的人就能控制集群",
             ),
         );
     }
@@ -85,7 +114,7 @@ fn check_without_kuboard(inventory: &Inventory, report: &Report) {
         report.problem(
             "questdb",
             choose(
-                "`questdb` stores the audit log of Kuboard, which is missing",
+                "`questdb` stores Kuboard's audit log, but the inventory has no `kuboard` section",
                 "`questdb` 保存 Kuboard 的审计日志，但清单中没有 Kuboard",
             ),
             hint,
@@ -106,8 +135,18 @@ fn check_without_kuboard(inventory: &Inventory, report: &Report) {
     for key in ["port", "tls"].map(|key| format!("load_balancer/{key}")) {
         if report.is_set(&key) {
             let name = key.replace('/', ".");
-            let hint = "remove it. `load_balancer.forward` forwards ports of other machines";
-            report.problem(key, format!("{name} belongs to Kuboard, which is missing"), hint);
+            let hint = choose(
+                "remove it. To forward ports to other machines, use `load_balancer.forward`",
+                "请删除它。要把端口转发给其他机器，请使用 `load_balancer.forward`",
+            );
+            report.problem(
+                key,
+                tr!(
+                    "{name} applies only to Kuboard, but the inventory has no `kuboard` section",
+                    "{name} 只用于 Kuboard，但清单中没有 `kuboard`"
+                ),
+                hint,
+            );
         }
     }
 }
