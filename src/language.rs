@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::fmt::{self, Display, Write as _};
+use std::io::{self, ErrorKind};
 
 thread_local! {
     static IS_CHINESE: Cell<bool> = const { Cell::new(false) };
@@ -70,6 +71,48 @@ pub(crate) fn spaced(name: &str) -> String {
     format!("{}{name}{}", space(name.chars().next()), space(name.chars().last()))
 }
 
+/// Translates the common errors of the operating system in `text`, such as `No such file or directory (os error 2)`.
+pub(crate) fn with_os_errors(text: &str) -> String {
+    let mut translated = text.to_owned();
+    if !is_chinese() {
+        return translated;
+    }
+
+    let numbers = text.split("(os error ").skip(1).filter_map(|rest| rest.split_once(')')?.0.parse().ok());
+    for number in numbers {
+        let error = io::Error::from_raw_os_error(number);
+        if let Some(chinese) = chinese_os_error(error.kind()) {
+            translated = translated.replace(&error.to_string(), &format!("{chinese}（错误码 {number}）"));
+        }
+    }
+    translated
+}
+
+fn chinese_os_error(kind: ErrorKind) -> Option<&'static str> {
+    Some(match kind {
+        ErrorKind::NotFound => "文件或目录不存在",
+        ErrorKind::PermissionDenied => "没有权限",
+        ErrorKind::AlreadyExists => "文件已存在",
+        ErrorKind::IsADirectory => "这是目录，不是文件",
+        ErrorKind::NotADirectory => "路径中有一部分不是目录",
+        ErrorKind::InvalidFilename => "文件名过长",
+        ErrorKind::ReadOnlyFilesystem => "文件系统只读",
+        ErrorKind::StorageFull => "磁盘空间不足",
+        ErrorKind::QuotaExceeded => "超出磁盘配额",
+        ErrorKind::ConnectionRefused => "连接被拒绝",
+        ErrorKind::ConnectionReset => "连接被对方重置",
+        ErrorKind::TimedOut => "连接超时",
+        ErrorKind::HostUnreachable => "主机不可达",
+        ErrorKind::NetworkUnreachable => "网络不可达",
+        _ => return None,
+    })
+}
+
+/// Who started a run, as the hosts record it: `alice on bastion-1`. In Chinese it is `alice@bastion-1`.
+pub(crate) fn user_on_machine(recorded: &str) -> String {
+    recorded.replacen(" on ", choose(" on ", "@"), 1)
+}
+
 pub(crate) fn is_chinese() -> bool {
     IS_CHINESE.get()
 }
@@ -89,7 +132,7 @@ pub fn in_chinese<T>(write: impl FnOnce() -> T) -> T {
     in_language(true, write)
 }
 
-fn in_language<T>(is_chinese: bool, write: impl FnOnce() -> T) -> T {
+pub(crate) fn in_language<T>(is_chinese: bool, write: impl FnOnce() -> T) -> T {
     /// Also restores the language after a panic.
     struct Earlier(bool);
 

@@ -8,6 +8,7 @@ use crate::cli::site::Site;
 pub use crate::host::cancel::Cancel;
 use crate::inventory::{self, Context};
 pub use crate::inventory::{Advice, Loaded, Problem, masked};
+use crate::language::with_os_errors;
 use crate::plan::model::{Action, ImageSource, Planning};
 use crate::plan::script::script as job_script;
 use crate::plan::title::step_title;
@@ -31,7 +32,7 @@ fn with_context<T>(folder: &Path, work: impl FnOnce(&Context<'_>) -> T) -> T {
     let read = |path: &Path| {
         files::read_text(path, inventory::LARGEST).map_err(|error| match files::hint(&error) {
             Some(hint) => format!("{error}\n{hint}"),
-            None => error.to_string(),
+            None => with_os_errors(&error.to_string()),
         })
     };
     work(&Context { folder, home: home.as_deref(), read: &read })

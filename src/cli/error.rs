@@ -9,7 +9,7 @@ use crate::cli::language::tr;
 use crate::cli::output::text::{Canvas, Tone, clean, clean_line, columns, count, wrap};
 use crate::event::causes;
 use crate::host::{HostError, HostErrorKind};
-use crate::language::choose;
+use crate::language::{choose, with_os_errors};
 use crate::plan::model::Finding;
 use crate::resource::HostName;
 
@@ -84,7 +84,7 @@ impl CliError {
         match (&error.hint, error.kind) {
             (Some(hint), _) => failed.hint(hint),
             (None, HostErrorKind::Disconnected) => failed.hint(choose(
-                "run the same command again. It waits for steps that still run on the host",
+                "run the same command again. It will wait for any steps that are still running on the host",
                 "再次执行同一条命令。它会等待主机上仍在运行的步骤",
             )),
             (None, _) => failed,
@@ -98,16 +98,19 @@ impl CliError {
             report => format!("{report}\n\n"),
         };
         let mut say = |label: &str, tone, line: &str| {
-            let lines = wrap(line, canvas.width.saturating_sub(columns(label) + 1));
-            let margin = format!("\n{}", " ".repeat(columns(label) + 1));
-            let _ = writeln!(text, "{} {}", canvas.paint(tone, label), lines.join(&margin));
+            // A full-width colon includes its own space.
+            let gap = choose(" ", "");
+            let indent = columns(label) + gap.len();
+            let lines = wrap(&with_os_errors(line), canvas.width.saturating_sub(indent));
+            let margin = format!("\n{}", " ".repeat(indent));
+            let _ = writeln!(text, "{}{gap}{}", canvas.paint(tone, label), lines.join(&margin));
         };
-        say(&tr!("error:", "错误:"), Tone::Bad, &clean_line(&self.error));
+        say(&tr!("error:", "错误："), Tone::Bad, &clean_line(&self.error));
         for cause in &self.causes {
-            say(&tr!("  because", "  原因:"), Tone::Dim, &clean(cause));
+            say(&tr!("  because", "  原因："), Tone::Dim, &clean(cause));
         }
         for hint in &self.hints {
-            say(&tr!("hint:", "建议:"), Tone::Good, &with_options(&clean(hint)));
+            say(&tr!("hint:", "建议："), Tone::Good, &with_options(&clean(hint)));
         }
         if self.changed > 0 {
             let (number, changes) = (self.changed, changes(self.changed));

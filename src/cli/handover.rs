@@ -32,9 +32,9 @@ impl Handover<'_> {
         if folder.symlink_metadata().is_err() {
             return Ok(());
         }
-        let message = tr!("{} exists already", "{} 已存在", folder.display());
+        let message = tr!("{} already exists", "{} 已存在", folder.display());
         Err(CliError::new(Exit::Usage, message).hint(choose(
-            "name a new folder, so that nothing is overwritten",
+            "choose a new directory, so that nothing is overwritten",
             "请指定一个新目录，以免覆盖任何文件",
         )))
     }
@@ -64,13 +64,13 @@ impl Handover<'_> {
         let mut written = vec![INVENTORY.to_owned()];
         written.extend(present.iter().map(|file| file.path.clone()));
         let mut missing: Vec<String> =
-            absent.iter().map(|file| format!("{} ({})", file.path, file.key)).collect();
+            absent.iter().map(|file| tr!("{} ({})", "{}（{}）", file.path, file.key)).collect();
         missing.extend(self.local_archives());
 
         let mut rows = vec![
-            (tr!("files", "文件"), written.join(", ")),
-            (tr!("changed", "已改写"), self.relocated.changed.join(", ")),
-            (tr!("missing", "缺少"), missing.join(", ")),
+            (tr!("files", "文件"), written.join(choose(", ", "、"))),
+            (tr!("changed", "已改写"), self.relocated.changed.join(choose(", ", "、"))),
+            (tr!("missing", "缺少"), missing.join(choose(", ", "、"))),
         ];
         rows.extend(self.unread().map(|text| (tr!("unread", "未读取"), text)));
         if self.backup.is_some() {
@@ -80,7 +80,7 @@ impl Handover<'_> {
             );
             if !absent.is_empty() {
                 edit += &tr!(
-                    ". Add the missing files, or remove their keys",
+                    ". Add the missing files, or remove the keys that refer to them",
                     "。补上缺少的文件，或者删除对应的键"
                 );
             }
@@ -123,7 +123,9 @@ impl Handover<'_> {
         let sources = whole_values(&self.relocated.text)
             .into_iter()
             .filter(|(key, _)| key.rsplit('.').next() == Some("url"));
-        sources.filter(|(_, source)| !source.contains("://")).map(|(key, path)| format!("{path} ({key})"))
+        sources
+            .filter(|(_, source)| !source.contains("://"))
+            .map(|(key, path)| tr!("{path} ({key})", "{path}（{key}）"))
     }
 
     fn next_command(&self, folder: &Path) -> String {

@@ -25,7 +25,7 @@ pub(super) fn note(inventory: &Inventory) -> Option<Finding> {
 
     keys.sort();
     let message = tr!(
-        "Not compared with the hosts, because this machine lacks them: {}.",
+        "These are missing on this machine, so they were not compared with the hosts: {}.",
         "本机缺少以下内容，所以没有与主机比较：{}。",
         keys.join(choose(", ", "、"))
     );
@@ -35,8 +35,8 @@ pub(super) fn note(inventory: &Inventory) -> Option<Finding> {
 /// The hint of a command that needs them.
 pub(super) fn hint(inventory: &Inventory) -> String {
     tr!(
-        "if the cluster exists, this gets the inventory with all its files from the hosts:\n  {}\nif the hosts are lost, create the missing file, or remove its key from the inventory",
-        "如果集群已经存在，这条命令会从主机取回清单及其全部文件：\n  {}\n如果主机已丢失，请补上缺少的文件，或者从清单中删除对应的键",
+        "if the cluster exists, fetch the inventory and all its files from the hosts:\n  {}\nif the hosts are lost, create the missing file, or remove its key from the inventory",
+        "如果集群已经存在，可以从主机取回清单及其全部文件：\n  {}\n如果主机已丢失，请补上缺少的文件，或者从清单中删除对应的键",
         fetch_command(inventory)
     )
 }
@@ -74,9 +74,10 @@ fn fetch_command(inventory: &Inventory) -> String {
 
 /// Prints that note, for a command that prints no findings.
 pub(super) fn say_note(site: &Site, console: &Console) {
-    if let Some(note) = site.not_compared()
+    if site.not_compared().is_some()
+        && let Some(note) = note(&site.inventory)
         && !console.is_quiet()
     {
-        console.say(&findings_view(std::slice::from_ref(note), console.stderr_canvas()));
+        console.say(&findings_view(&[note], console.stderr_canvas()));
     }
 }

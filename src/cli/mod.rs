@@ -28,7 +28,7 @@ use clap::{ArgAction, Args, CommandFactory as _, FromArgMatches as _, Parser, Su
 use crate::cli::command::{AnyCommand, Command};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{Language, help};
+use crate::cli::language::{Language, Stream, help};
 use crate::cli::output::console::{ColorMode, Console, OutputMode, OutputOptions};
 use crate::cli::output::text::Canvas;
 use crate::host::ssh::askpass;
@@ -37,8 +37,8 @@ pub use crate::run::files;
 
 /// Turn Linux hosts into a highly available Kuboard over SSH
 ///
-/// Describe your hosts in one file, then run `kuboard-ha up`. You can repeat it, interrupt it, and continue from another
-/// machine.
+/// Describe your hosts in one file, then run `kuboard-ha up`. It is safe to run the command again, to interrupt it, and
+/// to continue from another machine.
 #[derive(Debug, Parser)]
 #[command(name = "kuboard-ha", version = env!("KUBOARD_HA_VERSION"), max_term_width = 100)]
 #[command(arg = Language::option().help_heading(EVERYWHERE).display_order(900))]
@@ -54,13 +54,14 @@ pub struct Cli {
 /// Options of every command.
 #[derive(Debug, Args)]
 pub struct Global {
-    /// The format of the output. Results go to stdout, progress to stderr
+    /// The output format. Results go to stdout, and progress goes to stderr
     #[arg(short, long, global = true, value_enum, default_value = "auto", value_name = "FORM", help_heading = EVERYWHERE)]
     pub output: OutputMode,
     /// When to use colours. `auto` respects `NO_COLOR`
     #[arg(long, global = true, value_enum, default_value = "auto", value_name = "WHEN", help_heading = EVERYWHERE)]
     pub color: ColorMode,
-    /// Print single steps, waits, bookkeeping and the whole status. Use it twice for known findings too
+    /// Show individual steps, waits, bookkeeping and the full status. Use -vv to also repeat findings that were shown
+    /// before
     #[arg(short, long, global = true, action = ArgAction::Count, help_heading = EVERYWHERE)]
     pub verbose: u8,
     /// Print only errors and the result: no progress, warnings or notes
@@ -95,15 +96,13 @@ pub fn run() -> Exit {
     }
 
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
-    let is_terminal = std::io::stdout().is_terminal() && std::io::stderr().is_terminal();
-    let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
-    match Language::choose(&arguments, variable, is_terminal) {
-        Ok(language) => language.select(),
+    let is_split = match select_language(&arguments) {
+        Ok(is_split) => is_split,
         Err(error) => {
             default_console().fail(&error);
             return error.kind;
         }
-    }
+    };
 
     simplify_help(&mut arguments);
     let parsed = program().try_get_matches_from(&arguments).and_then(|matches| {
@@ -115,7 +114,7 @@ pub fn run() -> Exit {
         Err(error) => {
             if let Some(tip) = tips::for_mistake(&error, &arguments) {
                 default_console().fail(&tip);
-            } else if language::is_chinese() {
+            } else if language::is_chinese() && (error.use_stderr() || !is_split) {
                 print_in_chinese(&error, &arguments);
             } else {
                 let _ = error.print();
@@ -132,6 +131,12 @@ pub fn run() -> Exit {
     });
     let is_chinese = language::is_chinese() && !console.is_json() && !console.is_prometheus();
     set_chinese(is_chinese);
+    if is_chinese && is_split {
+        language::split();
+    }
+
+    // An error on another thread may become part of the result.
+    let is_chinese = Stream::Stdout.is_chinese();
 
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -140,7 +145,13 @@ pub fn run() -> Exit {
     let runtime = match runtime {
         Ok(runtime) => runtime,
         Err(error) => {
-            console.fail(&CliError::new(Exit::Unexpected, "cannot start the program").because(&error));
+            console.fail(
+                &CliError::new(
+                    Exit::Unexpected,
+                    language::tr!("cannot start kuboard-ha", "无法启动 kuboard-ha"),
+                )
+                .because(&error),
+            );
             return Exit::Unexpected;
         }
     };
@@ -149,9 +160,22 @@ pub fn run() -> Exit {
     // A thread may still wait for standard input or ssh.
     runtime.shutdown_background();
     result.unwrap_or_else(|error| {
+        Stream::Stderr.select_language();
         console.fail(&error);
         error.kind
     })
+}
+
+/// Selects the language of stderr, and returns whether that of stdout differs.
+fn select_language(arguments: &[OsString]) -> Result<bool, CliError> {
+    let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
+    let stderr_is_terminal = std::io::stderr().is_terminal();
+    let both_are_terminals = stderr_is_terminal && std::io::stdout().is_terminal();
+
+    let of_stderr = Language::choose(arguments, variable, stderr_is_terminal)?;
+    let of_stdout = Language::choose(arguments, variable, both_are_terminals)?;
+    of_stderr.select();
+    Ok(of_stdout != of_stderr)
 }
 
 /// The definition of the command line. Its long help lists the exit codes.

@@ -15,7 +15,7 @@ impl From<RunError> for CliError {
             RunErrorKind::Leases(errors) => not_locked(&errors),
             RunErrorKind::NoCacheFolder => Self::new(
                 Exit::Unexpected,
-                choose("there is no folder for downloads", "没有可用于下载的目录"),
+                choose("cannot find a directory for downloads", "没有可用于下载的目录"),
             )
             .hint(choose("set HOME or XDG_CACHE_HOME", "请设置 HOME 或 XDG_CACHE_HOME")),
         }
@@ -52,7 +52,10 @@ impl From<OperationError> for CliError {
             ErrorCause::Run(error) => error.into(),
             ErrorCause::Interrupted => Self::new(
                 Exit::Interrupted,
-                choose("interrupted; the same command continues", "已中断，再次执行同一条命令即可继续"),
+                choose(
+                    "interrupted; run the same command again to continue",
+                    "已中断，再次执行同一条命令即可继续",
+                ),
             ),
         }
     }
@@ -85,12 +88,12 @@ fn not_locked(errors: &[LeaseError]) -> CliError {
     let is_locked = |error: &&LeaseError| matches!(error, LeaseError::Locked { .. });
     let first = errors.iter().find(is_lasting).or_else(|| errors.iter().find(is_locked));
     let kind = first.map_or(Exit::Unexpected, |error| lease_error(error).kind);
-    let mut all = CliError::new(kind, errors.iter().map(line).collect::<Vec<_>>().join("; "));
+    let mut all = CliError::new(kind, errors.iter().map(line).collect::<Vec<_>>().join(choose("; ", "；")));
 
     let mut hints: Vec<String> = errors.iter().flat_map(|error| lease_error(error).hints).collect();
     if errors.iter().any(|error| matches!(error, LeaseError::Locked { .. })) {
         hints.push(
-            tr!("wait until the other run ends, then run the same command again. `up --wait 10m` does that for you. To see whether it still runs:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。`up --wait 10m` 会自动等待。查看它是否仍在运行：\n  kuboard-ha status"),
+            tr!("wait until the other run ends, then run the same command again. `up --wait 10m` does that for you. To see whether the other run is still active:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。`up --wait 10m` 会自动等待。查看它是否仍在运行：\n  kuboard-ha status"),
         );
     }
     for hint in hints {

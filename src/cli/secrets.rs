@@ -9,7 +9,7 @@ use crate::cli::files;
 use crate::inventory::encoding::{decode, decode_without_guess};
 use crate::inventory::model::{SecretSource, Ssh};
 use crate::inventory::{Inventory, check_secret_value, pem};
-use crate::language::{choose, tr};
+use crate::language::{choose, tr, with_os_errors};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 use crate::run::{LoginSecrets, Secrets};
@@ -70,7 +70,7 @@ pub(super) fn read_except(
             Ok(value) => {
                 secrets.supplied.insert(id, value);
             }
-            Err(why) => wrong.push(format!("{}: {why}", key(&id))),
+            Err(why) => wrong.push(tr!("{}: {why}", "{}：{why}", key(&id))),
         }
     }
 
@@ -102,14 +102,15 @@ pub(super) fn read_except(
 /// Reads only the password for the registry.
 pub fn registry_password(source: &SecretSource, vault: &dyn Vault) -> Result<Secret<String>, CliError> {
     let id = SecretId::new(SecretId::REGISTRY_PASSWORD);
-    read(vault, source, SecretShape::of(&id)).map_err(|why| refusal(&[format!("{}: {why}", key(&id))]))
+    read(vault, source, SecretShape::of(&id))
+        .map_err(|why| refusal(&[tr!("{}: {why}", "{}：{why}", key(&id))]))
 }
 
 /// Reads only the passwords of one login.
 pub(super) fn login_secrets(ssh: &Ssh, vault: &dyn Vault) -> Result<LoginSecrets, CliError> {
     let password = |key: &str, source: &Option<SecretSource>| {
         let value = source.as_ref().map(|source| read(vault, source, SecretShape::Line)).transpose();
-        value.map_err(|why| refusal(&[format!("ssh.{key}: {why}")]))
+        value.map_err(|why| refusal(&[tr!("ssh.{key}: {why}", "ssh.{key}：{why}")]))
     };
     Ok(LoginSecrets {
         password: password("password", &ssh.password)?,
@@ -127,7 +128,7 @@ fn has_storage(inventory: &Inventory, id: &SecretId, value: &Secret<String>) -> 
                 Ok(())
             } else {
                 Err(tr!(
-                    "the configuration of rclone has no section {section}",
+                    "the rclone configuration has no section {section}",
                     "rclone 的配置中没有 {section} 一节"
                 ))
             }
@@ -139,16 +140,18 @@ fn has_storage(inventory: &Inventory, id: &SecretId, value: &Secret<String>) -> 
 fn refusal(wrong: &[String]) -> CliError {
     let mut report = String::new();
     for line in wrong {
-        let _ = writeln!(report, "  {line}");
+        let _ = writeln!(report, "  {}", with_os_errors(line));
     }
     let error = match wrong.len() {
-        1 => choose("cannot use a secret of the inventory", "无法使用清单中的一个密钥").to_owned(),
-        several => tr!("cannot use {several} secrets of the inventory", "无法使用清单中的 {several} 个密钥"),
+        1 => choose("cannot use one of the inventory's secrets", "无法使用清单中的一项敏感信息").to_owned(),
+        several => {
+            tr!("cannot use {several} of the inventory's secrets", "无法使用清单中的 {several} 项敏感信息")
+        }
     };
     CliError::new(Exit::Inventory, error)
         .report(report)
         .findings(wrong.iter().map(|line| Finding::cluster(Severity::Blocked, "inventory.secret", line)))
-        .hint(choose("set the variable or write the file on this machine", "请在本机设置该变量或写入该文件"))
+        .hint(choose("set the variable or create the file on this machine", "请在本机设置该变量或创建该文件"))
 }
 
 /// The format of a secret.
@@ -205,7 +208,7 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
     }
 
     if text.len() > LARGEST {
-        return Err(tr!("{origin} has more than {LARGEST} bytes", "{origin} 超过了 {LARGEST} 字节"));
+        return Err(tr!("{origin} is larger than {LARGEST} bytes", "{origin} 超过了 {LARGEST} 字节"));
     }
     if let Some(fault) = fault(&text, shape) {
         return Err(format!("{origin} {fault}"));
@@ -231,10 +234,10 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
 
     if shape == SecretShape::Key {
         return if !text.contains("PRIVATE KEY-----") {
-            Some(choose("contains no private key in PEM", "中没有 PEM 格式的私钥"))
+            Some(choose("does not contain a private key in PEM format", "中没有 PEM 格式的私钥"))
         } else if text.contains("ENCRYPTED") {
             Some(choose(
-                "is encrypted, and HAProxy cannot ask for the passphrase: remove it with `openssl pkey -in OLD -out NEW`",
+                "is encrypted, and HAProxy cannot ask for the passphrase. Remove the passphrase with `openssl pkey -in OLD -out NEW`",
                 "已加密，而 HAProxy 无法询问口令：请用 `openssl pkey -in OLD -out NEW` 去掉口令",
             ))
         } else {
@@ -245,7 +248,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
     if shape == SecretShape::Rclone {
         return if text.contains("RCLONE_ENCRYPT_V") {
             Some(choose(
-                "is encrypted, and the hosts cannot ask for the password: remove it with `rclone config`",
+                "is encrypted, and the hosts cannot ask for the password. Remove the password with `rclone config`",
                 "已加密，而主机无法询问密码：请用 `rclone config` 去掉密码",
             ))
         } else {
@@ -255,7 +258,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
 
     if text.contains(['\n', '\r']) {
         return Some(choose(
-            "has more than one line, but a password is one line of text",
+            "has more than one line, but a password must be a single line",
             "不止一行，而密码只能有一行",
         ));
     }
@@ -264,7 +267,7 @@ fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
     }
     if shape == SecretShape::AsciiLine && !text.is_ascii() {
         return Some(choose(
-            "contains a character outside ASCII: QuestDB would reject the password",
+            "contains a non-ASCII character, so QuestDB would reject the password",
             "含有非 ASCII 字符，QuestDB 会拒绝这个密码",
         ));
     }
@@ -376,7 +379,7 @@ mod tests {
         assert_eq!(error.kind, Exit::Inventory);
         expect_test::expect![[r#"
             problems:
-              kuboard.admin_password: the environment variable ADMIN has more than one line, but a password is one line of text
+              kuboard.admin_password: the environment variable ADMIN has more than one line, but a password must be a single line
               questdb.password: the file /quest cannot be read: entity not found
               ssh.sudo_password of box: the environment variable SUDO contains a control character
         "#]]

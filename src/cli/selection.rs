@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::inventory::{Inventory, Service};
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// The chosen hosts, each with its chosen services.
@@ -51,10 +51,13 @@ fn unknown(inventory: &Inventory, name: &str) -> CliError {
     let services: Vec<&str> = services(inventory).map(|(name, _)| name).collect();
     CliError::new(
         Exit::Usage,
-        tr!("--on: the inventory has no host or service {name}", "--on：清单中没有名为 {name} 的主机或服务"),
+        tr!(
+            "--on: the inventory has no host or service named {name}",
+            "--on：清单中没有名为 {name} 的主机或服务"
+        ),
     )
-    .hint(tr!("its hosts are {}", "清单中的主机有 {}", hosts.join(", ")))
-    .hint(tr!("its services are {}", "清单中的服务有 {}", services.join(", ")))
+    .hint(tr!("its hosts are {}", "清单中的主机有 {}", hosts.join(choose(", ", "、"))))
+    .hint(tr!("its services are {}", "清单中的服务有 {}", services.join(choose(", ", "、"))))
 }
 
 #[cfg(test)]

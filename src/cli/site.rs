@@ -13,6 +13,7 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::invocation::meant_option;
 use crate::cli::invocation::with_options;
+use crate::cli::language::{Stream, result_or_error};
 use crate::cli::output::console::Console;
 use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::Canvas;
@@ -34,7 +35,7 @@ use crate::shell::{path_word, quote};
 /// The path of the inventory.
 #[derive(Clone, Debug, clap::Args)]
 pub struct InventoryArg {
-    /// The inventory; `-` reads standard input
+    /// The inventory file, or `-` for standard input
     #[arg(
         value_name = "INVENTORY",
         env = VARIABLE,
@@ -103,7 +104,7 @@ impl Site {
     /// The same for a command that needs only SSH. A note names the files and secrets that this machine lacks.
     pub(crate) fn load_available(arg: &InventoryArg, console: &Console) -> Result<Self, CliError> {
         let mut site = Self::load_with(arg, console, engine::load_available)?;
-        site.advice.extend(missing_files::note(&site.inventory));
+        site.advice.extend(Stream::Stdout.in_language(|| missing_files::note(&site.inventory)));
         Ok(site)
     }
 
@@ -116,7 +117,7 @@ impl Site {
         let name = arg.inventory.display().to_string();
         let shown = if name == "-" { "<stdin>" } else { &name };
         let text = read(&arg.inventory).map_err(|error| unreadable(shown, &error))?;
-        let loaded = load(&text, folder_of(&arg.inventory)).map_err(|problems| {
+        let loaded = result_or_error(|| load(&text, folder_of(&arg.inventory))).map_err(|problems| {
             if is_installers_file(&text) {
                 return of_installer(shown, &arg.inventory);
             }
@@ -126,7 +127,8 @@ impl Site {
                 Err(_) => error,
             }
         })?;
-        let advice = loaded.advice.into_iter().map(|advice| finding(shown, advice)).collect();
+        let advice = loaded.advice.into_iter().map(|advice| finding(shown, advice));
+        let advice = Stream::Stdout.in_language(|| advice.collect());
         let is_found = is_default_inventory(&name);
         Ok(Self {
             inventory: loaded.inventory,
@@ -141,7 +143,11 @@ impl Site {
     }
 
     /// Reads the secrets.
-    pub fn with_secrets(mut self) -> Result<Self, CliError> {
+    pub fn with_secrets(self) -> Result<Self, CliError> {
+        Stream::Stderr.in_language(|| self.read_secrets())
+    }
+
+    fn read_secrets(mut self) -> Result<Self, CliError> {
         let missing = secrets::missing(&self.inventory);
         let skipped = if self.not_compared().is_some() { &missing[..] } else { &[] };
 
@@ -190,9 +196,9 @@ impl Site {
             None => !matches!(self.goal, Goal::Converge | Goal::Adopt),
         };
         if needs_same_command {
-            return tr!("the same command continues", "再次执行同一条命令即可继续");
+            return tr!("run the same command again to continue", "再次执行同一条命令即可继续");
         }
-        with_options(&tr!("`{}` continues", "执行 `{}` 即可继续", self.command("up")))
+        with_options(&tr!("run `{}` to continue", "执行 `{}` 即可继续", self.command("up")))
     }
 
     /// The host with this name.
@@ -204,13 +210,15 @@ impl Site {
         let all: Vec<&str> = self.inventory.hosts.keys().map(HostName::as_str).collect();
         let close =
             all.iter().max_by(|a, b| strsim::jaro_winkler(a, name).total_cmp(&strsim::jaro_winkler(b, name)));
-        let unknown =
-            CliError::new(Exit::Usage, tr!("the inventory has no host {name}", "清单中没有主机 {name}"));
+        let unknown = CliError::new(
+            Exit::Usage,
+            tr!("the inventory has no host named {name}", "清单中没有主机 {name}"),
+        );
         Err(match close {
             Some(close) if strsim::jaro_winkler(close, name) > 0.8 => {
                 unknown.hint(tr!("did you mean {close}?", "是不是想写 {close}？"))
             }
-            _ => unknown.hint(tr!("its hosts are {}", "清单中的主机有 {}", all.join(", "))),
+            _ => unknown.hint(tr!("its hosts are {}", "清单中的主机有 {}", all.join(choose(", ", "、")))),
         })
     }
 }
@@ -238,8 +246,8 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
     let hint = match error.kind() {
         ErrorKind::NotFound if let Some(option) = meant_option(name) => {
             tr!(
-                "the argument is the path of the inventory. Did you mean `{option}`?",
-                "这个参数是清单的路径。是不是想写 `{option}`？"
+                "this argument must be the path of the inventory. Did you mean `{option}`?",
+                "这个参数应当是清单的路径。是不是想写 `{option}`？"
             )
         }
         ErrorKind::NotFound if Path::new(DEFAULT).exists() => {
@@ -249,11 +257,11 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
             )
         }
         ErrorKind::NotFound => tr!(
-            "give its path as the argument, or set {VARIABLE}. To get that of a cluster from one of its hosts:\n  kuboard-ha init HOST --to FOLDER\nto write a new one:\n  kuboard-ha init > {DEFAULT}",
+            "give its path as the argument, or set {VARIABLE}. To fetch an existing cluster's inventory from one of its hosts:\n  kuboard-ha init HOST --to FOLDER\nto create a new inventory:\n  kuboard-ha init > {DEFAULT}",
             "请把路径作为参数，或设置 {VARIABLE}。从集群的一台主机取回清单：\n  kuboard-ha init HOST --to FOLDER\n生成新的清单：\n  kuboard-ha init --lang zh > {DEFAULT}"
         ),
         _ => files::hint(error)
-            .unwrap_or(choose("give the path of a file that you may read", "请给出一个可读文件的路径"))
+            .unwrap_or(choose("give the path of a file that you can read", "请给出一个可读文件的路径"))
             .to_owned(),
     };
     let finding = Finding::cluster(Severity::Blocked, "inventory.invalid", format!("{name}: {error}"));
@@ -266,12 +274,12 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
 /// Shows no line of the file, which may contain passwords under any name. The file itself may be called `inventory.yaml`.
 fn of_installer(name: &str, path: &Path) -> CliError {
     let message = tr!(
-        "{name} is the file of a Kubernetes installer, not an inventory of kuboard-ha",
+        "{name} is a Kubernetes installer's file, not a kuboard-ha inventory",
         "{name} 是 Kubernetes 安装工具的文件，不是 kuboard-ha 的清单"
     );
     let source = if path.as_os_str() == "-" { "FILE".to_owned() } else { quote(name) };
     let hint = tr!(
-        "make an inventory from it, in a new file:\n  kuboard-ha init {source} > NEW.yaml",
+        "convert it to an inventory, in a new file:\n  kuboard-ha init {source} > NEW.yaml",
         "用它生成一份清单，写入新文件：\n  kuboard-ha init {source} > NEW.yaml"
     );
     let finding = Finding::cluster(Severity::Blocked, "inventory.invalid", &message).hint(&hint);
@@ -302,6 +310,9 @@ fn finding(name: &str, advice: Advice) -> Finding {
     let Advice { line, code, message, hint } = advice;
     // `check` listens for other routers with this id, so most users have nothing to do.
     let severity = if code == LOAD_BALANCER_ROUTER_ID_DERIVED { Severity::Note } else { Severity::Warning };
-    Finding::cluster(severity, code, message)
-        .hint(format!("{name}:{line}: {}", hint.as_deref().unwrap_or(choose("see this line", "见这一行"))))
+    Finding::cluster(severity, code, message).hint(tr!(
+        "{name}:{line}: {}",
+        "{name}:{line}：{}",
+        hint.as_deref().unwrap_or(choose("see this line", "见这一行"))
+    ))
 }

@@ -56,7 +56,10 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
         }
         "display" => (tr!("to see the state of the cluster:", "查看集群状态："), "status"),
         "-f" | "--file" | "-c" | "--config" | "-i" | "--inventory" => (
-            tr!("give the inventory without an option, as in:", "清单直接作为参数，不需要选项，例如："),
+            tr!(
+                "pass the inventory as a plain argument, for example:",
+                "清单直接作为参数，不需要选项，例如："
+            ),
             "check FILE",
         ),
         "--json" | "--format" => (tr!("for JSON:", "输出 JSON："), json.as_str()),
@@ -74,13 +77,18 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
 }
 
 fn unknown(word: &str) -> CliError {
-    CliError::new(Exit::Usage, tr!("kuboard-ha has no `{word}` here", "kuboard-ha 在这里不支持 `{word}`"))
+    let message = if word.starts_with('-') {
+        tr!("this command has no option `{word}`", "这个命令没有 `{word}` 选项")
+    } else {
+        tr!("there is no command `{word}`", "没有 `{word}` 这个命令")
+    };
+    CliError::new(Exit::Usage, message)
 }
 
 fn first_password() -> String {
     let command = "ssh root@HOST cat /var/lib/kuboard-ha/CLUSTER/secrets/admin-password";
     tr!(
-        "the first password of admin is on each Kuboard host:\n  {command}",
+        "the initial admin password is stored on each Kuboard host:\n  {command}",
         "admin 的初始密码保存在每台 Kuboard 主机上：\n  {command}"
     )
 }

@@ -34,31 +34,114 @@ fn every_way_to_the_help_gives_chinese() {
     for (line, language, code, words) in [
         ("--help", "zh", 0, "130  被信号中断"),
         ("--lang zh -h", "", 0, "通用选项："),
-        ("up --help --lang zh", "", 0, "对全新的主机从不询问"),
+        ("up --help --lang zh", "", 0, "可以重复执行、随时中断"),
         ("help up --lang zh", "", 0, "用法：kuboard-ha up"),
         ("--lang=zh help status", "", 0, "用法：kuboard-ha status"),
         ("", "zh", 2, "命令："),
         ("--lang zh", "", 2, "命令："),
         ("up --yess", "zh", 2, "错误：无法识别参数 '--yess'"),
         ("explain port.takn", "zh", 2, "是不是想写 port.taken？"),
+        ("stauts", "zh", 2, "建议：有"),
+        ("version", "zh", 2, "错误：没有 `version` 这个命令"),
+        ("up --wait soon", "zh", 2, "不是有效的时长"),
+        ("up --parallel 0", "zh", 2, "不能为 0"),
+        ("init --port 99999", "zh", 2, "99999 不在 0 到 65535 之间"),
+        ("check missing.yaml", "zh", 3, "原因：文件或目录不存在（错误码 2）"),
         ("--help --lang en", "zh", 0, "Usage: kuboard-ha"),
         ("--help", "", 0, "Usage: kuboard-ha"),
         ("init --lang fr", "", 2, "[possible values: en, zh]"),
-        ("init", "fr", 2, "KUBOARD_HA_LANG names the unknown language fr"),
+        ("init", "fr", 2, "unknown language fr in KUBOARD_HA_LANG"),
     ] {
         let (exit, text) = run(line, language);
         assert!(exit == code && text.contains(words), "{line}: {exit}\n{text}");
     }
-    assert!(!run("up -h", "zh").1.contains("从不询问"));
+    assert!(!run("up -h", "zh").1.contains("随时中断"));
 }
 
 #[test]
 #[ignore = "needs script"]
 fn the_locale_counts_only_on_a_terminal() {
-    let at_terminal =
-        |line: &str| output("script", &["-qec", &format!("'{PROGRAM}' {line}"), "/dev/null"], "").1;
-    assert!(at_terminal("init").contains("修改所有标有 CHANGE 的行"));
-    assert!(at_terminal("init | cat").contains("Change every line marked CHANGE"));
+    assert!(at_terminal("kuboard-ha init").contains("修改所有标有 CHANGE 的行"));
+    assert!(at_terminal("kuboard-ha init | cat").contains("Change every line marked CHANGE"));
+}
+
+/// Runs a shell command with a terminal as stdout and stderr. `kuboard-ha` stands for the binary.
+fn at_terminal(line: &str) -> String {
+    let line = line.replace("kuboard-ha", &format!("'{PROGRAM}' --color never"));
+    output("script", &["-qec", &line, "/dev/null"], "").1
+}
+
+/// The inventory and `--facts`, for a running cluster with one backup and one run at 2026-12-17 20:02 UTC.
+fn cluster_with_history(folder: &Path) -> String {
+    const INVENTORY: &str = "tests/inventories/six-hosts.yaml";
+    let mut facts = world::hosts::World::running(&world::inventory(Path::new(INVENTORY))).observe();
+    let record = serde_json::json!({
+        "run": "5f2c9a01", "started": "2026-12-17T20:02:11Z", "started_by": "ana on laptop", "version": "1.4.0",
+        "command": "up", "result": null, "changes": [],
+    });
+    for name in Vec::from_iter(facts.hosts.keys().cloned()) {
+        let host = facts.host_mut(&name).unwrap();
+        host.history.runs = vec![serde_json::from_value(record.clone()).unwrap()];
+        let backup = serde_json::json!({
+            "name": format!("20261217T200211Z-{name}"), "age": 600, "revision": 9, "bytes": 20480, "users": 1, "clusters": 0,
+        });
+        host.backups.backups = vec![serde_json::from_value(backup).unwrap()];
+    }
+
+    let file = folder.join("facts.json");
+    std::fs::write(&file, serde_json::to_vec(&facts).unwrap()).unwrap();
+    format!("{INVENTORY} --facts {}", file.display())
+}
+
+#[test]
+#[ignore = "needs script"]
+fn piped_stdout_is_english_while_errors_on_the_terminal_are_chinese() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = cluster_with_history(folder.path());
+    let piped = folder.path().join("stdout");
+    let of_cluster = ["check", "plan --diff", "status", "status --history", "backup --list", "up", "down"];
+    let others =
+        ["--help", "explain", "explain port.taken", "init", "check --offline tests/inventories/manual.yaml"];
+    for line in
+        of_cluster.map(|command| format!("{command} {cluster}")).into_iter().chain(others.map(String::from))
+    {
+        at_terminal(&format!("kuboard-ha {line} > {}", piped.display()));
+        let stdout = std::fs::read_to_string(&piped).unwrap();
+        assert!(!stdout.is_empty() && run(&line, "en").1.starts_with(&stdout), "{line}\n{stdout}");
+    }
+
+    for (line, words) in [
+        ("check missing.yaml", "错误：无法读取清单"),
+        ("check Cargo.toml", "个问题"),
+        ("up --yess", "错误：无法识别参数"),
+        ("explain port.takn", "是不是想写"),
+        ("check missing.yaml --lang en", "error: cannot read the inventory"),
+        ("check missing.yaml -o json", "error: cannot read the inventory"),
+        ("check missing.yaml 2>&1", "error: cannot read the inventory"),
+        ("explain port.taken --lang zh", "端口"),
+    ] {
+        let text = at_terminal(&format!("kuboard-ha {line} | cat"));
+        assert!(text.contains(words), "{line}\n{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs script"]
+fn backups_and_the_history_show_local_time_only_on_a_terminal() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = cluster_with_history(folder.path());
+    for (command, utc) in [("backup --list", "20261217T200211Z"), ("status --history", "2026-12-17 20:02")] {
+        for language in ["en", "zh"] {
+            let line = format!("kuboard-ha {command} {cluster} --lang {language}");
+            let text = at_terminal(&format!("TZ=CST-8 {line}"));
+            assert!(text.contains(utc) && text.contains("12-18 04:02"), "{text}");
+            assert!(text.lines().all(|line| measure_text_width(line) <= 80), "{text}");
+
+            let in_utc = at_terminal(&format!("TZ=UTC0 {line}"));
+            assert_eq!(at_terminal(&format!("TZ=CST-8 {line} | cat")), in_utc);
+            assert!(!at_terminal(&format!("TZ=CST-8 {line} -o json")).contains("04:02"));
+        }
+    }
 }
 
 #[test]

@@ -28,13 +28,14 @@ use crate::services::backup::SKIPPED;
 
 /// Take a backup of Kuboard's data now, and list all backups
 ///
-/// Every etcd host also takes one regularly, by default every 6 h. Each backup is proven: a temporary etcd starts with it and must have the same data. To restore
-/// one, run `kuboard-ha up --restore newest`, or use its name or its file.
+/// Every etcd host also takes scheduled backups, by default every 6 h. Each backup is verified: a temporary etcd is
+/// started from it and must contain the same data. To restore, run `kuboard-ha up --restore newest`, or give a backup's
+/// name or file instead of `newest`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha backup
-  kuboard-ha backup --list            also without quorum and with dead hosts
+  kuboard-ha backup --list            works without quorum or with hosts down
   kuboard-ha backup --list -o json | jq '.backups[0].age'
   kuboard-ha backup --to /mnt/safe    copy the newest one to this machine
   kuboard-ha backup --inventory kuboard-20261217T055600Z-etcd2.tar.age \\
@@ -45,19 +46,20 @@ pub struct BackupArgs {
     /// Only list the backups
     #[arg(long)]
     list: bool,
-    /// Copy the backup that `up --restore newest` would take to this folder, encrypted for `backup.encrypt_to`. Takes no new one
+    /// Instead of taking a new backup, copy the one that `up --restore newest` would use to this directory. The copy is
+    /// encrypted for `backup.encrypt_to`
     #[arg(long, value_name = "FOLDER", conflicts_with = "list")]
     to: Option<PathBuf>,
-    /// With --to: copy this backup from the list
+    /// With --to: the name of the backup to copy, as shown by --list
     #[arg(long, value_name = "BACKUP", requires = "to", default_value = NEWEST, hide_default_value = true)]
     name: String,
-    /// With --to: do not encrypt. Anyone who can read the file controls all imported clusters
+    /// With --to: do not encrypt the copy. Anyone who can read the file can control all imported clusters
     #[arg(long, requires = "to")]
     plain: bool,
-    /// Print the inventory that a backup in this file contains
+    /// Print the inventory stored in this backup file
     #[arg(long = "inventory", value_name = "FILE", conflicts_with_all = ["list", "to"])]
     contained_inventory: Option<PathBuf>,
-    /// The file with the private key for an encrypted backup
+    /// The private key file that decrypts the backup
     #[arg(long, value_name = "FILE", requires = "contained_inventory")]
     identity: Option<PathBuf>,
     #[command(flatten)]

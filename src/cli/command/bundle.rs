@@ -15,7 +15,7 @@ use crate::cli::command::init_host::{self, LoginArgs};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{counted, tr};
+use crate::cli::language::{Stream, counted, tr};
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::text::{Canvas, Tone};
@@ -30,14 +30,16 @@ use crate::language::choose;
 use crate::resource::{Arch, Sha256Digest};
 use crate::run::bundle::{self, BundleFile, GatheredPackages, PackageHost, collect};
 use crate::run::operations::NamedHost;
+use crate::run::operations::{ErrorCause, OperationError};
 use crate::run::packages::{self, NeededPackage};
 use crate::run::{Archives, LoginSecrets, RunError};
 
 /// Write one file with everything that `up` would download
 ///
-/// The file has etcd, QuestDB, Docker and Kuboard's image, in the versions of the inventory. Make it on a machine with internet
-/// access, which needs no Docker. Then copy it to the machine that runs `kuboard-ha up --bundle FILE`. The hosts also need
-/// packages of their distribution. This command lists them, or includes them with `--packages-from`.
+/// The bundle contains etcd, QuestDB, Docker and Kuboard's image, in the versions that the inventory specifies. Create
+/// it on a machine with internet access; that machine does not need Docker. Then copy it to the machine that will run
+/// `kuboard-ha up --bundle FILE`. The hosts also need some packages from their distribution. This command lists them,
+/// or includes them if you add `--packages-from`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -46,7 +48,7 @@ Examples:
   kuboard-ha bundle production.yaml --to kuboard.tar --arch amd64,arm64
   kuboard-ha up --bundle kuboard.tar     later, without internet access
 
-If it is interrupted, the same command continues the downloads.
+If the command is interrupted, run it again to resume the downloads.
 
 Exit codes: 0 success, 2 the file cannot be created, 3 the inventory is invalid,
 4 HOST is unreachable, 8 a download failed, 130 interrupted.")]
@@ -54,10 +56,10 @@ Exit codes: 0 success, 2 the file cannot be created, 3 the inventory is invalid,
 pub struct BundleArgs {
     #[command(flatten)]
     inventory: InventoryArg,
-    /// The file to write. It replaces only an older bundle
+    /// The file to write. An existing file is overwritten only if it is a bundle
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// The architectures of the hosts, with commas between them
+    /// The hosts' CPU architectures, separated by commas
     #[arg(
         long,
         value_name = "ARCH",
@@ -66,11 +68,11 @@ pub struct BundleArgs {
         value_parser = PossibleValuesParser::new(architectures()).map(|name| architecture(&name))
     )]
     arch: Vec<Arch>,
-    /// Use HTTP without TLS for the registry of the image, also for the login
+    /// Connect to the image registry over plain HTTP, even to log in
     #[arg(long)]
     plain_http: bool,
-    /// Include the distribution's packages from this machine: `[USER@]HOST` or `local`. It needs the system of the hosts, and package
-    /// sources that work. Repeat the option for each system
+    /// Include the distribution's packages, downloaded on this machine: `[USER@]HOST` or `local`. It must run the same
+    /// system as the hosts and have working package sources. Repeat the option for each system
     #[arg(long, value_name = "HOST")]
     packages_from: Vec<String>,
     #[command(flatten)]
@@ -88,7 +90,7 @@ fn architecture(name: &str) -> Arch {
 /// The option of the commands that use a bundle.
 #[derive(Debug, Args)]
 pub(super) struct BundleArg {
-    /// Take all archives and the image from this file of `kuboard-ha bundle`
+    /// Take all archives and the image from this bundle, created by `kuboard-ha bundle`
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
 }
@@ -99,7 +101,11 @@ impl BundleArg {
         if let Some(path) = &self.bundle {
             announce(console, &tr!("verifying", "正在校验"), path);
             let feed = console.observation_feed();
-            let opened = bundle::open(path, &mut site.inventory, &mut feed.bundle_progress("verifying"));
+            let opened = bundle::open(
+                path,
+                &mut site.inventory,
+                &mut feed.bundle_progress(choose("verifying", "正在校验")),
+            );
             feed.finish();
             opened?;
         }
@@ -162,15 +168,19 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
         // A wrong path must fail before the downloads, but a run that is killed during them must leave nothing.
         drop(BundleFile::create(&args.to)?);
         let gathered = gather(args, inventory, console, &feed).await?;
+        // The result lists what is left out.
+        Stream::Stdout.select_language();
         let mut collected = collect(inventory, &architectures, &access, &archives, feed.as_ref()).await?;
         collected.left_out.extend(gathered.iter().flat_map(|packages| packages.left_out.clone()));
         collected.packages = gathered;
 
+        Stream::Stderr.select_language();
         feed.clear();
         announce(console, &tr!("writing", "正在写入"), &args.to);
         let (left_out, image_digest) = (collected.left_out.clone(), collected.image_digest.clone());
-        let (index, bytes) =
-            BundleFile::create(&args.to)?.write(collected, feed.bundle_progress("writing")).await?;
+        let (index, bytes) = BundleFile::create(&args.to)?
+            .write(collected, feed.bundle_progress(choose("writing", "正在写入")))
+            .await?;
         Ok(BundleDocument {
             schema: "kuboard-ha.bundle/1",
             cluster: inventory.cluster.clone(),
@@ -186,9 +196,12 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
     };
 
     let document = tokio::select! {
-        document = work => document,
-        () = cancel.cancelled() => Err(CliError::new(Exit::Interrupted, "interrupted; the same command continues")),
-    };
+            document = work => document,
+            () = cancel.cancelled() => {
+    Stream::Stderr.select_language();
+    Err(CliError::from(OperationError::from(ErrorCause::Interrupted)))
+    }
+        };
     feed.finish();
     let document = document?;
 
@@ -196,6 +209,7 @@ pub(super) async fn run(args: &BundleArgs, console: &Console) -> Result<Exit, Cl
         console.document(&document)?;
     } else {
         site.inventory.bundle = Some(BundleSource { path: args.to.clone(), digests: BTreeSet::new() });
+        Stream::Stdout.select_language();
         console.result(&document.render(&site.command("up"), console.canvas()))?;
     }
     Ok(Exit::Ok)
@@ -214,7 +228,7 @@ async fn gather(
         let (system, arch) = (host.system.title(), host.system.arch);
         if !args.arch.contains(&arch) {
             let message = tr!(
-                "{name} runs {system}, but --arch lacks {arch}",
+                "{name} runs {system}, but --arch does not include {arch}",
                 "{name} 的系统是 {system}，但 --arch 中没有 {arch}"
             );
             return Err(CliError::new(Exit::Usage, message)
@@ -224,7 +238,7 @@ async fn gather(
             let message =
                 tr!("{other} and {name} both run {system}", "{other} 和 {name} 的系统都是 {system}");
             let hint = choose(
-                "give --packages-from one machine for each system",
+                "use --packages-from with only one machine for each system",
                 "每种系统只需为 --packages-from 指定一台机器",
             );
             return Err(CliError::new(Exit::Usage, message).hint(hint));
@@ -236,11 +250,17 @@ async fn gather(
         args.to.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut gathered = Vec::new();
     for (name, host) in hosts {
-        let doing =
-            tr!("downloading the packages of {} on", "正在下载 {} 的软件包，所用机器：", host.system.title());
+        let doing = tr!(
+            "downloading the packages for {} on",
+            "正在下载 {} 的软件包，所用机器为",
+            host.system.title()
+        );
         feed.clear();
         announce(console, &doing, Path::new(name));
-        gathered.push(host.gather(inventory, directory, &mut feed.bundle_progress("copying")).await?);
+        let mut progress = feed.bundle_progress(choose("copying", "正在复制"));
+        Stream::Stdout.select_language();
+        gathered.push(host.gather(inventory, directory, &mut progress).await?);
+        Stream::Stderr.select_language();
     }
     Ok(gathered)
 }
@@ -257,7 +277,8 @@ fn login(
     }
 
     let no_host = || {
-        let message = tr!("--packages-from: {name:?} is not a host", "--packages-from：{name:?} 不是主机");
+        let message =
+            tr!("--packages-from: {name:?} is not a valid host", "--packages-from：{name:?} 不是有效的主机");
         let hint = choose(
             "write [USER@]HOST, or `local` for this machine",
             "请写 [USER@]HOST，或用 `local` 表示本机",
@@ -301,9 +322,13 @@ fn access(inventory: &Inventory, plain_http: bool) -> Result<RegistryAccess, Cli
 impl BundleDocument {
     fn render(&self, next: &str, canvas: &Canvas) -> String {
         let summary =
-            format!("{}, {}", counted(self.archives.len(), "archive", "个安装包"), size(self.bytes));
-        let mut text =
-            format!("{}: {}\n", canvas.paint(Tone::Strong, &self.file), canvas.paint(Tone::Good, &summary));
+            tr!("{}, {}", "{}，{}", counted(self.archives.len(), "archive", "个安装包"), size(self.bytes));
+        let mut text = tr!(
+            "{}: {}\n",
+            "{}：{}\n",
+            canvas.paint(Tone::Strong, &self.file),
+            canvas.paint(Tone::Good, &summary)
+        );
 
         for BundleEntry { product, version, arch, bytes, .. } in &self.archives {
             let _ = writeln!(text, "  {product:<13}  {version:<8}  {arch}  {:>10}", size(*bytes));
@@ -324,20 +349,24 @@ impl BundleDocument {
         let missing = if self.package_sets.is_empty() { self.packages.as_slice() } else { &[] };
         if !missing.is_empty() {
             text.push_str(&tr!(
-                "\nThe hosts also need these packages of their distribution.\nTo include them, add --packages-from HOST:\n",
+                "\nThe hosts also need these packages from their distribution.\nTo include them, add --packages-from HOST:\n",
                 "\n主机还需要发行版的这些软件包。\n加上 --packages-from HOST 可把它们放进离线包：\n"
             ));
         }
         for NeededPackage { name, rpm_name, hosts } in missing {
             let _ = writeln!(text, "  {name:<20}  {hosts}");
             if name != rpm_name {
-                let _ = writeln!(text, "  {:<20}  (with dnf: {rpm_name})", "");
+                text += &tr!(
+                    "  {:<20}  (with dnf: {rpm_name})\n",
+                    "  {:<20}  （使用 dnf 时为 {rpm_name}）\n",
+                    ""
+                );
             }
         }
 
         text += &tr!(
-            "\nCopy the file, the inventory and this program. Then run:\n  {next}\n",
-            "\n复制这个文件、清单和本程序，然后执行：\n  {next}\n"
+            "\nCopy the bundle, the inventory and the kuboard-ha binary. Then run:\n  {next}\n",
+            "\n复制离线包、清单和 kuboard-ha 可执行文件，然后执行：\n  {next}\n"
         );
         text
     }

@@ -8,7 +8,7 @@ use crate::cli::command::wait::WaitArg;
 use crate::cli::command::{Inspection, SavedFacts, base_exit, inspect};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{counted, tr};
+use crate::cli::language::{Stream, counted, tr};
 use crate::cli::output::console::Console;
 use crate::cli::output::document::{CheckDocument, CheckVerdict};
 use crate::cli::output::findings_view::Notices;
@@ -21,15 +21,16 @@ use crate::plan::model::{Finding, Planning, Severity};
 
 /// Check the inventory, then the hosts. Changes nothing
 ///
-/// Finds what would make `up` fail later: logins, sudo, the system, free disk space, ports in use, firewalls, clocks, the
-/// certificate, Docker, and files or data that kuboard-ha did not create. Tests that the sources of the archives and of the
-/// image answer, and lists the packages that the hosts need from their distribution.
+/// Finds problems that would make `up` fail later. It checks logins, sudo, the operating system, free disk space, ports
+/// in use, firewalls, clocks, the certificate and Docker, and looks for files or data that kuboard-ha did not create.
+/// It also tests that the archives and the image can be reached, and lists the packages that the hosts need from their
+/// distribution.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha check
   kuboard-ha check production.yaml
-  kuboard-ha check --offline             for a proposed change, in CI
+  kuboard-ha check --offline             check a proposed change in CI
   kuboard-ha check -o json | jq '.findings[] | select(.severity == \"blocked\")'
 
 Exit codes: 0 ready, 3 the inventory is invalid, 4 a host is unreachable, 5 blocked,
@@ -37,7 +38,7 @@ Exit codes: 0 ready, 3 the inventory is invalid, 4 a host is unreachable, 5 bloc
 pub struct CheckArgs {
     #[command(flatten)]
     inventory: InventoryArg,
-    /// Check only the inventory. Connects to no host and reads no secret
+    /// Check only the inventory, without connecting to hosts or reading secrets
     #[arg(long, conflicts_with_all = ["facts", "save_facts"])]
     offline: bool,
     #[command(flatten)]
@@ -61,6 +62,7 @@ pub(super) async fn run(args: &CheckArgs, global: &Global, console: &Console) ->
 
 async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
     let site = args.bundle.open(Site::load(&args.inventory, console)?, console)?;
+    Stream::Stdout.select_language();
     if args.offline {
         return offline(site, console);
     }
@@ -80,23 +82,24 @@ async fn check(args: &CheckArgs, global: &Global, console: &Console) -> Result<E
             let code = &warning.code;
             (
                 Tone::Warn,
-                tr!("ready, but a warning needs attention: {code}", "就绪，但有警告需要处理：{code}"),
+                tr!("ready, but a warning needs attention: {code}", "检查通过，但有警告需要处理：{code}"),
             )
         }
         CheckVerdict::Ready if planning.plan.is_empty() => {
-            (Tone::Good, tr!("ready, {}", "就绪，{}", hosts_match(inventory.hosts.len())))
+            (Tone::Good, tr!("ready, {}", "检查通过，{}", hosts_match(inventory.hosts.len())))
         }
         CheckVerdict::Ready => {
-            (Tone::Good, tr!("ready for `{}`", "就绪，可以执行 `{}`", planned.site.command("up")))
+            (Tone::Good, tr!("ready for `{}`", "检查通过，可以执行 `{}`", planned.site.command("up")))
         }
         CheckVerdict::Blocked => {
             let number =
                 planning.findings.iter().filter(|finding| finding.severity == Severity::Blocked).count();
-            (Tone::Bad, tr!("blocked by {}", "被 {}阻止", counted(number, "finding", "个问题")))
+            (Tone::Bad, tr!("blocked by {}", "有 {}，无法继续", counted(number, "finding", "个问题")))
         }
-        CheckVerdict::Unknown => {
-            (Tone::Warn, tr!("unknown, because a value could not be observed", "未知，因为有的值无法读取"))
-        }
+        CheckVerdict::Unknown => (
+            Tone::Warn,
+            tr!("unknown, because some values could not be read", "无法确定，因为有的值无法读取"),
+        ),
     };
 
     print(console, &notices, &inventory.cluster, tone, &verdict)?;

@@ -10,6 +10,7 @@ use crate::cli::command::up::report;
 use crate::cli::command::{SavedFacts, base_exit, observe, plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::language::{Stream, result_or_error};
 use crate::cli::output::console::Console;
 use crate::cli::output::outcome_view::Login;
 use crate::cli::site::{InventoryArg, Site};
@@ -17,28 +18,28 @@ use crate::host::fleet::ConnectLimits;
 use crate::run::ObserveLimits;
 use crate::run::operations::down::{DownOptions, phase};
 
-/// Stop the cluster, so that it stays stopped after a reboot. `up` starts it again
+/// Stop the cluster and keep it stopped across reboots. `up` starts it again
 ///
-/// It stops the replicas, takes a backup, then stops QuestDB, etcd and the load balancers. On a terminal, it asks first. Without a terminal,
-/// it needs --yes or --delete-data. You can repeat it and interrupt it.
+/// Stops the replicas, takes a backup, then stops QuestDB, etcd and the load balancers. On a terminal, it asks first.
+/// Without a terminal, it needs --yes or --delete-data. It is safe to interrupt the command and to run it again.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha down
   kuboard-ha down --uninstall --dry-run   show what would be removed
   kuboard-ha down --uninstall             `up` brings the same cluster back
-  kuboard-ha down --delete-data kuboard   also data, secrets and backups
+  kuboard-ha down --delete-data kuboard   also delete data, secrets and backups
 
-Packages of the distribution, an external etcd, off-site copies and files of
-other programs always stay.
+The distribution's packages, an external etcd, off-site copies and other
+programs' files are never removed.
 
-Exit codes: 0 success, 2 the name is not that of the cluster, 3 the inventory
-is invalid, 4 a host is unreachable (the others are done), 5 blocked or not
-confirmed, 6 a step failed, 9 locked by another run, 130 interrupted.")]
+Exit codes: 0 success, 2 the cluster name is wrong, 3 the inventory is invalid,
+4 a host is unreachable (the other hosts are done), 5 blocked or not confirmed,
+6 a step failed, 9 locked by another run, 130 interrupted.")]
 pub struct DownArgs {
     #[command(flatten)]
     inventory: InventoryArg,
-    /// Also remove what kuboard-ha installed. Data, secrets and backups stay
+    /// Also remove what kuboard-ha installed. Data, secrets and backups are kept
     #[arg(long)]
     uninstall: bool,
     /// Uninstall, and delete the data, secrets and backups on the hosts. CLUSTER is the value of `cluster` in the inventory
@@ -47,7 +48,7 @@ pub struct DownArgs {
     /// Show the plan and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -62,7 +63,9 @@ pub(super) async fn run(args: &DownArgs, global: &Global, console: &Console) -> 
         delete_data: args.delete_data.as_deref(),
         started_by: &site.started_by,
     };
-    let phase = phase(&site.inventory, &options)?;
+    let phase = result_or_error(|| phase(&site.inventory, &options))?;
+    Stream::Stdout.select_language();
+
     let site = site.of_phase(&phase);
     if args.dry_run || args.saved.facts.is_some() {
         let limits = (ConnectLimits::default(), ObserveLimits::NORMAL);

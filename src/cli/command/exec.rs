@@ -11,7 +11,7 @@ use crate::cli::command::{interrupted, options};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::tr;
+use crate::cli::language::{Stream, tr};
 use crate::cli::missing_files::say_note;
 use crate::cli::output::console::Console;
 use crate::cli::output::document::PlanDocument;
@@ -24,6 +24,7 @@ use crate::cli::site::{InventoryArg, Site};
 use crate::cli::{Global, signals};
 use crate::event::{Event, EventSink as _};
 use crate::facts::Facts;
+use crate::language::choose;
 use crate::plan::exec::ExecRequest;
 use crate::plan::goal::Goal;
 use crate::plan::model::Planning;
@@ -33,11 +34,13 @@ use crate::run::{HostOptions, Hosts, Operator, random_name};
 
 /// Run a command as root on the hosts, all at once or one at a time
 ///
-/// The arguments reach the program unchanged; for pipes and variables, use `sh -c '…'`. Its standard input is empty. Equal output
-/// is printed once. On a terminal, it asks first. Without a terminal, it needs --yes.
+/// The arguments are passed to the program unchanged; for pipes and variables, use `sh -c '…'`. The program's standard
+/// input is empty. Identical output from several hosts is printed once. On a terminal, `exec` asks first. Without a
+/// terminal, it needs --yes.
 ///
-/// With --rolling, it drains the replica of a host, hands over the floating address and etcd's leadership, runs the command, and waits
-/// until the services work, also across a reboot. It refuses if the cluster cannot spare a host, and stops at the first failure.
+/// With --rolling, `exec` works on one host at a time: it drains the replica, hands over the floating address and
+/// etcd's leadership, runs the command, and waits until the services work again, even across a reboot. It refuses to
+/// run if the cluster cannot spare a host, and stops at the first failure.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -46,8 +49,9 @@ Examples:
   kuboard-ha exec --rolling -- reboot      users keep working
   kuboard-ha exec --rolling --dry-run -- reboot
 
-Ctrl-C waits for the command. A second Ctrl-C leaves it running on the host.
-`kuboard-ha up` ends a drain that is left, and never repeats the command.
+After Ctrl-C, `exec` waits for the command to finish. A second Ctrl-C leaves it
+running on the host. If a replica is left drained, `kuboard-ha up` puts it back
+into service; `up` never repeats the command.
 
 Exit codes: 0 success on all hosts, 3 the inventory is invalid, 4 a host is
 unreachable, 5 blocked or not confirmed, 6 the command or a step failed,
@@ -59,16 +63,16 @@ pub struct ExecArgs {
     #[arg(long, value_name = "HOST|SERVICE")]
     #[expect(clippy::doc_markdown, reason = "this is help text")]
     on: Vec<String>,
-    /// One host at a time, while the others serve the users
+    /// Work on one host at a time, while the other hosts keep serving users
     #[arg(long)]
     rolling: bool,
     /// Show the plan and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// End the command after this time: 600, 90s, 10m. With --rolling, a reboot may take as long again
+    /// The time limit for the command, such as 600, 90s or 10m. With --rolling, a reboot is allowed the same time again
     #[arg(long, value_name = "DURATION", default_value_t = ExecRequest::LIMIT, value_parser = seconds)]
     timeout: u64,
     /// The program and its arguments
@@ -79,7 +83,7 @@ pub struct ExecArgs {
 fn seconds(text: &str) -> Result<u64, &'static str> {
     match super::wait::duration(text)?.as_secs() {
         seconds @ 1..=604_800 => Ok(seconds),
-        _ => Err("it must be between 1 s and 7 days."),
+        _ => Err(choose("it must be between 1 s and 7 days.", "必须在 1 秒到 7 天之间")),
     }
 }
 
@@ -127,6 +131,7 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
         cancel: &cancel,
     };
     if args.dry_run {
+        Stream::Stdout.select_language();
         let planned = tokio::select! {
             planned = execution.plan() => Ok(planned),
             () = cancel.cancelled() => Err(interrupted()),
@@ -154,11 +159,11 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
         let _ = console.document_with_findings(&event, &site.inventory);
     } else {
         let unprinted = report.hosts.iter().filter(|(host, _)| !operator.printed.contains(host));
-        let _ = console.result(&outputs(unprinted, console.canvas()));
+        let _ = console.result(&Stream::Stdout.in_language(|| outputs(unprinted, console.canvas())));
         if report.hosts.values().any(|result| result.state.output.lines().any(|line| line == "***")) {
             let note = tr!(
-                "*** is a secret of the cluster. To read it, log in with ssh.",
-                "*** 是集群的密钥。要查看它，请用 ssh 登录主机。"
+                "*** stands for one of the cluster's secrets. To read it, log in to the host with ssh.",
+                "*** 代表集群的敏感信息。要查看它，请用 ssh 登录主机。"
             );
             console.say(&console.stderr_canvas().wrapped(&note));
         }
@@ -178,11 +183,11 @@ fn require_program(words: &[String]) -> Result<(), CliError> {
     }
 
     let error = tr!(
-        "the command names no program: a word with `=` would only set a variable",
+        "the command contains no program to run: a word with `=` would only set a variable",
         "命令中没有程序：带 `=` 的词只会设置变量"
     );
     let hint = tr!(
-        "write the command without quotes, or let a shell read it: `-- sh -c 'COMMAND'`",
+        "write the command without quotes, or pass it to a shell: `-- sh -c 'COMMAND'`",
         "去掉命令两边的引号，或交给 shell 解析：`-- sh -c 'COMMAND'`"
     );
     Err(CliError::new(Exit::Usage, error).hint(hint))
@@ -258,12 +263,13 @@ impl Operator for Prompt<'_> {
         let Screen { console, feed, .. } = self.screen;
         if !console.is_json() {
             feed.clear();
-            let _ = console.result(&outputs([(host, result)], console.canvas()));
+            let _ =
+                console.result(&Stream::Stdout.in_language(|| outputs([(host, result)], console.canvas())));
             self.printed.push(host.clone());
         }
 
         if result.is_done() && result.state.has_rebooted {
-            self.progress(&tr!("{host} is done, and has rebooted", "{host} 已完成，并已重启"), Tone::Good);
+            self.progress(&tr!("{host} has rebooted and is done", "{host} 已完成，并已重启"), Tone::Good);
         } else if result.is_done() {
             self.progress(&tr!("{host} is done", "{host} 已完成"), Tone::Good);
         }

@@ -7,14 +7,14 @@ use regex::Regex;
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::is_chinese;
+use crate::cli::language::{Stream, is_chinese};
 use crate::cli::output::console::Console;
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::text::Canvas;
 use crate::codes;
 use crate::language::{choose, tr};
 
-/// Explain the code of a finding or of the cause of a failure
+/// Explain the code shown with a finding or a failure
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -26,8 +26,9 @@ pub struct ExplainArgs {
 }
 
 pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliError> {
-    let all = if is_chinese() { codes::chinese().clone() } else { codes::all() };
+    let all = if Stream::Stdout.is_chinese() { codes::chinese().clone() } else { codes::all() };
     let Some(code) = args.code.as_deref().map(|code| code.trim_matches(['[', ']'])) else {
+        Stream::Stdout.select_language();
         let mut list = String::new();
         for (code, explanation) in all {
             let (label, summary) = (format!("{code:30} "), explanation.summary.replace('\n', " "));
@@ -41,7 +42,7 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
         return Ok(Exit::Ok);
     };
     let Some(explanation) = all.get(code) else {
-        let unknown = CliError::new(Exit::Usage, tr!("there is no code {code}", "没有诊断码 {code}"));
+        let unknown = CliError::new(Exit::Usage, tr!("unknown code {code}", "没有诊断码 {code}"));
         return Err(match codes::closest(code) {
             Some(close) => unknown.hint(tr!("did you mean {close}?", "是不是想写 {close}？")),
             None => unknown.hint(choose(
@@ -50,6 +51,7 @@ pub(super) fn run(args: &ExplainArgs, console: &Console) -> Result<Exit, CliErro
             )),
         });
     };
+    Stream::Stdout.select_language();
     let text = reflowed(&without_links(explanation.text), console.canvas());
     console.text(&format!("{code}\n\n{text}"))?;
     Ok(Exit::Ok)

@@ -12,7 +12,7 @@ use crate::cli::command::starter::starter;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::files;
-use crate::cli::language::{tr, with_comments};
+use crate::cli::language::{result_or_error, tr, with_comments};
 use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
 use crate::inventory::LARGEST;
@@ -21,30 +21,30 @@ use crate::shell::path_word;
 
 /// Print a new inventory, with comments
 ///
-/// Without an argument, it is a starter for three hosts that run Kuboard. With the host of a Kuboard that runs, it continues this Kuboard.
-/// With the file of a Kubernetes installer, it is a load balancer for that cluster. Change the lines marked CHANGE, then run `kuboard-ha
-/// check`.
+/// Without an argument, prints a starter inventory for Kuboard on three hosts. Given a host that already runs Kuboard,
+/// prints an inventory for migrating or adopting that Kuboard. Given a Kubernetes installer's file, prints the
+/// inventory of a load balancer for that cluster. Edit the lines marked CHANGE, then run `kuboard-ha check`.
 ///
-/// With --to, it gets the inventory of a cluster that kuboard-ha has built, with its certificates and secrets. They come from a host of
-/// that cluster, or from a backup.
+/// With --to, fetches the inventory, certificates and secrets of a cluster that kuboard-ha built, either from one of
+/// its hosts or from a backup.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha init > inventory.yaml
-  kuboard-ha init root@10.0.0.5 > inventory.yaml   a Kuboard that runs there
+  kuboard-ha init root@10.0.0.5 > inventory.yaml   from the Kuboard on that host
   kuboard-ha init hosts.ini > inventory.yaml       KubeSphere 2.1, kubespray, kubeasz
   kuboard-ha init cluster.yaml > inventory.yaml    KubeKey, kubespray, RKE, Rainbond
   kuboard-ha init root@10.0.0.5 --to kuboard       take over from a colleague
   kuboard-ha init backup.tar.age --identity key.txt --to kuboard")]
 pub struct InitArgs {
-    /// Hosts with a Kuboard that runs, as [USER@]HOST; or one file: the inventory of Ansible, KubeKey, RKE or Rainbond. They
-    /// are only read
+    /// Hosts that run Kuboard, as [USER@]HOST, or one inventory file from Ansible, KubeKey, RKE or Rainbond. They are
+    /// only read, never changed
     #[arg(value_name = "HOST|FILE")]
     sources: Vec<String>,
-    /// Write the inventory that was applied last, and the files that it names, into this new folder
+    /// Write the most recently applied inventory, and the files that it refers to, into this new directory
     #[arg(long, value_name = "FOLDER", requires = "sources")]
     to: Option<PathBuf>,
-    /// The file with the private key for an encrypted backup
+    /// The private key file that decrypts the backup
     #[arg(long, value_name = "FILE", requires = "to")]
     identity: Option<PathBuf>,
     #[command(flatten)]
@@ -80,17 +80,22 @@ fn from_file(path: &Path, console: &Console) -> Result<(), CliError> {
     let text = crate::inventory::encoding::decode_lossy(&bytes);
     let name = clean_line(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let variables = variable_files(path.parent().unwrap_or(path), console);
-    let imported = import_with(&name, &text, &variables).map_err(|problem| {
-        let error =
-            CliError::new(Exit::Inventory, format!("cannot make an inventory from {}", path.display()));
-        let error = CliError { causes: vec![format!("line {}: {}", problem.line, problem.message)], ..error };
+    let imported = result_or_error(|| import_with(&name, &text, &variables)).map_err(|problem| {
+        let error = CliError::new(
+            Exit::Inventory,
+            tr!("cannot create an inventory from {}", "无法根据 {} 生成清单", path.display()),
+        );
+        let error = CliError {
+            causes: vec![tr!("line {}: {}", "第 {} 行：{}", problem.line, problem.message)],
+            ..error
+        };
         let elsewhere = (!variables.is_empty()).then(|| {
             tr!("the line may be in group_vars or host_vars", "这一行也可能在 group_vars 或 host_vars 中")
         });
         problem.hint.into_iter().chain(elsewhere).fold(error, CliError::hint)
     })?;
     if imported.has_password && !console.is_quiet() {
-        console.say(&tr!("warning: {name} contains a password in the clear. The inventory does not: it names variables instead\n", "警告：{name} 中有明文密码。生成的清单不含密码，改用环境变量\n"
+        console.say(&tr!("warning: {name} contains a plain-text password. The new inventory uses environment variables instead\n", "警告：{name} 中有明文密码。生成的清单不含密码，改用环境变量\n"
         ));
     }
     console.text(&with_comments(&imported.text))
@@ -109,7 +114,7 @@ fn variable_files(folder: &Path, console: &Console) -> Vec<VariableFile> {
                 match text.ok().and_then(|text| VariableFile::parse(&owner, &text)) {
                     Some(file) => found.push(file),
                     None => console.say(&tr!(
-                        "warning: cannot read the variables in {}. Check the result\n",
+                        "warning: cannot read the variables in {}. Check the generated inventory\n",
                         "警告：无法读取 {} 中的变量，请核对结果\n",
                         clean_line(&path.to_string_lossy())
                     )),
@@ -144,18 +149,26 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
-    let usage = format!("`init` takes no argument, or an existing file:\n  {READABLE}");
+    let usage = tr!(
+        "run `init` without an argument, or with an existing file:\n  {READABLE}",
+        "请不带参数执行 `init`，或者指定一个已有的文件：\n  {READABLE}"
+    );
     match error.kind() {
         _ if path.is_dir() => {
             let files = entries(path).into_iter().filter(|file| file.is_file()).take(5);
             let commands: String =
                 files.map(|file| format!("\n  kuboard-ha init {}", path_word(file))).collect();
-            CliError::new(Exit::Usage, tr!("{} is a folder", "{} 是目录", path.display()))
-                .hint(tr!("name the file with the hosts{commands}", "请指定列出主机的那个文件{commands}"))
+            CliError::new(Exit::Usage, tr!("{} is a directory", "{} 是目录", path.display())).hint(tr!(
+                "specify the file that lists the hosts{commands}",
+                "请指定列出主机的那个文件{commands}"
+            ))
         }
         ErrorKind::NotFound => {
-            CliError::new(Exit::Usage, format!("there is no file {}", path.display())).hint(usage)
+            CliError::new(Exit::Usage, tr!("there is no file {}", "文件 {} 不存在", path.display()))
+                .hint(usage)
         }
-        _ => CliError::new(Exit::Usage, format!("cannot read {}", path.display())).because(error).hint(usage),
+        _ => CliError::new(Exit::Usage, tr!("cannot read {}", "无法读取 {}", path.display()))
+            .because(error)
+            .hint(usage),
     }
 }

@@ -10,6 +10,7 @@ use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::handover::Handover;
+use crate::cli::language::Stream;
 use crate::cli::output::console::Console;
 use crate::cli::site::Site;
 use crate::inventory::relocate::{Relocated, SUDO_PASSWORD, relocate};
@@ -118,7 +119,7 @@ impl TakeOver<'_> {
         let invalid = CliError::new(
             Exit::Inventory,
             tr!(
-                "this version cannot read the inventory from {source}",
+                "this version of kuboard-ha cannot read the inventory from {source}",
                 "当前版本无法读取来自 {source} 的清单"
             ),
         );
@@ -148,7 +149,7 @@ impl TakeOver<'_> {
 
             let folder = if is_single { self.folder.to_owned() } else { self.folder.join(cluster) };
             handover.write(&folder)?;
-            text += &handover.render(&folder, self.console.canvas());
+            text += &Stream::Stdout.in_language(|| handover.render(&folder, self.console.canvas()));
         }
         self.console.text(&text)?;
         Ok(Exit::Ok)
@@ -163,9 +164,9 @@ fn with_inventory(named: &Site, inventory: Inventory) -> Site {
 }
 
 fn no_inventory(source: &str) -> CliError {
-    let message = tr!("found no inventory of kuboard-ha in {source}", "{source} 中没有 kuboard-ha 的清单");
+    let message = tr!("found no kuboard-ha inventory in {source}", "{source} 中没有 kuboard-ha 的清单");
     CliError::new(Exit::Blocked, message).hint(choose(
-        "name a host or a backup of a cluster that `up` has built. For any other Kuboard, leave out --to",
+        "specify a host or a backup of a cluster that was built with `up`. For any other Kuboard, leave out --to",
         "请指定由 `up` 部署的集群的主机或备份。对于其他 Kuboard，请去掉 --to",
     ))
 }

@@ -11,13 +11,13 @@ use crate::cli::command::{PlannedSite, SavedFacts, observe};
 use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::with_comments;
+use crate::cli::language::{Stream, with_comments};
 use crate::cli::output::console::Console;
 use crate::cli::site::Site;
 use crate::facts::HostState;
 use crate::facts::model::HostFacts;
 use crate::inventory::text::quoted;
-use crate::language::tr;
+use crate::language::{choose, tr};
 use crate::plan::goal::Goal;
 use crate::resource::HostName;
 use crate::run::operations::NamedHost;
@@ -39,7 +39,7 @@ pub struct LoginArgs {
     /// Read this file instead of `~/.ssh/config`
     #[arg(long, value_name = "FILE")]
     ssh_config: Option<PathBuf>,
-    /// A file with the password for sudo
+    /// A file that contains the sudo password
     #[arg(long, value_name = "FILE")]
     pub(super) sudo_password: Option<PathBuf>,
 }
@@ -88,30 +88,44 @@ pub(super) async fn run(
                 machines.push(ObservedMachine { login: text, name: login.name(), address, observed });
             }
             Some(HostState::Unreachable { why, hint, .. }) => {
-                let error = CliError::new(Exit::Unreachable, format!("cannot read {text}: {why}"));
+                let error = CliError::new(
+                    Exit::Unreachable,
+                    tr!("cannot read {text}: {why}", "无法读取 {text}：{why}"),
+                );
                 let error = hint.iter().cloned().fold(error, CliError::hint);
-                return Err(error.hint(format!("there is no file {text}, so it is taken for a host")));
+                return Err(error.hint(tr!(
+                    "there is no file named {text}, so it was treated as a host",
+                    "没有名为 {text} 的文件，所以把它当作主机"
+                )));
             }
             None => {}
         }
     }
 
-    let text = if let Some(text) = inventory(&machines, &settings) {
+    let text = if let Some(text) = Stream::Stdout.in_language(|| inventory(&machines, &settings)) {
         text
     } else {
         refuse_starter(&machines, names)?;
         console.say(&tr!(
-            "No Kuboard runs on these hosts, so this inventory builds a new one.\n",
+            "Kuboard is not running on these hosts, so this inventory is for a new installation.\n",
             "这些主机上没有运行 Kuboard，所以这份清单会部署一个新的。\n"
         ));
         starter_for(&machines.iter().map(|machine| machine.address).collect::<Vec<_>>(), &settings)
     };
-    console.text(&with_comments(&valid(text)))?;
+    console.text(&with_comments(&Stream::Stdout.in_language(|| valid(text))))?;
     Ok(Exit::Ok)
 }
 
 pub(super) fn named_hosts(names: &[String]) -> Result<Vec<NamedHost>, CliError> {
-    let unknown = |name| CliError::new(Exit::Usage, format!("there is no file {name}, and it is no host"));
+    let unknown = |name| {
+        CliError::new(
+            Exit::Usage,
+            tr!(
+                "{name} is neither an existing file nor a valid host",
+                "{name} 既不是已有的文件，也不是有效的主机"
+            ),
+        )
+    };
     names.iter().map(|name| NamedHost::parse(name).ok_or_else(|| unknown(name))).collect()
 }
 
@@ -121,21 +135,22 @@ fn refuse_starter(machines: &[ObservedMachine<'_>], names: &[String]) -> Result<
         let Some(found) = &machine.observed.existing else { continue };
         let login = machine.login;
         if let Some(finding) = other_installation(&machine.name, found) {
-            let error =
-                CliError::new(Exit::Blocked, format!("{login}: {}", finding.message.trim_end_matches('.')));
+            let error = CliError::new(
+                Exit::Blocked,
+                tr!("{login}: {}", "{login}：{}", finding.message.trim_end_matches(['.', '。'])),
+            );
             return Err(finding.hint.into_iter().fold(error, CliError::hint));
         }
         if found.container.is_some() || found.pod.is_some() {
-            return Err(CliError::new(Exit::Blocked, format!("found Kuboard on {login}, but not its data"))
-                .hint("check the folder that it mounts as /data. For a replica, start the first member in KUBOARD_ETCD_ENDPOINTS"));
+            return Err(CliError::new(Exit::Blocked, tr!("found Kuboard on {login}, but not its data", "在 {login} 上找到了 Kuboard，但没有找到它的数据"))
+                .hint(choose("check the directory that Kuboard mounts as /data. If this Kuboard is a replica, start the first etcd member listed in KUBOARD_ETCD_ENDPOINTS", "请检查 Kuboard 挂载为 /data 的目录。如果它是集群的副本，请启动 KUBOARD_ETCD_ENDPOINTS 中的第一个 etcd 成员")));
         }
     }
     if machines.len() >= 3 {
         return Ok(());
     }
-    Err(CliError::new(Exit::Blocked, format!("found no Kuboard on {}", names.join(", "))).hint(
-        "name the host of its container, or one host with a replica of a cluster. Docker must run there. For a new Kuboard, name three hosts, or none:\n  \
-         kuboard-ha init",
+    Err(CliError::new(Exit::Blocked, tr!("found no Kuboard on {}", "在 {} 上没有找到 Kuboard", names.join(choose(", ", "、")))).hint(
+        choose("specify the host that runs Kuboard's container or, for a cluster, any host with a replica. Docker must be running there. For a new Kuboard, specify three hosts, or none:\n  kuboard-ha init", "请指定运行 Kuboard 容器的主机；如果是集群，指定任意一台有副本的主机。该主机上的 Docker 必须在运行。要部署新的 Kuboard，请指定三台主机，或者不指定主机：\n  kuboard-ha init"),
     ))
 }
 
@@ -170,7 +185,10 @@ pub(super) fn site(
 
     let mut inventory = engine::load(&text, Path::new("."))
         .map_err(|problems| {
-            let error = CliError::new(Exit::Usage, "cannot use these hosts and options");
+            let error = CliError::new(
+                Exit::Usage,
+                choose("cannot use these hosts and options", "无法使用这些主机和选项"),
+            );
             CliError { causes: problems.into_iter().map(|problem| problem.message).collect(), ..error }
         })?
         .inventory;

@@ -12,6 +12,7 @@ use crate::cli::command::status::LIMITS;
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::language::Stream;
 use crate::cli::missing_files::say_note;
 use crate::cli::output::console::Console;
 use crate::cli::output::logs_view::{LogPrinter, stdout_closed};
@@ -20,7 +21,7 @@ use crate::cli::site::{InventoryArg, Site};
 use crate::cli::{Global, signals};
 use crate::event::Silent;
 use crate::inventory::Inventory;
-use crate::language::choose;
+use crate::language::{choose, in_language};
 use crate::resource::HostName;
 use crate::run::HostOptions;
 use crate::run::logs::{self, LogRequest, LogSource, since_epoch};
@@ -32,18 +33,19 @@ const QUEUE: usize = 256;
 
 /// Print the logs of all hosts as one stream, sorted by time. Changes nothing
 ///
-/// Each line has the time in UTC, the host and the service. Secrets are masked. Hosts that are down are named on stderr.
+/// Each line shows the time in UTC, the host and the service. Secrets are masked. Hosts that are down are reported on
+/// stderr.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha logs                          the last hour
   kuboard-ha logs -f --on kuboard          follow all replicas
-  kuboard-ha logs --on etcd2 --since 10m   all services of one host
+  kuboard-ha logs --on etcd2 --since 10m   all services on one host
   kuboard-ha logs --on backup --since 2d
   kuboard-ha logs -o json | jq -r .message
 
-Exit codes, after all other lines were printed: 4 if a host is unreachable,
-6 if a log cannot be read.")]
+Exit codes: 4 a host is unreachable, 6 a log cannot be read. In both cases, all
+other logs are still printed.")]
 pub struct LogsArgs {
     #[command(flatten)]
     inventory: InventoryArg,
@@ -53,10 +55,11 @@ pub struct LogsArgs {
         help = "Only this host or service: etcd, questdb, etcd_proxy, kuboard, load_balancer or backup. Can be repeated"
     )]
     on: Vec<String>,
-    /// Start this long ago (30s, 10m, 1h, 2d) or at this time (2026-12-25T08:00:00Z). The default is 1h, and 1m with --follow
+    /// Show lines since this long ago (30s, 10m, 1h, 2d) or since this time (2026-12-25T08:00:00Z). The default is 1h,
+    /// or 1m with --follow
     #[arg(long, value_name = "WHEN", value_parser = start, allow_hyphen_values = true)]
     since: Option<Duration>,
-    /// Wait for new lines until Ctrl-C, also from hosts and replicas that restart
+    /// Keep printing new lines until Ctrl-C, even when hosts or replicas restart
     #[arg(short, long)]
     follow: bool,
 }
@@ -75,7 +78,9 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
     let options = HostOptions { connect: LIMITS.0, ..options(global, &cancel, Arc::new(Silent)) };
     let (output, events) = tokio::sync::mpsc::channel(QUEUE);
     let printer = LogPrinter::new(console, &request, site.command("up"));
-    let printing = tokio::task::spawn_blocking(move || printer.print(events));
+    // The lines of the logs are never translated, and all other text goes to stderr.
+    let is_chinese = Stream::Stderr.is_chinese();
+    let printing = tokio::task::spawn_blocking(move || in_language(is_chinese, || printer.print(events)));
 
     let reading = async {
         let read = logs::read(site.target(), options, &request, output).await;
@@ -83,7 +88,7 @@ pub(super) async fn run(args: &LogsArgs, global: &Global, console: &Console) -> 
         read.map_err(|_| {
             CliError::new(
                 Exit::Unexpected,
-                choose("cannot mask the secrets of the inventory", "无法遮盖清单中的密钥"),
+                choose("cannot mask the inventory's secrets", "无法隐藏清单中的敏感信息"),
             )
         })?;
         std::future::pending().await
@@ -112,10 +117,7 @@ fn sources(
         BTreeMap::new()
     } else {
         select(inventory, &services).map_err(|error| {
-            error.hint(choose(
-                "for the log of the backups, use `--on backup`",
-                "查看备份的日志请用 `--on backup`",
-            ))
+            error.hint(choose("for the backup log, use `--on backup`", "查看备份的日志请用 `--on backup`"))
         })?
     };
 
@@ -145,12 +147,18 @@ fn start(text: &str) -> Result<Duration, &'static str> {
     match (age(text), since_epoch(text)) {
         (Some(age), _) => Ok(now().saturating_sub(age)),
         (None, Some(time)) if time <= now() => Ok(time),
-        (None, Some(_)) => {
-            Err("this time is in the future.\nCheck its zone: Z means UTC, and +08:00 means China.")
-        }
-        (None, None) => Err("it is no duration and no time.\n\
+        (None, Some(_)) => Err(choose(
+            "this time is in the future.\nCheck its time zone: Z means UTC, and +08:00 means China.",
+            "这个时间在未来。\n请检查时区：Z 表示 UTC，+08:00 表示北京时间。",
+        )),
+        (None, None) => Err(choose(
+            "it is neither a duration nor a time.\n\
             Write a duration such as 30s, 10m, 1h30m or 2d, or a time with its zone, such as\n\
-            2026-12-25T08:00:00Z or 2026-12-25T16:00:00+08:00."),
+            2026-12-25T08:00:00Z or 2026-12-25T16:00:00+08:00.",
+            "既不是时长，也不是时间。\n\
+             请写时长，例如 30s、10m、1h30m、2d；或者带时区的时间，例如\n\
+             2026-12-25T08:00:00Z、2026-12-25T16:00:00+08:00。",
+        )),
     }
 }
 

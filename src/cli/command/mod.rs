@@ -39,6 +39,7 @@ use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::files;
+use crate::cli::language::Stream;
 use crate::cli::output::console::Console;
 use crate::cli::output::json::JsonLine;
 use crate::cli::output::outcome_event::OutcomeEvent;
@@ -215,7 +216,7 @@ async fn inspect(
     console: &Console,
 ) -> Result<PlannedSite, CliError> {
     if let Some(path) = &saved.facts {
-        let mut facts: Facts = load_facts(path)?;
+        let mut facts: Facts = Stream::Stderr.in_language(|| load_facts(path))?;
         facts.leave_out(&without);
         keep_unread(&site.inventory, &mut facts);
         let planning = match inspection {
@@ -330,7 +331,9 @@ fn options(global: &Global, cancel: &Cancel, events: Arc<dyn EventSink>) -> Host
 
 /// The error for a signal before any change.
 fn interrupted() -> CliError {
-    CliError::new(Exit::Interrupted, choose("interrupted; nothing was changed", "已中断，没有任何变更"))
+    let message =
+        Stream::Stderr.in_language(|| choose("interrupted; nothing was changed", "已中断，没有任何变更"));
+    CliError::new(Exit::Interrupted, message)
 }
 
 /// The exit code for unreachable hosts and findings that block, which all commands share.

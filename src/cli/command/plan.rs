@@ -13,6 +13,7 @@ use crate::cli::command::{
 use crate::cli::engine;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::language::Stream;
 use crate::cli::output::console::Console;
 use crate::cli::output::diff_view::fold_new_scripts;
 use crate::cli::output::document::PlanDocument;
@@ -22,16 +23,17 @@ use crate::status::drift;
 
 /// Show what `up` would do, and why. Changes nothing
 ///
-/// Marks: + is missing, ~ is different, · follows from another step, ! replaces or removes something in use.
+/// Each step is marked: + adds something that is missing, ~ changes something that differs, · is needed because of
+/// another step, ! replaces or removes something in use.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha plan
-  kuboard-ha plan --diff            files before and after, secrets masked
+  kuboard-ha plan --diff            show file changes, with secrets masked
   kuboard-ha plan --script etcd1    the script that etcd1 would run
   kuboard-ha plan --out plan.json   save it for `up --plan`
   kuboard-ha plan --monitoring DIR  write the files for Prometheus
-  kuboard-ha plan --check || alert  in a nightly job: does anything differ?
+  kuboard-ha plan --check || alert  detect drift in a nightly job
 
 Exit codes: 0 success, 3 the inventory is invalid, 4 a host is unreachable,
 5 blocked, 8 the bundle is damaged or does not match,
@@ -39,13 +41,13 @@ Exit codes: 0 success, 3 the inventory is invalid, 4 a host is unreachable,
 pub struct PlanArgs {
     #[command(flatten)]
     inventory: InventoryArg,
-    /// Show files before and after, with secrets masked
+    /// Show how each file would change, with secrets masked
     #[arg(long)]
     diff: bool,
     /// Print the script that this host would run
     #[arg(long, value_name = "HOST", conflicts_with = "diff")]
     script: Option<String>,
-    /// Exit with 10 if changes are pending
+    /// Exit with code 10 if changes are pending
     #[arg(long)]
     check: bool,
     /// Save the plan for `kuboard-ha up --plan`. The file contains no secrets
@@ -70,6 +72,7 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
         prometheus_files::prepare(directory, &site.inventory.cluster)?;
     }
 
+    Stream::Stdout.select_language();
     let planned =
         inspect(site, &args.saved, Vec::new(), Inspection::Network(args.wait), global, console).await?;
     match script_host {
@@ -77,6 +80,7 @@ pub(super) async fn run(args: &PlanArgs, global: &Global, console: &Console) -> 
         None => print(&planned, args.diff, console)?,
     }
 
+    Stream::Stderr.select_language();
     if let Some(directory) = &args.monitoring {
         prometheus_files::save(directory, &planned, console)?;
     }

@@ -9,6 +9,7 @@ use crate::cli::command::wait::WaitArg;
 use crate::cli::command::{SavedFacts, load_facts, options, save_facts};
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
+use crate::cli::language::Stream;
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::outcome_event::exit;
@@ -89,6 +90,10 @@ impl<'a> SshPlatform<'a> {
 
     /// Ends the display of progress, and passes on the result of the operation.
     pub fn end<T>(self, result: Result<T, OperationError>) -> Result<T, CliError> {
+        Stream::Stderr.in_language(|| self.report_end(result))
+    }
+
+    fn report_end<T>(self, result: Result<T, OperationError>) -> Result<T, CliError> {
         self.feed.finish();
         for (host, why) in self.unrecorded {
             let text = tr!(

@@ -12,13 +12,19 @@ use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
-use crate::language::{choose, tr};
+use crate::language::{Text, choose, tr};
 use crate::services::monitoring::{PROMETHEUS_HEADER, alert_rules, scrape_configuration};
 
-const WITHOUT_TARGETS: &str = "\
+const WITHOUT_TARGETS: Text = Text(
+    "\
 The inventory has no `monitoring.from`, so there is nothing to scrape.
 The rules use only the output of `kuboard-ha status -o prometheus`.
-";
+",
+    "\
+清单中没有 `monitoring.from`，所以没有可抓取的目标。
+告警规则只使用 `kuboard-ha status -o prometheus` 的输出。
+",
+);
 
 /// The scrape configuration and the rules. Several clusters can share a directory.
 fn paths(directory: &Path, cluster: &str) -> [PathBuf; 2] {
@@ -38,7 +44,7 @@ pub(super) fn prepare(directory: &Path, cluster: &str) -> Result<(), CliError> {
                 path.display()
             );
             let hint = choose(
-                "move it away, or choose another directory for --monitoring",
+                "move the file elsewhere, or choose another directory for --monitoring",
                 "把它移走，或者为 --monitoring 另选一个目录",
             );
             Err(CliError::new(Exit::Usage, message).hint(hint))
@@ -66,7 +72,7 @@ pub(super) fn save(directory: &Path, planned: &PlannedSite, console: &Console) -
         message = format!("{message}  {}\n", clean_line(&path.to_string_lossy()));
     }
     if inventory.monitoring.is_none() {
-        message.push_str(WITHOUT_TARGETS);
+        message.push_str(WITHOUT_TARGETS.get());
     }
     if !console.is_quiet() {
         console.say(&message);

@@ -68,8 +68,8 @@ pub(super) async fn save(path: &Path, planned: &PlannedSite, console: &Console) 
 
     if pulls_tag(planning) && saved.tag.is_none() {
         console.say(&console.stderr_canvas().wrapped(&tr!(
-            "\nThe registry does not answer this machine, so the plan names only the tag of the image. To bind its content, add @sha256:DIGEST to kuboard.image.",
-            "\n镜像仓库没有应答本机，所以计划只记录了镜像的标签。要固定镜像的内容，请在 kuboard.image 后加上 @sha256:DIGEST。"
+            "\nThis machine cannot reach the registry, so the plan records only the image's tag. To pin the exact image, add @sha256:DIGEST to kuboard.image.",
+            "\n本机无法访问镜像仓库，所以计划只记录了镜像的标签。要固定镜像的内容，请在 kuboard.image 后加上 @sha256:DIGEST。"
         )));
     }
     if planning.is_first_part {

@@ -9,7 +9,8 @@ use crate::inventory::SCHEMA;
 
 /// Print the JSON schema of the inventory, for editors
 ///
-/// With it, editors complete keys and mark mistakes. `check --offline` finds more mistakes.
+/// Editors use the schema to complete keys and highlight mistakes. `check --offline` finds more mistakes than the
+/// schema does.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -9,7 +9,7 @@ use crate::cli::command::{Inspection, PlannedSite, SavedFacts, inspect, observe}
 use crate::cli::engine::Cancel;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::tr;
+use crate::cli::language::{Stream, tr};
 use crate::cli::output::console::Console;
 use crate::cli::output::history_view::{HistoryDocument, history_view};
 use crate::cli::output::login_view::login_view;
@@ -42,27 +42,27 @@ const PAUSE: Duration = Duration::from_secs(2);
 Examples:
   kuboard-ha status
   kuboard-ha status --watch
-  kuboard-ha status --history            who changed what, the newest first
+  kuboard-ha status --history            who changed what, newest first
   kuboard-ha status -o json | jq .etcd.quorum
   kuboard-ha status -o prometheus        for the textfile collector
   kuboard-ha status --check -q || alert  in a monitoring job
 
-Verdicts: healthy; degraded (works, but is less safe or differs from the
-inventory); down; unknown.
+The verdict is healthy, degraded, down or unknown. A degraded cluster works,
+but is less safe or differs from the inventory.
 
-Exit codes: 0 if a verdict is printed; with --check 4 if a host is unreachable,
-5 if a finding blocks, 10 if the cluster is not healthy or a firewall blocks it;
-with --history 4 if no host answers.")]
+Exit codes: 0 whenever a verdict is printed. With --check: 4 a host is
+unreachable, 5 a finding blocks changes, 10 the cluster is not healthy or a
+firewall blocks it. With --history: 4 no host answers.")]
 pub struct StatusArgs {
     #[command(flatten)]
     inventory: InventoryArg,
-    /// Exit with 10 if the cluster is not healthy or differs from the inventory
+    /// Exit with code 10 if the cluster is not healthy or differs from the inventory
     #[arg(long)]
     check: bool,
-    /// Update every 2 s
+    /// Refresh the status every 2 s
     #[arg(long, conflicts_with_all = ["check", "facts"])]
     watch: bool,
-    /// Show who changed the cluster, when, from where and with which result. Works with dead hosts
+    /// Show who changed the cluster, when, from where and with what result. Works even if some hosts are down
     #[arg(long, conflicts_with_all = ["check", "watch"])]
     history: bool,
     #[command(flatten)]
@@ -79,6 +79,7 @@ impl StatusArgs {
 pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
     let site = Site::load_available(&args.inventory, console)?;
     if args.watch {
+        Stream::Stdout.select_language();
         return watch(site, global, console).await;
     }
     if args.history {
@@ -90,6 +91,7 @@ pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -
         );
     }
 
+    Stream::Stdout.select_language();
     let planned = inspect(site, &args.saved, Vec::new(), Inspection::Status, global, console).await?;
     let PlannedSite { site, facts, planning, contact } = &planned;
     let verdict = print(site, facts, planning, *contact, console, false)?;
@@ -123,11 +125,13 @@ fn history(planned: &PlannedSite, console: &Console) -> Result<Exit, CliError> {
         return Ok(if is_unknown { Exit::Unreachable } else { Exit::Ok });
     }
     if is_unknown {
-        console.result(&tr!("The history is unknown: no host answers\n", "历史记录未知：没有主机应答\n"))?;
+        console.result(&Stream::Stdout.in_language(|| {
+            tr!("Cannot show the history: no host answers\n", "无法显示历史记录：没有主机应答\n")
+        }))?;
         console.say(&login_view(&planned.facts, console.stderr_canvas()));
         return Ok(Exit::Unreachable);
     }
-    console.result(&history_view(&history, console.canvas()))?;
+    console.result(&Stream::Stdout.in_language(|| history_view(&history, console.canvas())))?;
     for host in &history.unreachable {
         console.say(&tr!(
             "{host} is unreachable and may have other records\n",

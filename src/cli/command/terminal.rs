@@ -2,7 +2,11 @@
 
 use std::io::BufRead as _;
 
+use std::borrow::Cow;
+
 use crate::cli::engine::Cancel;
+use crate::cli::language::planning::translate;
+use crate::cli::language::{Stream, is_split};
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::Notices;
@@ -59,6 +63,38 @@ impl Operator for Terminal<'_> {
         if !self.shows_plans {
             return;
         }
+        let planning = self.for_stderr(planning, facts);
+        Stream::Stderr.in_language(|| self.announce(round, &planning, facts));
+    }
+
+    async fn confirm(&mut self, planning: &Planning, facts: &Facts) -> bool {
+        match planning.plan.risk() {
+            _ if self.screen.yes => true,
+            Risk::None if doubts(planning).next().is_none() => true,
+            _ if self.screen.console.is_interactive() => {
+                self.screen.feed.clear();
+                self.ask(planning, facts).await
+            }
+            Risk::None | Risk::Restart => true,
+            Risk::Replace => false,
+        }
+    }
+}
+
+impl Terminal<'_> {
+    /// The plan in the language of stderr. If it had to be translated, the progress is too.
+    fn for_stderr<'p>(&self, planning: &'p Planning, facts: &Facts) -> Cow<'p, Planning> {
+        if !is_split() {
+            return Cow::Borrowed(planning);
+        }
+
+        let translated = translate(planning, || self.site.target().plan(facts));
+        self.screen.feed.translate_titles(translated.titles);
+        Cow::Owned(translated.planning)
+    }
+
+    /// Starts the progress of a plan, and prints its new findings.
+    fn announce(&mut self, round: u32, planning: &Planning, facts: &Facts) {
         let plan = &planning.plan;
         self.screen.feed.plan(plan);
         self.screen.feed.emit(Event::Planned { round, jobs: plan.jobs.len(), steps: plan.step_count() });
@@ -85,23 +121,14 @@ impl Operator for Terminal<'_> {
         self.printed.extend(notices.findings);
     }
 
-    async fn confirm(&mut self, planning: &Planning, facts: &Facts) -> bool {
-        match planning.plan.risk() {
-            _ if self.screen.yes => true,
-            Risk::None if doubts(planning).next().is_none() => true,
-            _ if self.screen.console.is_interactive() => {
-                self.screen.feed.clear();
-                self.ask(planning, facts).await
-            }
-            Risk::None | Risk::Restart => true,
-            Risk::Replace => false,
-        }
-    }
-}
-
-impl Terminal<'_> {
     /// Shows the plan and waits for an answer or a signal.
     async fn ask(&self, planning: &Planning, facts: &Facts) -> bool {
+        let planning = self.for_stderr(planning, facts);
+        Stream::Stderr.in_language(|| self.show_question(&planning, facts));
+        answer(self.screen.console, self.screen.cancel).await
+    }
+
+    fn show_question(&self, planning: &Planning, facts: &Facts) {
         let cluster = &self.site.inventory.cluster;
         // The findings are already on the screen.
         let notices = &Notices::default();
@@ -117,7 +144,6 @@ impl Terminal<'_> {
 
         console.say(&steps);
         console.say(&question(inventory, goal, facts, planning, canvas));
-        answer(self.screen.console, self.screen.cancel).await
     }
 }
 

@@ -15,6 +15,7 @@ use crate::cli::command::wait::WaitArg;
 use crate::cli::command::{Inspection, PlannedSite, SavedFacts, base_exit, inspect, plan, saved_plan};
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::cli::language::Stream;
 use crate::cli::output::console::Console;
 use crate::cli::output::json::JsonLine;
 use crate::cli::output::outcome_event::{OutcomeEvent, exit};
@@ -35,62 +36,63 @@ use crate::status::Contact;
 
 /// Make the hosts match the inventory
 ///
-/// You can repeat it, interrupt it, and continue from another machine. On a terminal, it asks before it restarts a running
-/// service, and before it replaces or removes something in use. Without a terminal, restarts need no confirmation, except that of
-/// the last working replica. The rest needs --yes. On new hosts, it never asks.
+/// It is safe to run `up` again, to interrupt it, and to continue from another machine. On a terminal, it asks before
+/// it restarts a running service, and before it replaces or removes something in use. Without a terminal, it restarts
+/// services without asking, but needs --yes to restart the last working replica or to replace or remove something in
+/// use. On new hosts, it never asks.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   kuboard-ha up
   kuboard-ha up --dry-run                show the plan, like `kuboard-ha plan`
-  kuboard-ha up --yes -o json            in CI, with events for programs
-  kuboard-ha up --plan plan.json         only the changes that you have read
-  kuboard-ha up --without etcd3          leave a dead host out
+  kuboard-ha up --yes -o json            in CI, with progress as JSON events
+  kuboard-ha up --plan plan.json         make only the changes that you reviewed
+  kuboard-ha up --without etcd3          skip a host that is down
   kuboard-ha up --restore newest         restore the newest backup
   kuboard-ha up --bundle kuboard.tar     without internet access
 
-Ctrl-C finishes the current steps. A second Ctrl-C stops at once. Both are
-safe, and the next `up` continues.
+After Ctrl-C, `up` finishes the current steps and stops. A second Ctrl-C stops
+it at once. Both are safe: the next `up` will continue the work.
 
 Exit codes: 0 success, 3 the inventory is invalid, 4 a host is unreachable,
-5 blocked or not confirmed, 6 a step failed, 7 something still differs,
-8 a download or the bundle failed, 9 locked by another run,
-130 interrupted.")]
+5 blocked or not confirmed, 6 a step failed, 7 some drift remains, 8 a download
+or the bundle failed, 9 locked by another run, 130 interrupted.")]
 pub struct UpArgs {
     #[command(flatten)]
     inventory: InventoryArg,
     /// Show the plan and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Confirm everything, also replacing and removing members
+    /// Confirm everything, including the replacement and removal of members
     #[arg(short, long)]
     yes: bool,
-    /// Make only the changes of this file from `kuboard-ha plan --out`. End with exit code 5 if others are needed
+    /// Make only the changes in this plan, saved by `kuboard-ha plan --out`. Exit with code 5 if other changes are
+    /// needed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["rotate_secrets", "restore", "adopt", "abandon_restore", "accept_data_loss"])]
     plan: Option<PathBuf>,
-    /// Generate a new SSO secret and a new password for QuestDB; with =agent-key also a new key for the agents
+    /// Generate a new SSO secret and QuestDB password. With =agent-key, also generate a new key for the agents
     #[arg(long, value_name = "WHAT", num_args = 0..=1, require_equals = true, default_missing_value = "login")]
     rotate_secrets: Option<RotationScope>,
-    /// Restore `newest`, a backup from `kuboard-ha backup --list`, a file, the data of one etcd host, or `audit-log/newest`. Or migrate from a Kuboard in one
-    /// container, on [USER@]HOST
+    /// Restore from `newest`, a backup listed by `kuboard-ha backup --list`, a backup file, the data on one etcd host,
+    /// or `audit-log/newest`. With [USER@]HOST, migrate from the single-container Kuboard on that host
     #[arg(long, value_name = "BACKUP", conflicts_with = "rotate_secrets")]
     restore: Option<String>,
-    /// The file with the private key for an encrypted backup
+    /// The private key file that decrypts the backup
     #[arg(long, value_name = "FILE", requires = "restore")]
     identity: Option<PathBuf>,
-    /// With --restore: replace the data although this source was restored or migrated before
+    /// With --restore: replace the data even if this source has already been restored or migrated
     #[arg(long, requires = "restore")]
     again: bool,
-    /// End an unfinished restore, and keep the data that etcd has now
+    /// Abandon an unfinished restore, and keep the data that is in etcd now
     #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "adopt"])]
     abandon_restore: bool,
-    /// Continue without the data that Kuboard has lost. Its last backup is kept
+    /// Accept that Kuboard has lost its data, and continue. The last backup of that data is kept
     #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "adopt", "abandon_restore"])]
     accept_data_loss: bool,
-    /// Take over an installation that follows Kuboard's manual, with its data
+    /// Adopt an installation that was set up by following Kuboard's manual, and keep its data
     #[arg(long, conflicts_with_all = ["rotate_secrets", "restore", "without"])]
     adopt: bool,
-    /// Leave a dead host out. Can be repeated
+    /// Skip a host that is down. Can be repeated
     #[arg(long, value_name = "HOST")]
     without: Vec<String>,
     /// Print how long each part took. With =FILE, write a trace for Chrome or Perfetto
@@ -108,9 +110,9 @@ pub struct UpArgs {
 /// The secrets that `--rotate-secrets` replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum RotationScope {
-    /// The SSO secret and the password of QuestDB
+    /// The SSO secret and the QuestDB password
     Login,
-    /// These, and the key of the agents
+    /// The SSO secret, the QuestDB password and the agents' key
     AgentKey,
 }
 
@@ -149,6 +151,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         saved_plan::prepare(reviewed, &mut site).await?;
     }
 
+    Stream::Stdout.select_language();
     if args.dry_run || args.saved.facts.is_some() {
         let mut planned = dry_run(args, site, without, global, console).await?;
         if let Some(reviewed) = &reviewed {
@@ -158,7 +161,13 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
         return Ok(base_exit(&planned));
     }
 
-    let trace_file = args.timings.iter().flatten().next().map(|path| trace_file(path)).transpose()?;
+    let trace_file = args
+        .timings
+        .iter()
+        .flatten()
+        .next()
+        .map(|path| Stream::Stderr.in_language(|| trace_file(path)))
+        .transpose()?;
     let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::run_feed)?;
     let timings = Arc::new(Timings::new(Arc::clone(&platform.options.events)));
     platform.options =
@@ -173,6 +182,7 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     };
     let login = platform.login;
     let ending = platform.end(ending);
+    Stream::Stderr.select_language();
 
     match (&args.timings, trace_file) {
         (None, _) => {}
@@ -218,6 +228,7 @@ pub(super) fn report(
     console: &Console,
     start: Instant,
 ) -> Result<Exit, CliError> {
+    Stream::Stderr.select_language();
     if let Some(mut error) = other_run(outcome) {
         error.hints.extend(outcome.rollback().and_then(|finding| finding.hint.clone()));
         return Err(error);
@@ -227,8 +238,10 @@ pub(super) fn report(
         let event = OutcomeEvent::new(site, outcome, start.elapsed().as_secs_f64());
         console.document_with_findings(&JsonLine::new(event, SystemTime::now()), &site.inventory)
     } else {
-        let text = summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas());
-        console.result(&(text + &undo_view(site, outcome, start.elapsed(), console.canvas())))
+        console.result(&Stream::Stdout.in_language(|| {
+            let text = summary(site, outcome, login, &elapsed(start.elapsed()), console.canvas());
+            text + &undo_view(site, outcome, start.elapsed(), console.canvas())
+        }))
     };
     Ok(exit(outcome))
 }
@@ -236,7 +249,7 @@ pub(super) fn report(
 /// Creates the file for the trace before the run, so that a wrong path is reported at once.
 fn trace_file(path: &Path) -> Result<File, CliError> {
     File::create(path).map_err(|error| {
-        let message = format!("cannot write the timings to {}", path.display());
+        let message = tr!("cannot write the timings to {}", "无法把耗时数据写入 {}", path.display());
         CliError::new(Exit::Usage, message).because(&error)
     })
 }

@@ -9,11 +9,12 @@ use crate::cli::command::logs::age;
 use crate::cli::output::console::Console;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::text::clean_line;
+use crate::language::choose;
 use crate::run::WaitBudget;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(super) struct WaitArg {
-    /// Wait this long for hosts that boot, reboot or are locked: 600, 90s, 10m
+    /// How long to wait for hosts that are booting, rebooting or locked, such as 600, 90s or 10m
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     wait: Option<Duration>,
 }
@@ -33,9 +34,10 @@ impl WaitArg {
 
 pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
     let seconds = text.parse().ok().map(Duration::from_secs);
-    seconds
-        .or_else(|| age(text))
-        .ok_or("it is no duration.\nWrite a number of seconds, or a duration such as 90s, 10m or 1h30m.")
+    seconds.or_else(|| age(text)).ok_or(choose(
+        "it is not a duration.\nWrite a number of seconds, or a duration such as 90s, 10m or 1h30m.",
+        "不是有效的时长。\n请写秒数，或者 90s、10m、1h30m 这样的时长。",
+    ))
 }
 
 #[cfg(test)]

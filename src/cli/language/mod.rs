@@ -2,6 +2,8 @@
 
 mod catalogue;
 pub(super) mod help;
+pub(super) mod planning;
+mod stream;
 #[cfg(test)]
 mod tests;
 
@@ -11,9 +13,12 @@ use clap::{Arg, ValueEnum};
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
+use crate::language::{choose, in_language};
 use catalogue::{COMMENTS, Catalogue, HELP};
 
 pub(crate) use crate::language::{counted, is_chinese, tr};
+pub(super) use stream::split;
+pub(crate) use stream::{Stream, is_split, result_or_error};
 
 const VARIABLE: &str = "KUBOARD_HA_LANG";
 
@@ -37,9 +42,7 @@ impl Language {
             .value_name("LANGUAGE")
             .value_parser(clap::value_parser!(Self))
             .ignore_case(true)
-            .help(
-                "The language of the output. The default is $KUBOARD_HA_LANG, then on a terminal the locale",
-            )
+            .help("The output language. Defaults to $KUBOARD_HA_LANG or, on a terminal, to the locale")
     }
 
     /// The language from `--lang`, the variable, or on a terminal the locale. The help needs it before clap has parsed the arguments.
@@ -53,22 +56,26 @@ impl Language {
             // clap reports a wrong value.
             return Ok(Self::from_str(given, true).unwrap_or(Self::English));
         }
-        if let Some(name) = variable(VARIABLE) {
-            return Self::from_str(&name, true).map_err(|_| {
-                CliError::new(Exit::Usage, format!("{VARIABLE} names the unknown language {name}"))
-                    .hint("set it to en or zh")
-            });
-        }
+
         let locale = ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().find_map(variable).unwrap_or_default();
         // A terminal with GBK cannot show the output, which is always UTF-8.
         let is_utf8 = locale.to_ascii_lowercase().replace('-', "").contains(".utf8");
-        Ok(if is_terminal && is_utf8 && locale.starts_with("zh") { Self::Chinese } else { Self::English })
+        let is_chinese = is_terminal && is_utf8 && locale.starts_with("zh");
+        match variable(VARIABLE) {
+            Some(name) => Self::from_str(&name, true).map_err(|_| in_language(is_chinese, || unknown(&name))),
+            None => Ok(if is_chinese { Self::Chinese } else { Self::English }),
+        }
     }
 
     /// Makes it the language of this thread.
     pub(crate) fn select(self) {
         crate::language::set_chinese(self == Self::Chinese);
     }
+}
+
+fn unknown(name: &str) -> CliError {
+    let message = tr!("unknown language {name} in {VARIABLE}", "无法识别 {VARIABLE} 中的语言 {name}");
+    CliError::new(Exit::Usage, message).hint(choose("set it to en or zh", "请设置为 en 或 zh"))
 }
 
 /// The value of the last `--lang`.
@@ -92,7 +99,7 @@ pub(crate) fn exit_meaning(exit: Exit) -> String {
 
 /// An inventory of `init` with its comments in the language of the output.
 pub(crate) fn with_comments(inventory: &str) -> String {
-    if !is_chinese() {
+    if !Stream::Stdout.is_chinese() {
         return inventory.to_owned();
     }
     inventory.lines().map(|line| comment_line(line, &COMMENTS) + "\n").collect()

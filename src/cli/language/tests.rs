@@ -177,3 +177,32 @@ fn all_comments_of_init_are_translated_and_the_settings_stay() {
     }
     assert!(missing.is_empty(), "src/cli/language/comments.txt lacks {missing:#?}");
 }
+
+#[test]
+fn an_english_plan_is_translated_for_the_terminal() {
+    use crate::language::in_chinese;
+    use crate::plan::title::step_title;
+
+    let inventory = crate::inventory::sample::manual();
+    let facts = crate::status::sample::well(&inventory);
+    let replan = || crate::planner::plan(&inventory, &facts, &crate::plan::goal::Goal::Converge);
+    let (english, chinese) = (replan(), in_chinese(replan));
+
+    let translated = super::planning::translate(&english, replan);
+
+    assert!(!english.plan.is_empty() && !english.findings.is_empty());
+    assert_eq!(translated.planning.findings, chinese.findings);
+    for ((_, step), (_, expected)) in english.plan.steps().zip(chinese.plan.steps()) {
+        assert_eq!(translated.titles[&step_title(step)], in_chinese(|| step_title(expected)));
+    }
+}
+
+#[test]
+fn a_number_stays_on_the_line_of_its_unit() {
+    Language::Chinese.select();
+    for width in 10..30 {
+        let lines =
+            crate::cli::output::text::wrap("磁盘延迟超过 10 ms，涉及 3 台主机（2/3 个成员）。", width);
+        assert!(lines.iter().all(|line| !line.ends_with(char::is_numeric)), "{lines:?}");
+    }
+}

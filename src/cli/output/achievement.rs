@@ -23,25 +23,23 @@ pub(super) fn achievement(job: &Job) -> String {
 /// Jobs whose purpose no single step shows.
 fn by_name(job: &str) -> Option<&'static str> {
     Some(match job {
-        _ if job == admit_job(Service::Etcd) => {
-            choose("access list of etcd written", "已写入 etcd 的访问列表")
-        }
+        _ if job == admit_job(Service::Etcd) => choose("etcd access list written", "已写入 etcd 的访问列表"),
         ETCD_CONFIGURE_JOB => choose("etcd configured", "已配置 etcd"),
         ETCD_FORM_JOB => choose("etcd member is healthy", "etcd 成员已就绪"),
-        ETCD_SETTLE_JOB => choose("membership in etcd recorded", "已记录 etcd 的成员关系"),
+        ETCD_SETTLE_JOB => choose("etcd membership recorded", "已记录 etcd 的成员关系"),
         _ if job == admit_job(Service::Questdb) => {
-            choose("access list of QuestDB written", "已写入 QuestDB 的访问列表")
+            choose("QuestDB access list written", "已写入 QuestDB 的访问列表")
         }
         QUESTDB_PREPARE_JOB => choose("host prepared for QuestDB", "已为 QuestDB 准备好主机"),
-        KUBOARD_NETWORK_JOB => choose("network of the replica prepared", "已准备副本的网络"),
+        KUBOARD_NETWORK_JOB => choose("replica network prepared", "已准备副本的网络"),
         PREPARE_JOB => choose("replica configured", "已配置副本"),
         KUBOARD_KEYS_JOB => choose("Kuboard has stored its keys", "Kuboard 已保存密钥"),
-        READY_JOB => choose("replica works", "副本已就绪"),
+        READY_JOB => choose("replica is ready", "副本已就绪"),
         KUBOARD_AUDIT_TABLE_JOB => choose("audit table checked", "已检查审计表"),
         BALANCER_ADDRESS_JOB => choose("floating address answers", "浮动地址已可访问"),
         BACKUP_INSTALL_JOB => choose("backups configured", "已配置备份"),
         SCHEDULE_JOB => choose("backups scheduled", "已启用定时备份"),
-        BASELINE_JOB => choose("lineage of the data recorded", "已记录数据的来源"),
+        BASELINE_JOB => choose("origin of the data recorded", "已记录数据的来源"),
         OUTGOING_JOB => choose("rules for local connections updated", "已更新本机连接的规则"),
         RECOVERY_JOB => choose("automatic restarts configured", "已配置自动重启"),
         _ => return None,
@@ -68,7 +66,7 @@ fn by_step(step: &Step) -> String {
         Action::Package { names } => tr!("{} installed", "已安装 {}", names.join(", ")),
         Action::Image { image, .. } => tr!("image {image} installed", "已安装镜像 {image}"),
         Action::WriteFile { path, .. } => tr!("{path} written", "已写入 {path}"),
-        Action::Secret { id, .. } => tr!("secret {id} stored", "已保存密钥 {id}"),
+        Action::Secret { id, .. } => tr!("secret {id} stored", "已保存敏感信息 {id}"),
         Action::Container { change: ContainerChange::Create, .. } => tr!("replica created", "已创建副本"),
         Action::Container { spec, .. } => tr!("replica started with {}", "已用 {} 启动副本", spec.image),
         Action::Unit { unit, change, .. } => {

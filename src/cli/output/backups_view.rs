@@ -7,14 +7,15 @@ use serde::Serialize;
 
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
-use crate::cli::language::{counted, is_chinese, tr};
+use crate::cli::language::{Stream, counted, is_chinese, tr};
 use crate::cli::output::console::Console;
+use crate::cli::output::local_time;
 use crate::cli::output::login_view::login_view;
 use crate::cli::output::outcome_view::hang;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns};
 use crate::cli::site::Site;
 use crate::diagnosis::disk::size;
-use crate::facts::backup::{AuditLogBackup, Backup};
+use crate::facts::backup::{AuditLogBackup, Backup, BackupReason};
 use crate::facts::{Facts, HostFacts};
 use crate::inventory::Inventory;
 use crate::language::choose;
@@ -71,6 +72,7 @@ pub(crate) fn print_copy(site: &Site, fetched: &FetchedBackup, console: &Console
             ..Document::default()
         })?;
     } else {
+        Stream::Stdout.select_language();
         console.result(&tr!(
             "copied {} ({}) to {}\n",
             "已把 {}（{}）复制到 {}\n",
@@ -93,7 +95,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     let mut audit_log: Vec<&AuditLogBackup> =
         observed.flat_map(|observed| &observed.backups.audit_log).collect();
     audit_log.sort_by_key(|backup| backup.age);
-    let status = backup_status(&site.inventory, facts);
+    let status = Stream::Stdout.in_language(|| backup_status(&site.inventory, facts));
     let is_complete = unreachable.is_empty();
     let is_unknown = !is_complete && unreachable.len() == members(&site.inventory).len();
     let exit = if is_unknown { Exit::Unreachable } else { Exit::Ok };
@@ -118,35 +120,41 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
         return Ok(exit);
     }
     if is_unknown {
+        Stream::Stdout.select_language();
         console.result(&tr!(
-            "The backups are unknown: none of their hosts answers\n",
-            "备份情况未知：保存备份的主机都没有应答\n"
+            "Cannot list the backups: none of the hosts that store them answers\n",
+            "无法列出备份：保存备份的主机都没有应答\n"
         ))?;
+        Stream::Stderr.select_language();
         console.say(&login_view(facts, console.stderr_canvas()));
         return Ok(exit);
     }
 
+    Stream::Stdout.select_language();
     let mut text = match (backups.is_empty(), is_complete) {
         (true, true) => tr!(
             "There is no backup yet. To take one: {}\n",
             "还没有备份。立即备份：{}\n",
             site.command("backup")
         ),
-        (true, false) => tr!("The reachable hosts have no backup\n", "能连接的主机上没有备份\n"),
+        (true, false) => tr!("There are no backups on the reachable hosts\n", "能连接的主机上没有备份\n"),
         (false, _) => table(&backups, facts, console.canvas()),
     };
     if let Some(name) = newest {
-        text += &tr!("`up --restore newest` takes {name}\n", "`up --restore newest` 会使用 {name}\n");
+        text += &tr!("`up --restore newest` would use {name}\n", "`up --restore newest` 会使用 {name}\n");
     }
     for further in status.further() {
         let _ = writeln!(text, "{}", further.observed_summary(!facts.has_unreachable_host()));
     }
     for AuditLogBackup { name, age: seconds, bytes, rows } in audit_log {
         let (bytes, rows) = (size(*bytes), counted(rows, "record", "条记录"));
-        let _ = writeln!(text, "  {name}  {}  {bytes}  {rows}", age(*seconds));
+        let when = local_time::of_backup(name, console.canvas()).unwrap_or_else(|| age(*seconds));
+        let _ = writeln!(text, "  {name}  {when}  {bytes}  {rows}");
     }
     text.extend(audit_log_restore(&site.inventory, facts).map(|line| console.canvas().wrapped(&line)));
     console.result(&text)?;
+
+    Stream::Stderr.select_language();
     for host in unreachable {
         let state = match facts.host(host) {
             Some(_) => choose("could not be read completely", "的状态未能完整读取"),
@@ -163,7 +171,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
 fn audit_log_restore(inventory: &Inventory, facts: &Facts) -> Option<String> {
     if let Some((_, AuditLogBackup { name, .. })) = find_audit_log(facts, NEWEST) {
         return Some(tr!(
-            "`up --restore {AUDIT_LOG}newest` takes {name}",
+            "`up --restore {AUDIT_LOG}newest` would use {name}",
             "`up --restore {AUDIT_LOG}newest` 会使用 {name}"
         ));
     }
@@ -171,10 +179,21 @@ fn audit_log_restore(inventory: &Inventory, facts: &Facts) -> Option<String> {
     let storage = &inventory.backup.copy_to.as_ref()?.rclone;
     inventory.backup.audit_log.then(|| {
         tr!(
-            "{storage} may have earlier copies of the audit log. `up --restore FILE` takes one",
+            "{storage} may have earlier copies of the audit log. To restore one, run `up --restore FILE`",
             "{storage} 中可能有审计日志较早的异地备份，可以用 `up --restore FILE` 恢复"
         )
     })
+}
+
+fn reason(reason: BackupReason) -> &'static str {
+    let chinese = match reason {
+        BackupReason::Scheduled => "定时",
+        BackupReason::Manual => "手动",
+        BackupReason::BeforeChange => "变更前",
+        BackupReason::BeforeRestore => "恢复前",
+        BackupReason::Migration => "迁移",
+    };
+    choose(reason.as_str(), chinese)
 }
 
 /// The names of backups with a date in the future.
@@ -182,33 +201,67 @@ fn future(facts: &Facts) -> Vec<&String> {
     facts.reached().flat_map(|observed| &observed.backups.future).collect()
 }
 
+/// A column of the table of backups.
+struct Column {
+    /// The heading, then one cell for each backup.
+    cells: Vec<String>,
+    width: usize,
+}
+
+impl Column {
+    fn new(heading: &str, least_width: usize, cells: impl Iterator<Item = String>) -> Self {
+        let cells: Vec<String> = [heading.to_owned()].into_iter().chain(cells).collect();
+        let width = cells.iter().map(|cell| columns(cell)).fold(least_width, usize::max);
+        Self { cells, width }
+    }
+}
+
+/// If the local time makes the table too wide for the terminal, it replaces the age, and then also the size.
+fn table_columns(backups: &[(HostName, Backup)], facts: &Facts, canvas: &Canvas) -> Vec<Column> {
+    let future = future(facts);
+    let all = || backups.iter().map(|(_, backup)| backup);
+    let has_keys = all().any(|backup| backup.keys.is_some());
+    let content = if has_keys { choose("keys", "键") } else { choose("users", "用户") };
+    let ages = all()
+        .map(|backup| if future.contains(&&backup.name) { tr!("future", "未来") } else { age(backup.age) });
+    let reasons =
+        all().map(|backup| backup.identity.as_ref().map_or("-", |identity| reason(identity.reason)));
+    let mut table = vec![
+        Column::new(choose("name", "名称"), 0, all().map(|backup| backup.name.clone())),
+        Column::new(choose("age", "距今"), if is_chinese() { 8 } else { 7 }, ages),
+        Column::new(choose("size", "大小"), 10, all().map(|backup| size(backup.bytes))),
+        Column::new(content, 5, all().map(|backup| backup.keys.unwrap_or(backup.users).to_string())),
+        Column::new(choose("clusters", "集群"), 8, all().map(|backup| backup.clusters.to_string())),
+        Column::new(choose("reason", "原因"), 0, reasons.map(str::to_owned)),
+    ];
+
+    let local: Vec<_> = all().map(|backup| local_time::of_backup(&backup.name, canvas)).collect();
+    if local.iter().all(Option::is_none) {
+        return table;
+    }
+
+    let local = local.into_iter().map(|time| time.unwrap_or_else(|| "-".to_owned()));
+    table.insert(1, Column::new(choose("local time", "本地时间"), 0, local));
+    for _ in ["age", "size"] {
+        if table.iter().map(|column| column.width + 2).sum::<usize>() - 2 > canvas.width {
+            table.remove(2);
+        }
+    }
+    table
+}
+
+fn table_row(table: &[Column], row: usize, canvas: &Canvas) -> String {
+    let cells: Vec<String> =
+        table.iter().map(|column| canvas.cell(None, &column.cells[row], column.width)).collect();
+    format!("{}\n", cells.join("  ").trim_end())
+}
+
 /// One line for each backup, the newest first, and below it the change that it precedes.
 fn table(backups: &[(HostName, Backup)], facts: &Facts, canvas: &Canvas) -> String {
-    let future = future(facts);
-    let wide = backups.iter().map(|(_, backup)| columns(&backup.name)).max().unwrap_or(0);
-    let content = if backups.iter().any(|(_, backup)| backup.keys.is_some()) {
-        tr!("keys ", "键   ")
-    } else {
-        tr!("users", "用户 ")
-    };
-
-    let mut text = tr!(
-        "{}  age      size        {content}  clusters  reason\n",
-        "{}  距今      大小        {content}  集群      原因\n",
-        canvas.cell(None, &tr!("name", "名称"), wide)
-    );
-
-    for (_, backup) in backups {
-        let age = if future.contains(&&backup.name) { tr!("future", "未来") } else { age(backup.age) };
-        let row = [
-            canvas.cell(None, &backup.name, wide),
-            canvas.cell(None, &age, if is_chinese() { 8 } else { 7 }),
-            canvas.cell(None, &size(backup.bytes), 10),
-            canvas.cell(None, &backup.keys.unwrap_or(backup.users).to_string(), 5),
-            canvas.cell(None, &backup.clusters.to_string(), 8),
-            backup.identity.as_ref().map_or("-", |identity| identity.reason.as_str()).to_owned(),
-        ];
-        let _ = writeln!(text, "{}", row.join("  "));
+    let table = table_columns(backups, facts, canvas);
+    let mut text = table_row(&table, 0, canvas);
+    for ((_, backup), row) in backups.iter().zip(1..) {
+        text += &table_row(&table, row, canvas);
         if let Some(change) = precedes(facts, backup) {
             hang(
                 &mut text,

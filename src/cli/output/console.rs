@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::cli::error::CliError;
 use crate::cli::exit::Exit;
 use crate::cli::invocation::with_options;
+use crate::cli::language::Stream;
 use crate::cli::output::feed::Feed;
 use crate::cli::output::findings_view::{Detail, Notices};
 use crate::cli::output::json::JsonLines;
@@ -148,7 +149,7 @@ impl Console {
         &self.stderr
     }
 
-    /// Whether a result was written. Progress is none.
+    /// Whether a result was written. Progress does not count.
     pub(crate) fn has_result(&self) -> bool {
         self.has_result.load(Ordering::Relaxed)
     }
@@ -227,11 +228,13 @@ impl Console {
 
     fn feed(&self) -> Arc<Feed> {
         let (stderr, verbose) = (Box::new(std::io::stderr()), self.options.verbose);
-        if self.live {
-            Feed::start(Box::new(Live::new(stderr, self.stderr, verbose)))
-        } else {
-            Feed::start(Box::new(Plain::new(stderr, verbose, self.options.quiet)))
-        }
+        Stream::Stderr.in_language(|| {
+            if self.live {
+                Feed::start(Box::new(Live::new(stderr, self.stderr, verbose)))
+            } else {
+                Feed::start(Box::new(Plain::new(stderr, verbose, self.options.quiet)))
+            }
+        })
     }
 }
 

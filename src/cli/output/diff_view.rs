@@ -29,7 +29,7 @@ impl Diffs {
         for (hosts, diff) in shared_diffs(facts, plan, jobs, canvas) {
             let title = canvas.paint(Tone::Strong, format!("{} {}", names(&hosts), diff.title));
             if let Some((first, _)) = self.0.iter().find(|(_, shown)| *shown == diff) {
-                text += &tr!("      {title}: as on {first}\n", "      {title}：与 {first} 相同\n");
+                text += &tr!("      {title}: same as on {first}\n", "      {title}：与 {first} 相同\n");
             } else {
                 let _ = write!(text, "      {title}\n{}", diff.body);
                 self.0.push((hosts[0].clone(), diff));
@@ -65,7 +65,7 @@ pub(crate) fn fold_new_scripts(plan: &mut Plan) {
             && content.masked().starts_with("#!")
         {
             *content = Content::text(tr!(
-                "(a script of kuboard-ha; -v shows it)\n",
+                "(one of kuboard-ha's scripts; use -v to show it)\n",
                 "（kuboard-ha 的脚本，加 -v 可以查看）\n"
             ));
         }
@@ -100,8 +100,8 @@ fn file_diff(facts: &Facts, plan: &Plan, host: &HostName, step: &Step, canvas: &
     let diff = TextDiff::from_lines(before.as_str(), after.as_str());
     if diff.ratio() >= 1.0 {
         text.push_str(choose(
-            "      (same text, but another mode, owner or secret)\n",
-            "      （内容相同，但权限、属主或密钥不同）\n",
+            "      (same text, but a different mode, owner or secret)\n",
+            "      （内容相同，但权限、属主或敏感信息不同）\n",
         ));
     }
 
@@ -189,11 +189,12 @@ fn before(fact: Option<&FileFact>) -> (String, &'static str) {
                 FileState::Ours { intact: false, .. } => choose(" (changed by hand)", "（被手工修改过）"),
                 FileState::Ours { .. } => "",
                 FileState::PackageDefault => {
-                    choose(" (now the default of the package)", "（现在是软件包的默认内容）")
+                    choose(" (currently the package's default)", "（现在是软件包的默认内容）")
                 }
-                FileState::Foreign(_) => {
-                    choose(" (now not from kuboard-ha)", "（现在的文件不是 kuboard-ha 写入的）")
-                }
+                FileState::Foreign(_) => choose(
+                    " (the current file is not from kuboard-ha)",
+                    "（现在的文件不是 kuboard-ha 写入的）",
+                ),
             };
             (clean(text), note)
         }

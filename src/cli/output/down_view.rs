@@ -10,6 +10,7 @@ use crate::facts::Facts;
 use crate::facts::ownership::may_hold_secrets;
 use crate::facts::shutdown::Shutdown;
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::plan::goal::DownExtent;
 use crate::plan::manual;
 use crate::resource::HostName;
@@ -23,11 +24,11 @@ pub(crate) fn consequence(cluster: &str, extent: DownExtent) -> String {
             tr!("This stops {cluster} until the next `up`.", "这会停止 {cluster}，直到下一次 `up`。")
         }
         DownExtent::Uninstall => tr!(
-            "This stops and uninstalls {cluster}. Its data stays.",
+            "This stops and uninstalls {cluster}. Its data is kept.",
             "这会停止并卸载 {cluster}，数据保留。"
         ),
         DownExtent::DeleteData => tr!(
-            "This deletes {cluster} with its data and backups, for good.",
+            "This permanently deletes {cluster}, including its data and backups.",
             "这会永久删除 {cluster} 及其数据和备份。"
         ),
     }
@@ -54,10 +55,10 @@ pub(super) fn down_view(
     };
     let hosts = match unreachable.len() {
         0 => counted(facts.hosts.len(), "host", "台主机"),
-        missing => tr!(
-            "{} of {}",
-            "{1}中的 {0} 台",
+        missing => format!(
+            "{}{}{}",
             facts.hosts.len() - missing,
+            choose(" of ", "/"),
             counted(facts.hosts.len(), "host", "台主机")
         ),
     };
@@ -81,14 +82,14 @@ pub(super) fn down_view(
         row(
             &tr!("unreachable", "无法连接"),
             &tr!(
-                "{}. When back, run the same command again",
+                "{}. Run the same command again once you can connect",
                 "{}。主机恢复后请再次执行同一条命令",
                 names(unreachable)
             ),
         );
     }
 
-    for (label, is_secret) in [(tr!("secrets", "敏感文件"), true), (tr!("kept", "已保留"), false)] {
+    for (label, is_secret) in [(tr!("secrets", "敏感信息"), true), (tr!("kept", "已保留"), false)] {
         for (paths, hosts) in kept(facts, extent, is_secret) {
             row(&label, &tr!("still on {}: {paths}", "仍在 {} 上：{paths}", names(hosts)));
         }
@@ -96,7 +97,7 @@ pub(super) fn down_view(
     if extent == DownExtent::Uninstall && shutdown.is_some() {
         let state = manual::state(&site.inventory);
         row(
-            &tr!("secrets", "敏感文件"),
+            &tr!("secrets", "敏感信息"),
             &tr!("still in {state}, with the backups", "连同备份仍在 {state} 中"),
         );
         let data = data_directories(&site.inventory);
@@ -155,11 +156,11 @@ fn last_backup(site: &Site, facts: &Facts, shutdown: &Shutdown) -> Option<String
             tr!("taken after the last write: {list}", "已在最后一次写入之后备份：{list}")
         }
         Some((LastBackup::Early, _)) => tr!(
-            "taken, but a client that was not stopped may have written since: {list}",
+            "taken, but a client that kept running may have written data since then: {list}",
             "已备份，但未停止的客户端可能在此之后又有写入：{list}"
         ),
         None => {
-            tr!("none could be taken now. The earlier ones: {list}", "这次未能备份。查看之前的备份：{list}")
+            tr!("could not be taken. To list earlier backups: {list}", "这次未能备份。查看之前的备份：{list}")
         }
     })
 }

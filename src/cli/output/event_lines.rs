@@ -64,7 +64,7 @@ impl EventLines {
     /// A line about long work on a bundle, if one is due.
     pub(super) fn bundle_line(&mut self, activity: &str, done: u64, total: Option<u64>) -> Option<String> {
         let is_due = !self.quiet && self.is_due(activity.to_owned());
-        is_due.then(|| self.line(None, &format!("{activity}: {}", transferred(done, total))))
+        is_due.then(|| self.line(None, &tr!("{activity}: {}", "{activity}：{}", transferred(done, total))))
     }
 
     /// A line with the time since the start.
@@ -75,17 +75,20 @@ impl EventLines {
 
     /// The title of a step that has started.
     pub fn title(&self, job: &str, step: usize) -> String {
-        self.titles.get(&(job.to_owned(), step)).cloned().unwrap_or_else(|| format!("{job} step {step}"))
+        self.titles
+            .get(&(job.to_owned(), step))
+            .cloned()
+            .unwrap_or_else(|| tr!("{job} step {step}", "{job} 的步骤 {step}"))
     }
 
     fn texts<'e>(&mut self, event: &'e Event) -> (Option<&'e HostName>, Vec<String>) {
         let (normal, verbose) = (!self.quiet, self.verbose);
 
         let (host, text) = match event {
-            Event::RunStarted { run, .. } if verbose > 0 => (None, format!("run {run}")),
-            Event::HostConnecting { host } if verbose > 1 => (Some(host), "connecting".to_owned()),
-            Event::HostConnected { host } if verbose > 0 => (Some(host), "connected".to_owned()),
-            Event::HostGathered { host, .. } if verbose > 0 => (Some(host), "observed".to_owned()),
+            Event::RunStarted { run, .. } if verbose > 0 => (None, tr!("run {run}", "运行 {run}")),
+            Event::HostConnecting { host } if verbose > 1 => (Some(host), tr!("connecting", "正在连接")),
+            Event::HostConnected { host } if verbose > 0 => (Some(host), tr!("connected", "已连接")),
+            Event::HostGathered { host, .. } if verbose > 0 => (Some(host), tr!("observed", "已读取状态")),
             // The command ends with these errors.
             Event::HostUnreachable { .. } if verbose == 0 && self.titles.is_empty() => {
                 return (None, Vec::new());
@@ -115,7 +118,7 @@ impl EventLines {
                 } else {
                     choose("downloaded and verified", "已下载并通过校验")
                 };
-                (None, format!("{artifact} {how} ({})", transferred(*bytes, None)))
+                (None, tr!("{artifact} {how} ({})", "{artifact} {how}（{}）", transferred(*bytes, None)))
             }
             Event::UploadProgressed { host, artifact, done, total }
                 if normal && self.is_due(format!("upload {host} {artifact}")) =>
@@ -129,13 +132,23 @@ impl EventLines {
                     ),
                 )
             }
-            Event::JobStarted { job, host, .. } if verbose > 1 => (Some(host), format!("start of job {job}")),
+            Event::JobStarted { job, host, .. } if verbose > 1 => {
+                (Some(host), tr!("start of job {job}", "任务 {job} 开始"))
+            }
             Event::StepStarted { host, title, .. } if verbose > 1 => (Some(host), format!("{title} …")),
             Event::StepFinished { job, step, host, changed, elapsed: duration }
                 if normal && (*changed || verbose > 0) && !self.jobs.covers(job) =>
             {
                 let unchanged = if *changed { "" } else { choose(", no change", "，没有变更") };
-                (Some(host), format!("{} ({}{unchanged})", self.title(job, *step), elapsed(*duration)))
+                (
+                    Some(host),
+                    tr!(
+                        "{} ({}{unchanged})",
+                        "{}（{}{unchanged}）",
+                        self.title(job, *step),
+                        elapsed(*duration)
+                    ),
+                )
             }
             Event::StepFailed { job, step, host, error, evidence, cause } => {
                 let mut texts = vec![tr!("FAILED: {}: {error}", "失败：{}：{error}", self.title(job, *step))];
@@ -143,7 +156,9 @@ impl EventLines {
                 texts.extend(reason.iter().map(|line| format!("| {line}")));
                 return (Some(host), texts);
             }
-            Event::JobFinished { job, host } if verbose > 1 => (Some(host), format!("end of job {job}")),
+            Event::JobFinished { job, host } if verbose > 1 => {
+                (Some(host), tr!("end of job {job}", "任务 {job} 结束"))
+            }
             Event::JobFenced { host, guard, .. } => (
                 Some(host),
                 tr!(

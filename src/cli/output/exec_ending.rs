@@ -107,14 +107,17 @@ impl<'a> ExecEnding<'a> {
         let mut findings = observed_only(&outcome.planning.findings, &outcome.facts);
         findings.retain(|finding| finding.blocks() || changes_nothing);
 
-        let mut text =
-            canvas.wrapped(&format!("{cluster}: {}", canvas.paint(Tone::Bad, clean_line(&self.headline()))));
+        let mut text = canvas.wrapped(&tr!(
+            "{cluster}: {}",
+            "{cluster}：{}",
+            canvas.paint(Tone::Bad, clean_line(&self.headline()))
+        ));
         if self.has_begun() {
             for (state, hosts) in self.states() {
                 hang(
                     &mut text,
                     "  ",
-                    &clean_line(&format!("{}: {}", names(hosts).join(", "), state)),
+                    &clean_line(&tr!("{}: {state}", "{}：{state}", names(hosts).join(choose(", ", "、")))),
                     None,
                     canvas,
                 );
@@ -143,7 +146,7 @@ impl<'a> ExecEnding<'a> {
         let is_stopped = self.request.is_rolling || !self.has_begun();
         let what = match (&self.error, outcome.result) {
             (Some(error), _) => error.error.clone(),
-            (None, RunResult::Blocked) => tr!("blocked", "被阻止"),
+            (None, RunResult::Blocked) => tr!("blocked", "无法继续"),
             (None, RunResult::Declined) => choose(NOT_CONFIRMED, "未确认").to_owned(),
             (None, RunResult::Interrupted) => tr!("interrupted", "已中断"),
             (None, RunResult::NotConverged) if outcome.replan_reasons.is_empty() => {
@@ -164,7 +167,7 @@ impl<'a> ExecEnding<'a> {
         let done = self.hosts(CommandResult::is_done).len();
         tr!(
             "{what}; done on {done} of {}",
-            "{what}；{}中 {done} 台已完成",
+            "{what}；{done}/{}已完成",
             counted(self.report.hosts.len(), "host", "台主机")
         )
     }
@@ -195,31 +198,33 @@ impl<'a> ExecEnding<'a> {
             }
             CommandEnd::Exited(0) | CommandEnd::Rebooted => {
                 tr!(
-                    "the command has run, but the services were not seen to work afterwards",
+                    "the command has run, but kuboard-ha could not confirm that the services work again",
                     "命令已执行，但之后未能确认服务正常"
                 )
             }
             CommandEnd::Exited(TIMED_OUT) => {
                 tr!(
-                    "exit code {TIMED_OUT}, as after the time limit of {} s",
-                    "退出码 {TIMED_OUT}，与超过 {} 秒时限时相同",
+                    "exit code {TIMED_OUT}, which usually means that the time limit of {} s was reached",
+                    "退出码 {TIMED_OUT}，通常表示超过了 {} 秒的时限",
                     self.request.limit.as_secs()
                 )
             }
             CommandEnd::Exited(status) => tr!("exit code {status}", "退出码 {status}"),
             CommandEnd::Lost(why) if result.state.has_started => {
                 tr!(
-                    "the command has started, and the host is not back: {why}",
+                    "the command started, but the host has not come back: {why}",
                     "命令已开始执行，主机尚未恢复：{why}"
                 )
             }
             CommandEnd::Lost(why) => {
                 tr!(
-                    "the command may have run, and the host is unreachable now: {why}",
+                    "the command may have run, but the host is now unreachable: {why}",
                     "命令可能已执行，主机现在无法连接：{why}"
                 )
             }
-            CommandEnd::Unknown(why) => tr!("the command has no exit code: {why}", "命令没有退出码：{why}"),
+            CommandEnd::Unknown(why) => {
+                tr!("the command's exit code is unknown: {why}", "命令的退出码未知：{why}")
+            }
         })
     }
 
@@ -228,7 +233,7 @@ impl<'a> ExecEnding<'a> {
         let mut hints: Vec<String> = self.error.iter().flat_map(|error| error.hints.clone()).collect();
         if outcome.result == RunResult::Declined {
             hints.push(tr!(
-                "to confirm it, run the same command again with `--yes` before `--`",
+                "to confirm, run the same command again with `--yes` before `--`",
                 "如需确认，在 `--` 之前加上 `--yes`，再次执行同一条命令"
             ));
         }
@@ -239,7 +244,7 @@ impl<'a> ExecEnding<'a> {
         if self.request.is_rolling && has_stopped && outcome.changed > 0 {
             let up = self.site.command("up");
             hints.push(tr!(
-                "to start the services and end a drain, without repeating the command:\n  {up}",
+                "to start the services and send traffic to them again, without repeating the command:\n  {up}",
                 "启动服务并恢复流量，但不重复执行命令：\n  {up}"
             ));
         }

@@ -57,20 +57,20 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
     let command = canvas.paint(Tone::Strong, clean(&command_line(site, request)));
 
     let text = match &hosts[..] {
-        [] => tr!("No host is reachable for this command:", "没有可以连接的主机来执行这条命令："),
+        [] => tr!("None of the hosts for this command is reachable:", "没有可以连接的主机来执行这条命令："),
         [host] if !request.is_rolling => {
-            tr!("{host} runs this command as root:", "{host} 将以 root 身份执行这条命令：")
+            tr!("{host} will run this command as root:", "{host} 将以 root 身份执行这条命令：")
         }
         _ if request.is_rolling => {
             let hosts = order(&site.inventory, facts, request, &hosts);
             tr!(
-                "One host at a time is drained and runs this command as root ({}):",
+                "One at a time, each host will be drained and run this command as root ({}):",
                 "将逐台摘除流量，并以 root 身份执行这条命令（{}）：",
                 names(&hosts).join(&tr!(", then ", "，然后 "))
             )
         }
         _ => tr!(
-            "{} run this command as root, all at the same time:",
+            "{} will run this command as root, all at the same time:",
             "{} 将同时以 root 身份执行这条命令：",
             listed(&names(&hosts))
         ),
@@ -89,15 +89,15 @@ pub(crate) fn announcement(site: &Site, request: &ExecRequest, facts: &Facts, ca
 fn logins(inventory: &Inventory, request: &ExecRequest, hosts: &[HostName]) -> Option<String> {
     if !request.is_rolling {
         return Some(tr!(
-            "If it reboots a host or stops a service, users may be unable to log in. --rolling avoids that.",
-            "如果它会重启主机或停止服务，用户可能无法登录。--rolling 可以避免这种情况。"
+            "If the command reboots a host or stops a service, users may be unable to log in. --rolling avoids that.",
+            "如果命令会重启主机或停止服务，用户可能无法登录。--rolling 可以避免这种情况。"
         ));
     }
 
     match inventory.strict_audit_log().map(|questdb| &questdb.host).filter(|host| hosts.contains(host)) {
         _ if !inventory.kuboard.is_present() => None,
-        Some(host) => Some(tr!("Users cannot log in while {host} is down.", "{host} 停机期间用户无法登录。")),
-        None => Some(tr!("Users can log in meanwhile.", "执行期间用户可以登录。")),
+        Some(host) => Some(tr!("Logins will fail while {host} is down.", "{host} 停机期间用户无法登录。")),
+        None => Some(tr!("Users can still log in during this run.", "执行期间用户可以登录。")),
     }
 }
 
@@ -114,7 +114,7 @@ pub(crate) fn plan_view(
     if planning.is_blocked() {
         let blockers =
             counted(planning.findings.iter().filter(|finding| finding.blocks()).count(), "finding", "个问题");
-        let blocked = canvas.paint(Tone::Bad, tr!("blocked by {blockers}", "被 {blockers}阻止"));
+        let blocked = canvas.paint(Tone::Bad, tr!("blocked by {blockers}", "有 {blockers}，无法继续"));
         let headline = canvas.wrapped(&tr!(
             "{cluster}: {blocked}; no host would run the command.",
             "{cluster}：{blocked}；没有主机会执行这条命令。"

@@ -46,6 +46,7 @@ pub trait Renderer: Send {
 enum Message {
     Event(SystemTime, Event),
     Plan(Vec<ServiceJobs>, BTreeMap<String, String>),
+    Titles(BTreeMap<String, String>),
     Bundle(&'static str, u64, Option<u64>),
     Slow(HostName, Slowness),
     Clear(Sender<()>),
@@ -66,9 +67,18 @@ impl Feed {
 
         thread::spawn(move || {
             language::set_chinese(is_chinese);
+            let mut titles = BTreeMap::new();
             loop {
                 match messages.recv_timeout(TICK) {
-                    Ok(Message::Event(at, event)) => renderer.render(&event, at),
+                    Ok(Message::Event(at, mut event)) => {
+                        if let Event::StepStarted { title, .. } = &mut event
+                            && let Some(translated) = titles.get(title)
+                        {
+                            title.clone_from(translated);
+                        }
+                        renderer.render(&event, at);
+                    }
+                    Ok(Message::Titles(translated)) => titles = translated,
                     Ok(Message::Plan(services, achievements)) => {
                         renderer.plan(services);
                         renderer.achievements(achievements);
@@ -99,6 +109,11 @@ impl Feed {
     pub fn plan(&self, plan: &Plan) {
         let achievements = plan.jobs.iter().map(|job| (job.id.to_string(), achievement(job)));
         self.send(Message::Plan(ServiceJobs::of(plan), achievements.collect()));
+    }
+
+    /// Shows the next steps with these titles, by the titles in their events.
+    pub(crate) fn translate_titles(&self, titles: BTreeMap<String, String>) {
+        self.send(Message::Titles(titles));
     }
 
     /// A function that shows the progress of work on a bundle. It can be called for each block.
@@ -148,6 +163,8 @@ impl EventSink for Feed {
 fn slow(slowness: Slowness) -> &'static str {
     match slowness {
         Slowness::Login => choose("the login is slow; waiting up to 2 min", "登录很慢，最多等待 2 分钟"),
-        Slowness::Work => choose("the host is slow; its time limits are longer now", "主机很慢，已放宽时限"),
+        Slowness::Work => {
+            choose("the host is slow, so its time limits have been extended", "主机很慢，已放宽时限")
+        }
     }
 }

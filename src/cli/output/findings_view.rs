@@ -12,7 +12,7 @@ use crate::cli::output::text::{Canvas, Tone, clean, columns, names, wrap};
 use crate::codes::Treatment;
 use crate::facts::Facts;
 use crate::inventory::Inventory;
-use crate::language::Text;
+use crate::language::{Text, choose, is_chinese, with_os_errors};
 use crate::plan::model::{Finding, Planning, Risk, Severity};
 use crate::planner::shown::{can_wait, is_always_shown, is_emergency, is_pressing, known_codes};
 use crate::resource::HostName;
@@ -91,15 +91,18 @@ impl Notices {
         }
         let mut text = findings_view(&self.findings, canvas);
         if !self.known.is_empty() {
-            let codes = self.known.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-            let explain = format!("({EXPLAIN} CODE)").replace(' ', NO_BREAK);
-            for line in wrap(&tr!("known: {codes} {explain}", "已知：{codes} {explain}"), canvas.width) {
+            let codes = self.known.iter().map(String::as_str).collect::<Vec<_>>().join(choose(", ", "、"));
+            let explain = tr!("({EXPLAIN} CODE)", "（{EXPLAIN} CODE）").replace(' ', NO_BREAK);
+            for line in wrap(&tr!("known: {codes} {explain}", "已提示过：{codes}{explain}"), canvas.width)
+            {
                 text += &canvas.paint(Tone::Dim, line.replace(NO_BREAK, " "));
                 text.push('\n');
             }
         } else if canvas.terminal && !text.is_empty() && !text.contains(EXPLAIN) {
-            text += &canvas
-                .paint(Tone::Dim, tr!("`{EXPLAIN} CODE` tells more", "`{EXPLAIN} CODE` 可以查看详细说明"));
+            text += &canvas.paint(
+                Tone::Dim,
+                tr!("For details, run `{EXPLAIN} CODE`", "`{EXPLAIN} CODE` 可以查看详细说明"),
+            );
             text.push('\n');
         }
         text
@@ -113,10 +116,13 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
         let label = canvas.cell(Some(tone(shared.finding.severity)), &word(shared.finding.severity), INDENT);
         let place = match shared.hosts.as_slice() {
             [] => String::new(),
-            hosts => format!("{}: ", names(hosts)),
+            [host] if is_chinese() && shared.finding.message.starts_with(&format!("{host} ")) => {
+                String::new()
+            }
+            hosts => tr!("{}: ", "{}：", names(hosts)),
         };
 
-        let message = format!("{place}{}", clean(&shared.finding.message));
+        let message = format!("{place}{}", clean(&with_os_errors(&shared.finding.message)));
         let code = format!("[{}]", shared.finding.code);
         let mut lines = wrap(&message, canvas.width - INDENT);
         match lines.last_mut() {
@@ -131,8 +137,9 @@ pub fn findings_view(findings: &[Finding], canvas: &Canvas) -> String {
             let _ = writeln!(text, "{margin}{line}");
         }
 
-        let document = document(shared.first)
-            .map(|_| tr!("`kuboard-ha plan` prints it at the end", "见 `kuboard-ha plan` 输出的末尾"));
+        let document = document(shared.first).map(|_| {
+            tr!("see the end of the output of `kuboard-ha plan`", "见 `kuboard-ha plan` 输出的末尾")
+        });
         let hint = document.as_deref().or(shared.finding.hint.as_deref());
         let indent = if is_login(shared.first) { 3 } else { INDENT };
         for line in hint.iter().flat_map(|hint| hint_lines(hint, canvas.width - indent - 6)) {
@@ -163,8 +170,8 @@ fn document(finding: &Finding) -> Option<&str> {
 
 fn word(severity: Severity) -> String {
     match severity {
-        Severity::Blocked => tr!("blocked", "阻止"),
-        Severity::Unknown => tr!("unknown", "未知"),
+        Severity::Blocked => tr!("blocked", "无法继续"),
+        Severity::Unknown => tr!("unknown", "无法确定"),
         Severity::Warning => tr!("warning", "警告"),
         Severity::Note => tr!("note", "提示"),
     }
@@ -215,11 +222,33 @@ fn for_any_host(finding: &Finding) -> Option<Finding> {
     let general = format!("${{1}}{ANY_HOST}${{2}}");
 
     let in_line = |line: &str| {
-        if line.starts_with(' ') { line.to_owned() } else { name.replace_all(line, &general).into_owned() }
+        if line.starts_with(' ') {
+            line.to_owned()
+        } else {
+            without_stray_spaces(&name.replace_all(line, &general))
+        }
     };
     let in_text = |text: &str| text.split('\n').map(in_line).collect::<Vec<_>>().join("\n");
     let (message, hint) = (in_text(&finding.message), finding.hint.as_deref().map(in_text));
     Some(Finding { host: None, message, hint, ..finding.clone() })
+}
+
+/// Removes the spaces that separated a host's name from Chinese text, now that [`ANY_HOST`] is in its place.
+fn without_stray_spaces(line: &str) -> String {
+    if !is_chinese() {
+        return line.to_owned();
+    }
+
+    let mut parts = line.split(ANY_HOST.get());
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        if text.trim_end().ends_with(|letter: char| !letter.is_ascii()) {
+            text.truncate(text.trim_end().len());
+        }
+        let continues_in_chinese = part.trim_start().starts_with(|letter: char| !letter.is_ascii());
+        text.extend([ANY_HOST.get(), if continues_in_chinese { part.trim_start() } else { part }]);
+    }
+    text
 }
 
 fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
@@ -251,7 +280,7 @@ fn share(findings: &[Finding]) -> Vec<SharedFinding<'_>> {
         if is_measured {
             let Finding { message, host, .. } = shared.first;
             shared.finding.message =
-                tr!("{message} The figures are from {}.", "{message}以上是 {} 的数据。", names(host));
+                tr!("{message} These figures are from {}.", "{message}以上是 {} 的数据。", names(host));
         } else if let Some(general) = for_any_host(finding) {
             shared.finding = general;
         }

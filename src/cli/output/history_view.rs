@@ -6,9 +6,11 @@ use serde::Serialize;
 
 use crate::cli::exit::Exit;
 use crate::cli::language::{counted, exit_meaning, tr};
+use crate::cli::output::local_time;
 use crate::cli::output::text::{Canvas, Tone, clean_line, wrap};
 use crate::facts::Facts;
 use crate::facts::history::{RunRecord, runs};
+use crate::language::user_on_machine;
 use crate::resource::HostName;
 
 /// The width of the time and the gap after it.
@@ -54,31 +56,51 @@ impl<'a> HistoryDocument<'a> {
 /// The history as text, the newest run first.
 pub fn history_view(history: &HistoryDocument<'_>, canvas: &Canvas) -> String {
     if history.runs.is_empty() && !history.unreachable.is_empty() {
-        return tr!("The reachable hosts have no record\n", "能连接的主机上没有记录\n");
+        return tr!("There is no history on the reachable hosts\n", "能连接的主机上没有记录\n");
     }
     if history.runs.is_empty() {
         return tr!(
-            "There is no record yet: no run has changed this cluster\n",
+            "There is no history yet: no run has changed this cluster\n",
             "还没有记录：这个集群还没有被变更过\n"
         );
     }
     let mut text = tr!(
-        "{}run, result, and changes of the inventory\n",
+        "{}run, result and inventory changes\n",
         "{}运行、结果和清单的修改\n",
         canvas.cell(None, &tr!("time (UTC)", "时间（UTC）"), TIME)
     );
     for run in &history.runs {
         let record = run.record;
         let (tone, result) = result(run);
-        let line = format!("{}: {} ({result})", record.started_by, record.command);
+        let line = tr!(
+            "{}: {} ({result})",
+            "{}：{}（{result}）",
+            user_on_machine(&record.started_by),
+            record.command
+        );
         let mut lines = wrap(&clean_line(&line), canvas.width - TIME);
         for change in &record.changes {
             let change = wrap(&clean_line(&change.to_string()), canvas.width - TIME - 4);
             lines.push(format!("  {}", change.join("\n    ")));
         }
         let time = canvas.cell(tone, clean_line(record.time().trim_end_matches(" UTC")).as_str(), TIME);
-        let lines = lines.join("\n").replace('\n', &format!("\n{}", " ".repeat(TIME)));
-        let _ = writeln!(text, "{time}{lines}");
+        let local =
+            local_time::of_record(&record.started, canvas).map(|time| tr!("{time} local", "{time} 本地"));
+        let local = local.map(|local| canvas.cell(Some(Tone::Dim), &local, TIME));
+        let times: Vec<String> = [time].into_iter().chain(local).collect();
+        text += &side_by_side(&times, &lines.join("\n"));
+    }
+    text
+}
+
+/// The times in the first column, and the lines of the run beside them.
+fn side_by_side(times: &[String], run: &str) -> String {
+    let lines: Vec<&str> = run.lines().collect();
+    let mut text = String::new();
+    for row in 0..times.len().max(lines.len()) {
+        let time = times.get(row).cloned().unwrap_or_else(|| " ".repeat(TIME));
+        let line = format!("{time}{}", lines.get(row).unwrap_or(&""));
+        let _ = writeln!(text, "{}", line.trim_end());
     }
     text
 }
@@ -136,7 +158,7 @@ mod tests {
         assert_eq!(history.unreachable, [&HostName::new("etcd2")]);
         let text = history_view(&history, &Canvas { width: 80, ..Canvas::PLAIN });
         expect_test::expect![[r#"
-            time (UTC)        run, result, and changes of the inventory
+            time (UTC)        run, result and inventory changes
             2026-12-20 14:02  ana on laptop: up (still running)
                                 accept: added [etcd.quota]
             2026-12-19 14:02  ben on bastion-1.example.com: up --restore newest

@@ -55,9 +55,9 @@ impl JobLines {
             Event::JobFinished { job, .. } => {
                 let ended =
                     self.running.remove(job).zip(self.achievements.get(job).filter(|text| !text.is_empty()));
-                return Vec::from_iter(
-                    ended.map(|(job, achieved)| (job.host, format!("{achieved} ({})", elapsed(job.elapsed)))),
-                );
+                return Vec::from_iter(ended.map(|(job, achieved)| {
+                    (job.host, tr!("{achieved} ({})", "{achieved}（{}）", elapsed(job.elapsed)))
+                }));
             }
             Event::StepFailed { job, .. } | Event::JobFenced { job, .. } => {
                 return Vec::from_iter(self.running.remove(job).and_then(RunningJob::unfinished_line));

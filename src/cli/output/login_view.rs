@@ -124,11 +124,11 @@ fn finding(logins: &[&FailedLogin], total: usize) -> Finding {
     let more = if logins.len() > LISTED { " …" } else { "" };
     let names = listed.iter().map(|login| login.host.as_str()).collect::<Vec<_>>().join(" ") + more;
     let cause = if let [only] = logins { only.why.clone() } else { shared_cause(logins) };
-    let cause = cause.trim_end_matches('.');
+    let cause = cause.trim_end_matches(['.', '。']);
     let (number, total) = (logins.len(), counted(total, "host", "台主机"));
     let message = tr!(
         "Cannot log in to {number} of {total} ({names}): {cause}.",
-        "无法登录 {total}中的 {number} 台（{names}）：{cause}。"
+        "无法登录 {number}/{total}（{names}）：{cause}。"
     );
     Finding { hint: shared_hint(listed), ..Finding::cluster(Severity::Unknown, HOST_UNREACHABLE, message) }
 }

@@ -91,7 +91,7 @@ impl LogPrinter {
         }
         if !self.has_printed && self.exit == Exit::Ok {
             self.note(choose(
-                "the logs have no lines in this time. `--since` starts earlier.",
+                "there are no log lines in this period. Use `--since` to go back further.",
                 "这段时间内没有日志。可以用 `--since` 从更早的时间开始。",
             ));
         }
@@ -123,7 +123,7 @@ impl LogPrinter {
         match event {
             LogEvent::Line(_) => {}
             LogEvent::Unreachable { host, error, is_awaited: true } => {
-                self.note(&tr!("{host} is unreachable. Its lines follow when it is back. Cause: {error}", "{host} 无法连接，恢复后会继续输出它的日志。原因：{error}"));
+                self.note(&tr!("{host} is unreachable. Its logs will follow when it is back. Cause: {error}", "{host} 无法连接，恢复后会继续输出它的日志。原因：{error}"));
             }
             LogEvent::Unreachable { host, error, .. } if error.kind != HostErrorKind::Disconnected && let Some(failed) = &mut self.failed_logins => {
                 failed.push(FailedLogin { host: host.clone(), why: error.message.clone(), hint: error.hint.clone() });
@@ -135,10 +135,10 @@ impl LogPrinter {
                 self.fail(&CliError { error: tr!("cannot read the logs of {host}", "无法读取 {host} 的日志"), hints, ..failed });
             }
             LogEvent::Reconnected(host) => self.note(&tr!("{host} is back.", "{host} 已恢复。")),
-            LogEvent::Slow(host) => self.note(&tr!("{host} sent nothing for {} s. The other hosts continue, so its lines may come out of order.", "{host} 已有 {} 秒没有发送内容。其他主机继续输出，所以它的日志可能不按时间顺序出现。",
+            LogEvent::Slow(host) => self.note(&tr!("{host} has sent nothing for {} s. Output from the other hosts continues, so its lines may appear out of order.", "{host} 已有 {} 秒没有发送内容。其他主机继续输出，所以它的日志可能不按时间顺序出现。",
                 MERGE_TIMEOUT.as_secs()
             )),
-            LogEvent::DockerStopped(host) => self.note(&tr!("Docker does not run on {host}, so the log of Kuboard's container is missing. `{}` starts it.", "{host} 上的 Docker 没有运行，所以缺少 Kuboard 容器的日志。`{}` 可以启动它。",
+            LogEvent::DockerStopped(host) => self.note(&tr!("Docker is not running on {host}, so the Kuboard container's log is missing. `{}` starts Docker.", "{host} 上的 Docker 没有运行，所以缺少 Kuboard 容器的日志。`{}` 可以启动它。",
                 self.up
             )),
             LogEvent::Unreadable { host, log, error } => {

@@ -14,6 +14,7 @@ pub mod findings_view;
 pub mod history_view;
 mod job_lines;
 pub mod json;
+mod local_time;
 pub(crate) mod login_view;
 pub(crate) mod logs_view;
 pub mod moved_view;

@@ -26,7 +26,7 @@ impl Moved {
             String::new()
         };
         row(
-            &tr!("moved", "已迁移"),
+            &tr!("migrated", "已迁移"),
             &tr!(
                 "{} and {} from {}, the same numbers as before{audit_log}",
                 "{}和 {}，来自 {}，数量与之前相同{audit_log}",
@@ -43,9 +43,9 @@ impl Moved {
         let address =
             if moves { tr!("the new address is {url}. ", "新地址是 {url}。") } else { String::new() };
         row(
-            &tr!("people", "用户"),
+            &tr!("users", "用户"),
             &tr!(
-                "{address}Everyone logs in again, with the same password. If admin still has the one from Kuboard's manual, change it",
+                "{address}Everyone must log in again, with the same password as before. If admin still uses the default password from Kuboard's manual, change it",
                 "{address}所有人都需要重新登录，密码不变。如果 admin 仍在使用 Kuboard 手册中的默认密码，请修改"
             ),
             &[],
@@ -56,12 +56,12 @@ impl Moved {
             row(
                 "agents",
                 &tr!(
-                    "these clusters may use an agent, which still connects to the old address: {}. Either give the old address to the \
-                     load balancer, and another one to {}. Or install the agent again: in each cluster, run this command with the name \
-                     and the token from Kuboard's page of the cluster",
+                    "these clusters may use an agent, which still connects to the old address: {}. Either move the old address to the \
+                     load balancer and give {} a different one, or reinstall the agent: in each cluster, run this command with the name \
+                     and the token shown on that cluster's page in Kuboard",
                     "这些集群可能使用了 agent，而 agent 仍在连接原来的地址：{}。可以把原来的地址交给负载均衡，并为 {} 换一个地址。\
                      也可以重新安装 agent：在每个集群中执行下面的命令，名称和 token 见 Kuboard 中该集群的页面",
-                    names.join(", "),
+                    names.join(&tr!(", ", "、")),
                     self.host
                 ),
                 &[agent_command(inventory, "NAME")],
@@ -69,11 +69,11 @@ impl Moved {
         }
 
         let way_back = tr!(
-            "run this as root on {}. Changes since the move are then lost",
+            "run this as root on {}. Any changes made since the migration will be lost",
             "在 {} 上以 root 身份执行下面的命令。迁移之后的修改会丢失",
             self.host
         );
-        row(&tr!("way back", "回滚"), &way_back, &self.way_back);
+        row(&tr!("rollback", "回滚"), &way_back, &self.way_back);
         text
     }
 }

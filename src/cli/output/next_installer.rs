@@ -51,7 +51,7 @@ fn kubernetes(balancer: &LoadBalancer, port: u16) -> Vec<(&'static str, String)>
         // kubeadm writes the endpoint into the configuration of every node, so it must be a name that each node resolves itself.
         let line = tr!(
             "add to `kubeadm init`:\n  --control-plane-endpoint=apiserver:{port}\nand to /etc/hosts of each worker:\n  {address} \
-             apiserver\nOn control-plane hosts, write their own address instead of {address}.",
+             apiserver\nOn control-plane hosts, use the host's own address instead of {address}.",
             "在 `kubeadm init` 中加入：\n  --control-plane-endpoint=apiserver:{port}\n并在每个 worker 的 /etc/hosts 中加入：\n  {address} apiserver\n控制平面主机上请写自己的地址，不要写 {address}。"
         );
         return vec![("kubeadm", line)];

@@ -192,13 +192,13 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
             )
         } else if outcome.replan_reasons.is_empty() && outcome.planning.plan.only_waits() {
             tr!(
-                "the hosts answer late at times; check their load, then run `{}` again",
+                "the hosts are sometimes slow to answer; check their load, then run `{}` again",
                 "主机有时响应迟缓；请检查它们的负载，再次执行 `{}`",
                 site.command("up")
             )
         } else {
             tr!(
-                "check whether something else changes these hosts:\n  {}",
+                "check whether something else is changing these hosts:\n  {}",
                 "检查是否有其他程序在修改这些主机：\n  {}",
                 site.command("plan")
             )
@@ -207,10 +207,10 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
 
     if outcome.result == RunResult::Declined && !losses(&outcome.planning.plan).is_empty() {
         hints.push(if site.goal == Goal::Converge {
-            tr!("to confirm it:\n  {} --yes", "如需确认，执行：\n  {} --yes", site.command("up"))
+            tr!("to confirm:\n  {} --yes", "如需确认，执行：\n  {} --yes", site.command("up"))
         } else {
             tr!(
-                "to confirm it, run the same command again with `--yes`",
+                "to confirm, run the same command again with `--yes`",
                 "如需确认，加上 `--yes` 再次执行同一条命令"
             )
         });
@@ -227,11 +227,15 @@ fn after_bad_image(site: &Site, outcome: &Outcome) -> Option<[String; 2]> {
     let serving = if rollback.serving.is_empty() {
         tr!("no other replica works, so users cannot log in", "没有其他可用的副本，用户无法登录")
     } else {
-        tr!("Kuboard still serves users on {}", "{} 上的 Kuboard 仍在提供服务", rollback.serving.join(", "))
+        tr!(
+            "Kuboard is still serving users on {}",
+            "{} 上的 Kuboard 仍在提供服务",
+            rollback.serving.join(", ")
+        )
     };
     let up = site.command("up");
     let way_back = tr!(
-        "to roll back, put this into the section `kuboard`, with its archive if it had one, and run `{up}`:\n  image: {}",
+        "to roll back, put this line back into the `kuboard` section, along with the old image's archive if it had one, and run `{up}`:\n  image: {}",
         "如需回滚，把下面这一行（以及它原来的镜像文件）写回清单的 `kuboard` 一节，再执行 `{up}`：\n  image: {}",
         rollback.image
     );

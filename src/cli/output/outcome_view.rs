@@ -18,6 +18,7 @@ use crate::codes::ONLY_REPAIR;
 use crate::facts::Facts;
 use crate::host::ssh::SshTransport;
 use crate::inventory::model::EnvValue;
+use crate::language::{choose, with_os_errors};
 use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::Finding;
 use crate::plan::title::step_title;
@@ -92,7 +93,7 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
         RunResult::Converged => {
             let services = services(site, &outcome.facts.without);
             let changes = counted(outcome.changed, "change", "项变更");
-            let up = canvas.paint(Tone::Good, tr!("up", "已就绪"));
+            let up = canvas.paint(Tone::Good, tr!("up", "部署完成"));
             let mut text = canvas.wrapped(&tr!(
                 "{cluster} is {up}: {services} ({changes} in {duration})",
                 "{cluster} {up}：{services}（{changes}，用时 {duration}）"
@@ -106,7 +107,7 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
             let mut findings = observed_only(&outcome.planning.findings, &outcome.facts);
             findings.retain(Finding::blocks);
 
-            let blocked = canvas.paint(Tone::Bad, tr!("blocked", "被阻止"));
+            let blocked = canvas.paint(Tone::Bad, tr!("blocked", "无法继续"));
             let ending = match outcome.changed {
                 0 => tr!("{cluster}: {blocked}; {changes}", "{cluster}：{blocked}；{changes}"),
                 _ => tr!(
@@ -134,7 +135,7 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
             let interrupted = canvas.paint(Tone::Warn, tr!("interrupted", "已中断"));
             let next = site.continues(outcome);
             canvas.wrapped(&tr!(
-                "{cluster}: {interrupted}; {changes}, no step is half done\n{next}",
+                "{cluster}: {interrupted}; {changes}, and no step was left half done\n{next}",
                 "{cluster}：{interrupted}；{changes}，没有执行到一半的步骤\n{next}"
             ))
         }
@@ -157,7 +158,7 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
                 "{cluster} 经过 {rounds}后{differs}；{changes}"
             ));
             for (job, step) in outcome.planning.plan.steps().take(REMAINING_STEPS) {
-                let line = format!("{}: {} ({})", job.host, step_title(step), step.reason);
+                let line = tr!("{}: {} ({})", "{}：{}（{}）", job.host, step_title(step), step.reason);
                 hang(&mut text, "  ", &clean_line(&line), None, canvas);
             }
             for reason in &outcome.replan_reasons {
@@ -176,12 +177,12 @@ fn failures(site: &Site, outcome: &Outcome, canvas: &Canvas) -> String {
     let unexplained = if outcome.failed.iter().any(has_cause) { None } else { outcome.failed.first() };
     let ending = match unexplained {
         Some(failure) => tr!(
-            "no cause was found. To read the logs:\n  {} --on {}\nafter a repair, {next}",
+            "no cause was found. To read the logs:\n  {} --on {}\nonce the problem is fixed, {next}",
             "没有找到原因。查看日志：\n  {} --on {}\n修复之后，{next}",
             site.command("logs"),
             failure.host
         ),
-        None => tr!("when the cause is fixed, {next}", "排除原因后，{next}"),
+        None => tr!("once the cause is fixed, {next}", "排除原因后，{next}"),
     };
     text + &canvas.wrapped(&ending)
 }
@@ -200,8 +201,8 @@ pub(super) fn failed_steps<'o>(outcome: &'o Outcome, canvas: &Canvas) -> (String
 
     let mut printed: Vec<&str> = Vec::new();
     for failure in origins.into_iter().chain(consequences) {
-        let headline =
-            format!("{}: {}: {}", failure.host, clean_line(&failure.title), clean_line(&failure.error));
+        let error = clean_line(&with_os_errors(&failure.error));
+        let headline = tr!("{}: {}: {error}", "{}：{}：{error}", failure.host, clean_line(&failure.title));
         hang(&mut text, "  ", &headline, None, canvas);
 
         let is_origin = !is_consequence(failure, all);
@@ -269,7 +270,7 @@ fn left_out(site: &Site, outcome: &Outcome, canvas: &Canvas) -> String {
         hosts if hosts.is_empty() => String::new(),
         hosts => {
             let line = tr!(
-                "left out: {}. Run `{}` when back",
+                "skipped {}. Run `{}` once you can connect again",
                 "已跳过 {}。主机恢复后请执行 `{}`",
                 names(hosts),
                 site.command("up")
@@ -313,7 +314,7 @@ fn count_present(without: &BTreeSet<HostName>, hosts: &[HostName], noun: &str, c
     let all = counted(hosts.len(), noun, chinese);
     match hosts.iter().filter(|host| without.contains(host)).count() {
         0 => all,
-        missing => tr!("{} of {}", "{1}中的 {0} 个", hosts.len() - missing, all),
+        missing => format!("{}{}{all}", hosts.len() - missing, choose(" of ", "/")),
     }
 }
 
@@ -362,7 +363,7 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
         site.goal.restore().is_some_and(|request| matches!(request.source, RestoreSource::File(_)));
     if is_from_file && site.inventory.backup.audit_log {
         let text = tr!(
-            "this backup has no audit log. To restore that too, give `--restore` a copy with `audit-log` in its name",
+            "this backup does not contain the audit log. To restore the log too, run `--restore` with a copy that has `audit-log` in its name",
             "这份备份不含审计日志。要一并恢复，请把名称中带 `audit-log` 的异地备份交给 `--restore`"
         );
         row(&tr!("audit", "审计"), &text);
@@ -383,14 +384,11 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
 
     let kind = login_type(inventory);
     if kind != "default" {
-        return tr!(
-            "as {user}, with the password of the {kind} login",
-            "用户 {user}，使用 {kind} 的登录密码"
-        );
+        return tr!("as {user}, with that user's {kind} password", "用户 {user}，使用 {kind} 的登录密码");
     }
     if site.goal == Goal::Adopt {
         return tr!(
-            "as {user}, with the same password. If it is the one from Kuboard's manual, change it",
+            "as {user}, with the same password as before. If it is the default from Kuboard's manual, change it",
             "用户 {user}，密码不变。如果仍是 Kuboard 手册中的默认密码，请修改"
         );
     }
@@ -403,15 +401,18 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
 
     match FirstPassword::of(site, without) {
         Some(FirstPassword::Inventory) => {
-            tr!("as {user}, with the first password from your inventory", "用户 {user}，使用清单中的初始密码")
+            tr!(
+                "as {user}, with the initial password from your inventory",
+                "用户 {user}，使用清单中的初始密码"
+            )
         }
         Some(FirstPassword::Host { host, path }) => tr!(
-            "as {user}. To read the first password:\n  {}",
+            "as {user}. To read the initial password:\n  {}",
             "用户 {user}。查看初始密码：\n  {}",
             SshTransport::command_as_root(host, &inventory.hosts[host].ssh, &format!("cat {path}"))
         ),
         None => tr!(
-            "as {user}; the first password is on the hosts that were left out",
+            "as {user}; the initial password is on the hosts that were skipped",
             "用户 {user}；初始密码在被跳过的主机上"
         ),
     }

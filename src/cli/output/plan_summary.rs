@@ -7,6 +7,7 @@ use crate::cli::output::plan_view::service_title;
 use crate::cli::output::text::{Canvas, Tone, columns, listed, names};
 use crate::facts::model::Facts;
 use crate::inventory::{Inventory, Service};
+use crate::language::spaced;
 use crate::language::{choose, tr};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Job, Plan, Risk, Step};
@@ -25,13 +26,14 @@ enum Change {
 
 impl Change {
     fn describe(self, subjects: &[String]) -> String {
-        let subjects = listed(subjects);
+        let subjects = spaced(&listed(subjects));
+        let subjects = subjects.trim_end();
         match self {
-            Self::Remove => tr!("remove {subjects}", "移除 {subjects}"),
-            Self::Stop => tr!("stop {subjects}", "停止 {subjects}"),
-            Self::Install => tr!("install {subjects}", "安装 {subjects}"),
-            Self::Restart => tr!("restart or reload {subjects}", "重启或重新加载 {subjects}"),
-            Self::Update => tr!("update {subjects}", "更新 {subjects}"),
+            Self::Remove => tr!("remove {subjects}", "移除{subjects}"),
+            Self::Stop => tr!("stop {subjects}", "停止{subjects}"),
+            Self::Install => tr!("install {subjects}", "安装{subjects}"),
+            Self::Restart => tr!("restart or reload {subjects}", "重启或重新加载{subjects}"),
+            Self::Update => tr!("update {subjects}", "更新{subjects}"),
         }
     }
 }
@@ -41,7 +43,7 @@ fn describe_loss(loss: DataLoss) -> String {
         DataLoss::Data => tr!("delete the data", "删除数据"),
         DataLoss::Backups => tr!("delete the secrets and backups", "删除敏感信息和备份"),
         DataLoss::AuditRecords => tr!("delete old audit records", "删除旧的审计记录"),
-        DataLoss::SetAside => tr!("set the present data aside", "把现有数据移到一边"),
+        DataLoss::SetAside => tr!("set the current data aside", "移走并保留现有数据"),
     }
 }
 
@@ -107,7 +109,7 @@ impl PlanSummary<'_> {
         if parts.is_empty() && steps().any(|step| step.risk == Risk::Replace) {
             parts.push(tr!("remove or replace files and settings", "删除或替换文件和设置"));
         } else if parts.is_empty() && !jobs.is_empty() {
-            parts.push(tr!("only steps that leave the services as they are", "只有不影响服务的步骤"));
+            parts.push(tr!("only steps that do not affect the services", "只有不影响服务的步骤"));
         }
         (!parts.is_empty()).then(|| parts.join(choose("; ", "；")))
     }

@@ -95,9 +95,9 @@ impl PlanView<'_> {
             }
             let folded = plan.step_count() - listed.step_count();
             if folded > 0 {
-                let folded = counted(folded, "wait", "个等待步骤");
+                let folded = counted(folded, "waiting step", "个等待步骤");
                 text.push_str(&tr!(
-                    "\nThe plan also has {folded}, which `-v` shows.\n",
+                    "\nThe plan also has {folded}; use `-v` to show all steps.\n",
                     "\n计划中另有 {folded}，可用 `-v` 查看。\n"
                 ));
             }
@@ -134,8 +134,10 @@ impl PlanView<'_> {
                 0 => blocks(Severity::Unknown).count(),
                 blocked => blocked,
             };
-            let blocked = canvas
-                .paint(Tone::Bad, tr!("blocked by {}", "被 {}阻止", counted(number, "finding", "个问题")));
+            let blocked = canvas.paint(
+                Tone::Bad,
+                tr!("blocked by {}", "有 {}，无法继续", counted(number, "finding", "个问题")),
+            );
             return tr!(
                 "{cluster}: {blocked}; nothing would be changed.",
                 "{cluster}：{blocked}；不会做任何变更。"
@@ -164,7 +166,7 @@ impl PlanView<'_> {
         let purpose = if services.is_empty() {
             String::new()
         } else {
-            tr!(" for {}", "，涉及 {}", listed(&services))
+            tr!(" for {}", "，涉及{}", spaced(&listed(&services)).trim_end())
         };
 
         let disruption = match plan.risk() {
@@ -175,10 +177,14 @@ impl PlanView<'_> {
             _ => canvas.paint(Tone::Warn, disruption(plan)),
         };
 
-        let (busy, hosts) = (busy.len(), counted(hosts, "host", "台主机"));
+        let place = match (busy.len(), counted(hosts, "host", "台主机")) {
+            (busy, all) if is_chinese() && busy == hosts && busy > 1 => format!("全部 {all}"),
+            (busy, all) if is_chinese() => format!(" {busy}/{all}"),
+            (busy, all) => format!("{busy} of {all}"),
+        };
         tr!(
-            "{cluster}: {steps} on {busy} of {hosts}{purpose}. {disruption}",
-            "{cluster}：在 {hosts}中的 {busy} 台上执行 {steps}{purpose}。{disruption}"
+            "{cluster}: {steps} on {place}{purpose}. {disruption}",
+            "{cluster}：在{place}上执行 {steps}{purpose}。{disruption}"
         )
     }
 
@@ -213,12 +219,12 @@ impl PlanView<'_> {
 fn next_part(planning: &Planning) -> String {
     if planning.findings.iter().any(|finding| finding.code == BACKUP_RESTORE) {
         tr!(
-            "This is the first part. Then the other members join, and the other services are installed and started.",
+            "This is the first part. Afterwards, the other members will join, and the other services will be installed and started.",
             "这只是第一部分。之后其他成员会加入，其他服务会安装并启动。"
         )
     } else {
         tr!(
-            "This is the first part. Then the rest is planned, which may change all hosts.",
+            "This is the first part. The rest will be planned afterwards, and may change any host.",
             "这只是第一部分。之后会为其余部分制定计划，可能涉及所有主机。"
         )
     }
@@ -268,7 +274,7 @@ pub fn disruption(plan: &Plan) -> String {
         )),
     }
     if sentences.is_empty() {
-        tr!("Nothing that runs is restarted.", "不会重启正在运行的服务。")
+        tr!("No running service is restarted.", "不会重启正在运行的服务。")
     } else {
         sentences.join(if is_chinese() { "" } else { " " })
     }

@@ -187,7 +187,7 @@ impl RunProgress {
                 }
             }
             Event::StepFailed { job, host, error, .. } => {
-                let title = self.steps.remove(job).map(|step| format!("{}: ", step.title));
+                let title = self.steps.remove(job).map(|step| tr!("{}: ", "{}：", step.title));
                 let is_own = |artifact: &str| title.as_ref().is_some_and(|title| title.contains(artifact));
                 self.transfers.retain(|(to, artifact), _| {
                     !is_own(artifact) || to.as_ref().is_some_and(|to| to != host)
@@ -212,7 +212,7 @@ impl RunProgress {
 
     /// Updates the work on a bundle.
     pub(super) fn record_bundle(&mut self, activity: &str, done: u64, total: Option<u64>, now: Instant) {
-        self.transfer((None, activity.to_owned()), "bundle", done, total, now);
+        self.transfer((None, activity.to_owned()), choose("bundle", "离线包"), done, total, now);
     }
 
     fn transfer(
@@ -231,8 +231,13 @@ impl RunProgress {
     pub(super) fn transfers(&self, now: Instant, canvas: &Canvas) -> Vec<TransferRow> {
         let mut rows = Vec::new();
         for ((_, title), &RunningTransfer { ref label, done, total, start }) in &self.transfers {
-            let text =
-                self.timed_row(label, &format!("{title}: {}", transferred(done, total)), start, now, canvas);
+            let text = self.timed_row(
+                label,
+                &tr!("{title}: {}", "{title}：{}", transferred(done, total)),
+                start,
+                now,
+                canvas,
+            );
             rows.push(TransferRow {
                 id: format!("{label} {title} {total:?}"),
                 text: cut(&text, canvas),

@@ -50,35 +50,35 @@ pub fn question(
 fn no_losses(planning: &Planning) -> String {
     if planning.is_first_part {
         tr!(
-            "This first part replaces nothing. If a later part does, it asks again.",
+            "This first part replaces nothing. If a later part does, you will be asked again.",
             "第一部分不会替换任何内容。如果后面的部分需要替换，会再次询问。"
         )
     } else {
-        tr!("Nothing is replaced or lost.", "不会替换或丢失任何内容。")
+        tr!("Nothing will be replaced or lost.", "不会替换或丢失任何内容。")
     }
 }
 
 fn sentence(logins: Logins, planning: &Planning) -> String {
     match logins {
         Logins::Work if planning.is_first_part => {
-            tr!("Users can log in during this first part.", "执行第一部分期间用户可以登录。")
+            tr!("Users can still log in during this first part.", "执行第一部分期间用户可以登录。")
         }
-        Logins::Work => tr!("Users can log in meanwhile.", "执行期间用户可以登录。"),
+        Logins::Work => tr!("Users can still log in during this run.", "执行期间用户可以登录。"),
         Logins::Pause(service) => tr!(
-            "Users cannot log in while {} restarts.",
+            "Logins will fail while {} restarts.",
             "重启{}期间用户无法登录。",
             spaced(&service_title(service))
         ),
         Logins::Stop => {
-            tr!("Users cannot log in until this run has ended.", "本次运行结束之前用户无法登录。")
+            tr!("Logins will fail until this run has finished.", "本次运行结束之前用户无法登录。")
         }
         Logins::Fail => {
             tr!(
-                "Users cannot log in until this run has finished the repair.",
-                "用户现在无法登录，要等本次运行修复之后才可以。"
+                "Logins will fail until this run has finished the repair.",
+                "本次运行完成修复之前，用户无法登录。"
             )
         }
-        Logins::End => tr!("Users cannot log in from now on.", "此后用户无法登录。"),
+        Logins::End => tr!("Users will no longer be able to log in.", "此后用户无法登录。"),
     }
 }
 
@@ -98,8 +98,9 @@ fn losses(plan: &Plan, canvas: &Canvas) -> Vec<String> {
             None => all.push((what, vec![&job.host])),
         }
     }
-    let paragraph =
-        |(what, hosts): (String, Vec<&HostName>)| marked(&format!("{}: {what}", names(hosts)), canvas);
+    let paragraph = |(what, hosts): (String, Vec<&HostName>)| {
+        marked(&tr!("{}: {what}", "{}：{what}", names(hosts)), canvas)
+    };
     all.into_iter().map(paragraph).collect()
 }
 

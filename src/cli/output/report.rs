@@ -31,8 +31,8 @@ pub fn problems_report(name: &str, text: &str, problems: &[Problem], canvas: &Ca
     if problems.len() > MOST {
         report += &tr!("and {} more problems\n", "另有 {} 个问题\n", problems.len() - MOST);
     }
-    // miette has no setting for this label. Both are five columns wide.
-    report.replace("  help: ", choose("  help: ", "  建议: "))
+    // miette has no setting for this label. Both have the same width.
+    report.replace("  help: ", choose("  help: ", "  建议："))
 }
 
 /// The maximum number of problems that are shown.

@@ -14,12 +14,12 @@ use std::fmt::Write as _;
 pub(crate) use self::next::unbuilt_view;
 use serde::Serialize;
 
-use crate::cli::language::{counted, tr};
 use crate::cli::output::findings_view::Notices;
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, wrap};
 use crate::diagnosis::disk::size;
 use crate::facts::Facts;
 use crate::inventory::EtcdTls;
+use crate::language::{counted, tr, user_on_machine};
 use crate::status::{
     CertificateStatus, ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Status, Verdict,
 };
@@ -28,7 +28,7 @@ use crate::status::{
 const DRIFT_LINES: usize = 8;
 const LABEL: usize = 10;
 
-/// Of 24: the prompt needs one.
+/// A terminal of 24 rows, less one for the prompt.
 const ROWS: usize = 23;
 
 /// What a view leaves out to fit on one screen. Each level includes those before it.
@@ -144,7 +144,7 @@ impl View<'_> {
             text.push_str(&self.canvas.wrapped(&tr!(
                 "`kuboard-ha up` is running: {}",
                 "`kuboard-ha up` 正在运行：{}",
-                clean_line(who)
+                clean_line(&user_on_machine(who))
             )));
         }
         text.push('\n');
@@ -168,7 +168,7 @@ impl View<'_> {
             (ClusterState::Fresh, _) => tr!("does not exist yet", "尚未部署"),
             (ClusterState::Emptied, _) => {
                 tr!(
-                    "{}: {healthy}; no user of Kuboard is left",
+                    "{}: {healthy}; no Kuboard users are left",
                     "{}：{healthy}；已没有 Kuboard 的用户",
                     self.canvas.paint(Tone::Bad, tr!("emptied", "数据被清空"))
                 )
@@ -192,7 +192,7 @@ impl View<'_> {
             }
             (ClusterState::DataMissing, _) => {
                 tr!(
-                    "{}: its disks are not mounted, or it was deleted",
+                    "{}: its disks are not mounted, or its data was deleted",
                     "{}：磁盘没有挂载，或者数据被删除",
                     self.canvas.paint(Tone::Bad, tr!("data missing", "数据缺失"))
                 )
@@ -206,18 +206,18 @@ impl View<'_> {
                 )
             }
             (ClusterState::Formed, Some(0)) if quorum.voters == 1 => {
-                tr!("{healthy}; a single member survives no failure", "{healthy}；单个成员不能容忍故障")
+                tr!("{healthy}; a single member cannot survive a failure", "{healthy}；单个成员不能容忍故障")
             }
             (ClusterState::Formed, Some(0)) => {
                 tr!(
                     "{healthy}; {}",
                     "{healthy}；{}",
-                    self.canvas.paint(Tone::Warn, tr!("survives no further failure", "不能再容忍故障"))
+                    self.canvas.paint(Tone::Warn, tr!("cannot survive another failure", "不能再容忍故障"))
                 )
             }
             (ClusterState::Formed, Some(lose)) => {
                 tr!(
-                    "{healthy}; survives {}",
+                    "{healthy}; can survive {}",
                     "{healthy}；还能容忍 {}",
                     counted(lose, "more failure", "个成员故障")
                 )
@@ -225,7 +225,7 @@ impl View<'_> {
             (ClusterState::Formed | ClusterState::Unknown, None) => {
                 let unknown = etcd.members.iter().filter(|member| member.healthy.is_none()).count();
                 tr!(
-                    "{healthy}, {unknown} unknown; unknown how many failures it survives",
+                    "{healthy}, {unknown} unknown; cannot tell how many failures it can survive",
                     "{healthy}，{unknown} 个状态未知；无法确定还能容忍几个故障"
                 )
             }
@@ -265,7 +265,7 @@ impl View<'_> {
             "etcd",
             &tr!(
                 "{healthy} of {all} healthy; not managed by kuboard-ha",
-                "{all}中 {healthy} 个健康；不由 kuboard-ha 管理"
+                "{healthy}/{all}健康；不由 kuboard-ha 管理"
             ),
         );
         for member in etcd.members.iter().filter(|member| self.has_row(member.healthy)) {
@@ -288,7 +288,7 @@ impl View<'_> {
         }
         words.extend(member.version.clone());
         words.extend(member.db_bytes.map(|bytes| tr!("{} of data", "数据 {}", size(bytes))));
-        words.extend(member.raft_index.map(|index| format!("index {index}")));
+        words.extend(member.raft_index.map(|index| tr!("index {index}", "索引 {index}")));
         words.extend(member.alarms.iter().map(|alarm| self.canvas.paint(Tone::Bad, clean_line(alarm))));
         words.join("  ")
     }
@@ -305,7 +305,7 @@ impl View<'_> {
             let _ = write!(line, "  {version}");
         }
         if let Some(why) = &questdb.why {
-            let _ = write!(line, ": {}", clean_line(why));
+            line += &tr!(": {}", "：{}", clean_line(why));
         }
         self.line(text, "QuestDB", &line);
     }
@@ -317,7 +317,7 @@ impl View<'_> {
         self.line(
             text,
             "Kuboard",
-            &tr!("{healthy} of {all} healthy; {}", "{all}中 {healthy} 个健康；{}", kuboard.url),
+            &tr!("{healthy} of {all} healthy; {}", "{healthy}/{all}健康；{}", kuboard.url),
         );
         let wide = kuboard.replicas.iter().map(|replica| columns(replica.host.as_str())).max().unwrap_or(0);
         for replica in kuboard.replicas.iter().filter(|replica| self.has_row(replica.healthy)) {
@@ -355,17 +355,17 @@ impl View<'_> {
 
         let missing: Vec<_> =
             hosts.iter().filter(|(_, host)| !host.reachable).map(|(name, _)| name.as_str()).collect();
-        let mut line = tr!("{reached} of {} reachable", "{} 台中 {reached} 台可以连接", hosts.len());
+        let mut line = tr!("{reached} of {} reachable", "{reached}/{} 台可连接", hosts.len());
         if !missing.is_empty() && reached > 0 {
             line.push_str(&tr!(
                 ", {} {}",
-                "，{} {}",
-                self.canvas.paint(Tone::Bad, tr!("missing", "缺少")),
+                "，{}：{}",
+                self.canvas.paint(Tone::Bad, tr!("missing", "无法连接")),
                 missing.join(" ")
             ));
         }
         if !kinds.is_empty() {
-            line += &tr!("; {}", "；{}", kinds.join(", "));
+            line += &tr!("; {}", "；{}", kinds.join(&tr!(", ", "、")));
         }
         self.line(text, &tr!("hosts", "主机"), &line);
     }
@@ -429,7 +429,7 @@ fn health(healthy: Option<bool>) -> (Tone, String) {
 
 /// `2 of 3 members healthy`.
 fn healthy_of(healthy: usize, all: &str) -> String {
-    tr!("{healthy} of {all} healthy", "{all}中 {healthy} 个健康")
+    tr!("{healthy} of {all} healthy", "{healthy}/{all}健康")
 }
 
 fn encryption(tls: &EtcdTlsStatus) -> String {

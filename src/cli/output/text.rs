@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use console::{Style, measure_text_width};
+use console::{Style, measure_text_width, strip_ansi_codes};
 
 use crate::cli::language::{is_chinese, tr};
 use crate::event::Cause;
@@ -105,7 +105,9 @@ fn words(line: &str, width: usize) -> Vec<(&'static str, String)> {
     let mut words: Vec<(&str, String)> = Vec::new();
     for (index, word) in line.split(' ').flat_map(|word| pieces(word).into_iter().enumerate()) {
         let gap = if index == 0 { " " } else { "" };
-        match words.last_mut().filter(|(_, last)| last.matches('`').count() % 2 == 1) {
+        let is_bound =
+            |last: &str| last.matches('`').count() % 2 == 1 || is_chinese() && is_amount(last, word);
+        match words.last_mut().filter(|(_, last)| is_bound(last)) {
             Some((_, last)) if measure_text_width(last) + gap.len() + measure_text_width(word) <= width => {
                 last.extend([gap, word]);
             }
@@ -113,6 +115,15 @@ fn words(line: &str, width: usize) -> Vec<(&'static str, String)> {
         }
     }
     words
+}
+
+/// Whether the words are a number and its unit, such as `10 ms` or `3 台`.
+fn is_amount(number: &str, unit: &str) -> bool {
+    const UNITS: [&str; 9] = ["ms", "s", "min", "h", "B", "KiB", "MiB", "GiB", "TiB"];
+    let number = strip_ansi_codes(number);
+    let is_number = number.trim_start_matches('（').replace('/', "").parse::<f64>().is_ok();
+    let latin = unit.split(|letter: char| !letter.is_ascii_alphabetic()).next().unwrap_or_default();
+    is_number && (UNITS.contains(&latin) || unit.starts_with(|letter: char| !letter.is_ascii()))
 }
 
 /// Splits text without spaces where a line of Chinese may end. Punctuation stays with its text, and a path stays whole.

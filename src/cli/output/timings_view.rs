@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cli::output::text::{Canvas, Tone, clean_line, columns, elapsed};
 use crate::cli::output::timings::{Span, TimingReport};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// Shorter activities are only counted.
@@ -17,9 +18,9 @@ const PARTS: usize = 4;
 
 /// A table of the activities of each host: start and duration in seconds.
 pub fn timings_view(report: &TimingReport, canvas: &Canvas) -> String {
-    let mut text = String::from("start and duration in seconds\n");
+    let mut text = tr!("start and duration in seconds\n", "开始时间和耗时，单位为秒\n");
     for (host, spans) in by_host(report) {
-        let name = host.map_or("this machine", HostName::as_str);
+        let name = host.map_or(choose("this machine", "本机"), HostName::as_str);
         let _ = writeln!(text, "{}", canvas.paint(Tone::Strong, name));
         let (short, long): (Vec<&Span>, Vec<&Span>) =
             spans.into_iter().partition(|span| span.duration < SHORT);
@@ -32,13 +33,18 @@ pub fn timings_view(report: &TimingReport, canvas: &Canvas) -> String {
         if !short.is_empty() {
             let sum: Duration = short.iter().map(|span| span.duration).sum();
             let (sum, limit) = (sum.as_secs_f64(), SHORT.as_secs_f64());
-            let _ = writeln!(text, "          {sum:>7.2}  {} shorter than {limit:.2} s", short.len());
+            text += &tr!(
+                "          {sum:>7.2}  {} shorter than {limit:.2} s\n",
+                "          {sum:>7.2}  另有 {} 项短于 {limit:.2} 秒\n",
+                short.len()
+            );
         }
     }
     if !report.by_stage.is_empty() {
         let stages =
             report.by_stage.iter().map(|(stage, duration)| format!("{stage} {}", elapsed(*duration)));
-        let _ = writeln!(text, "steps of all hosts, by stage: {}", stages.collect::<Vec<_>>().join(", "));
+        let stages = stages.collect::<Vec<_>>().join(choose(", ", "，"));
+        text += &tr!("steps of all hosts, by stage: {stages}\n", "各阶段在所有主机上的总耗时：{stages}\n");
     }
     text
 }

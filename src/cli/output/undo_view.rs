@@ -46,7 +46,7 @@ fn restored_audit_log(site: &Site, facts: &Facts) -> Option<String> {
     let records = counted(found, "record", "条记录");
     Some(if found < listed {
         tr!(
-            "QuestDB found only {records} in the backup, which lists {listed}",
+            "QuestDB found only {records}, although the backup should contain {listed}",
             "备份标明有 {listed} 条，但 QuestDB 只读到 {records}"
         )
     } else {

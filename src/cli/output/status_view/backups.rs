@@ -8,6 +8,13 @@ use crate::services::backup::age;
 use crate::status::NONE_REACHED;
 use crate::status::backup::first_due_text;
 
+fn newest(seconds: u64) -> String {
+    if seconds < 60 && crate::language::is_chinese() {
+        return "最近一次：刚刚".to_owned();
+    }
+    tr!("the newest is {} old", "最近一次：{}前", age(seconds))
+}
+
 impl View<'_> {
     pub(super) fn backups(&self, text: &mut String) {
         let Some(backups) = &self.status.backups else { return };
@@ -26,11 +33,11 @@ impl View<'_> {
                 let failure = backups
                     .failure
                     .as_ref()
-                    .map(|why| tr!("; the last attempt failed: {}", "；最近一次失败：{}", clean_line(why)));
+                    .map(|why| tr!("; the last attempt failed: {}", "；上次尝试失败：{}", clean_line(why)));
                 tr!(
-                    "the newest is {} old; on {}{}",
-                    "最新的是 {}前的；位于 {}{}",
-                    age(seconds),
+                    "{}; on {}{}",
+                    "{}；位于 {}{}",
+                    newest(seconds),
                     names(&backups.hosts),
                     failure.unwrap_or_default()
                 )

@@ -1,6 +1,5 @@
 //! The load balancer, and the machines behind its forwarded ports.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use crate::cli::language::{counted, tr};
@@ -39,7 +38,7 @@ impl View<'_> {
 
         let holder = match balancer.holders.as_slice() {
             [] if balancer.healthy == Some(true) => tr!("holder unknown", "持有者未知"),
-            [] => self.canvas.paint(Tone::Bad, tr!("held by no host", "没有主机持有")),
+            [] => self.canvas.paint(Tone::Bad, tr!("not held by any host", "没有主机持有")),
             [holder] => tr!("held by {holder}", "由 {holder} 持有"),
             several => self.canvas.paint(Tone::Bad, tr!("held by {}", "同时由 {} 持有", names(several))),
         };
@@ -52,7 +51,7 @@ impl View<'_> {
                 tr!("answers with status {code}", "返回状态码 {code}")
             }
             Some(false) => tr!("does not answer", "没有响应"),
-            None => tr!("unknown whether it answers", "无法确定是否有响应"),
+            None => tr!("cannot tell whether it answers", "无法确定是否有响应"),
         };
 
         if address.is_loopback() {
@@ -95,7 +94,7 @@ impl View<'_> {
             let answering = port.machines.iter().filter(|machine| machine.healthy == Some(true)).count();
             let mut row = tr!(
                 "{}  {answering} of {} answer",
-                "{}  {}中 {answering} 台有响应",
+                "{}  {answering}/{}有响应",
                 self.canvas.cell(None, &port.port.to_string(), wide),
                 counted(port.machines.len(), "machine", "台机器")
             );
@@ -103,11 +102,11 @@ impl View<'_> {
             let failing: Vec<String> = failing
                 .map(|machine| {
                     let why = machine.why.as_deref().unwrap_or(choose("unknown reason", "原因未知"));
-                    format!("{}: {}", machine.machine, clean_line(why))
+                    tr!("{}: {}", "{}：{}", machine.machine, clean_line(why))
                 })
                 .collect();
             if !failing.is_empty() {
-                let _ = write!(row, "; {}", self.canvas.paint(Tone::Warn, failing.join(", ")));
+                row += &tr!("; {}", "；{}", self.canvas.paint(Tone::Warn, failing.join(choose(", ", "，"))));
             }
             self.line(text, "", &row);
         }

@@ -1,7 +1,5 @@
 //! The Kubernetes clusters, and the agents through which Kuboard reaches some of them.
 
-use std::fmt::Write as _;
-
 use crate::cli::language::{counted, tr};
 use crate::cli::output::status_view::View;
 use crate::cli::output::text::{Tone, clean_line, columns};
@@ -17,14 +15,14 @@ impl View<'_> {
             let failing: Vec<String> = cluster
                 .apiservers
                 .iter()
-                .filter_map(|(url, why)| Some(format!("{url}: {}", clean_line(why.as_deref()?))))
+                .filter_map(|(url, why)| Some(tr!("{url}: {}", "{url}：{}", clean_line(why.as_deref()?))))
                 .collect();
             let state = match (cluster.imported, &cluster.version) {
                 (Some(false), _) => self.canvas.paint(Tone::Warn, tr!("not imported", "未导入")),
                 _ if cluster.agent == Some(true) => {
-                    tr!("imported on the web page, with an agent", "在页面上导入，使用 agent")
+                    tr!("imported in the web UI, with an agent", "在页面上导入，使用 agent")
                 }
-                _ if !cluster.managed => tr!("imported on the web page", "在页面上导入"),
+                _ if !cluster.managed => tr!("imported in the web UI", "在页面上导入"),
                 (_, Some(version)) => format!("Kubernetes {}", clean_line(version)),
                 (_, None) => tr!("state unknown", "状态未知"),
             };
@@ -33,7 +31,7 @@ impl View<'_> {
                 row.extend(self.test_remark(&cluster.name).map(|remark| tr!(", {remark}", "，{remark}")));
             }
             if !failing.is_empty() {
-                let _ = write!(row, "; {}", self.canvas.paint(Tone::Warn, failing.join(", ")));
+                row += &tr!("; {}", "；{}", self.canvas.paint(Tone::Warn, failing.join(&tr!(", ", "，"))));
             }
             let label = if index == 0 { tr!("clusters", "集群") } else { String::new() };
             self.line(text, &label, &row);
@@ -78,7 +76,7 @@ fn summary(status: &Status) -> Option<String> {
         ));
     }
 
-    Some(replicas.iter().map(connections).collect::<Vec<_>>().join(", "))
+    Some(replicas.iter().map(connections).collect::<Vec<_>>().join(&tr!(", ", "，")))
 }
 
 fn agent_hosts(replica: &ReplicaStatus) -> Option<usize> {

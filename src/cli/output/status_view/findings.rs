@@ -28,7 +28,7 @@ impl View<'_> {
         let blockers =
             codes(&others, |finding| !is_login(finding) && self.status.is_separate_blocker(finding));
         if !blockers.is_empty() {
-            self.line(text, &tr!("blocked", "阻止"), &blockers.join(", "));
+            self.line(text, &tr!("blocked", "无法继续"), &blockers.join(&tr!(", ", "、")));
         }
         let mut warnings = codes(&others, |finding| !finding.blocks() && is_always_shown(finding));
         let new = others
@@ -37,7 +37,11 @@ impl View<'_> {
             .count();
         warnings.extend((new > 0).then(|| tr!("{new} new", "{new} 条新警告")));
         if !warnings.is_empty() {
-            let line = tr!("{}; see `kuboard-ha check`", "{}；见 `kuboard-ha check`", warnings.join(", "));
+            let line = tr!(
+                "{}; see `kuboard-ha check`",
+                "{}；见 `kuboard-ha check`",
+                warnings.join(&tr!(", ", "、"))
+            );
             self.line(text, &tr!("warnings", "警告"), &line);
         }
 

@@ -38,12 +38,12 @@ impl View<'_> {
         } else if self.needs_login() {
             Some((tr!("Follow the hint, then run", "按建议处理后执行"), "check".to_owned()))
         } else if blocker.is_some() && self.omit == Omit::Blockers {
-            Some((tr!("For the findings and their hints", "查看问题和建议"), "check".to_owned()))
+            Some((tr!("To see the findings and hints", "查看问题和建议"), "check".to_owned()))
         } else if let Some(blocker) = blocker
             && !status.is_stopped_on_purpose()
         {
             Some((
-                tr!("Follow the hint. For more", "请按建议处理。详情"),
+                tr!("Follow the hint. For details", "请按建议处理。详情"),
                 format!("explain {}", blocker.code),
             ))
         } else if !missing.is_empty() {
@@ -69,14 +69,16 @@ impl View<'_> {
         }
 
         let has_warning = self.notices.findings.iter().any(|finding| finding.severity == Severity::Warning);
-        has_warning.then(|| (tr!("For the warnings", "查看警告"), "check".to_owned()))
+        has_warning.then(|| (tr!("To see the warnings", "查看警告"), "check".to_owned()))
     }
 }
 
 /// The status of hosts on which `up` has never run.
 pub(crate) fn unbuilt_view(cluster: &str, canvas: &Canvas) -> String {
     let cluster = canvas.paint(Tone::Strong, cluster);
-    let line =
-        tr!("{cluster} is not built yet. Next: kuboard-ha up", "{cluster} 尚未部署。下一步：kuboard-ha up");
+    let line = tr!(
+        "{cluster} is not installed yet. Next: kuboard-ha up",
+        "{cluster} 尚未部署。下一步：kuboard-ha up"
+    );
     with_options(&line) + "\n"
 }
