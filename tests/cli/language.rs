@@ -79,7 +79,7 @@ fn cluster_with_history(folder: &Path) -> String {
         "run": "5f2c9a01", "started": "2026-12-17T20:02:11Z", "started_by": "ana on laptop", "version": "1.4.0",
         "command": "up", "result": null, "changes": [],
     });
-    for name in Vec::from_iter(facts.hosts.keys().cloned()) {
+    for name in facts.hosts.keys().cloned().collect::<Vec<_>>() {
         let host = facts.host_mut(&name).unwrap();
         host.history.runs = vec![serde_json::from_value(record.clone()).unwrap()];
         let backup = serde_json::json!({
