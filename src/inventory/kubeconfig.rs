@@ -377,9 +377,9 @@ mod tests {
         let fault = |user: &str| access(&kubeconfig("", user)).err().map(|error| error.message);
         assert_eq!(fault("token: abc"), None);
         for (user, expected) in [
-            ("exec: { command: aws }", "from a program (`exec`)"),
-            ("auth-provider: { name: gcp }", "from a program (`auth-provider`)"),
-            ("username: admin, password: poison", "neither a client certificate"),
+            ("exec: { command: aws }", "a program to get its credentials (`exec`)"),
+            ("auth-provider: { name: gcp }", "a program to get its credentials (`auth-provider`)"),
+            ("username: admin, password: poison", "neither a token nor a client certificate"),
             ("token: 'poi\"son'", "is not valid"),
             ("client-certificate: client.crt, client-key: other.key", "no such file"),
             (

@@ -139,15 +139,19 @@ mod tests {
         let indented = format!("  {}", BLOCK.replace('\n', "\n  "));
         let cut = "-----BEGIN CERTIFICATE-----\nMII\n";
         for (text, cause, follows_complete) in [
-            (BLOCK.trim_end().to_owned() + BLOCK, "line 4 has END and BEGIN on one line", false),
+            (BLOCK.trim_end().to_owned() + BLOCK, "line 4 contains both END and BEGIN", false),
             (indented.clone(), "line 1 is indented", false),
             (format!("{BLOCK}{indented}"), "line 5 is indented", true),
-            (BLOCK.replace('\n', " "), "line 1 does not end after its BEGIN or END", false),
-            (BLOCK.replace('\n', "\n\n"), "line 4 is empty, inside a block", false),
-            (format!("{cut}{BLOCK}"), "the BEGIN in line 1 has no END", false),
-            (format!("{BLOCK}{cut}"), "the BEGIN in line 5 has no END", true),
-            (format!("tls.crt: {BLOCK}"), "the END in line 4 has no BEGIN", false),
-            (format!("{BLOCK:?}"), "no line starts with the BEGIN of a certificate", false),
+            (
+                BLOCK.replace('\n', " "),
+                "line 1 does not end with the dashes that close its BEGIN or END marker",
+                false,
+            ),
+            (BLOCK.replace('\n', "\n\n"), "line 4 is an empty line inside a block", false),
+            (format!("{cut}{BLOCK}"), "the BEGIN on line 1 has no matching END", false),
+            (format!("{BLOCK}{cut}"), "the BEGIN on line 5 has no matching END", true),
+            (format!("tls.crt: {BLOCK}"), "the END on line 4 has no matching BEGIN", false),
+            (format!("{BLOCK:?}"), "no line starts with the BEGIN marker of a certificate", false),
         ] {
             let flaw = flaw(&text, "CERTIFICATE").unwrap();
             assert_eq!((flaw.cause.as_str(), flaw.follows_complete), (cause, follows_complete), "{text}");

@@ -15,7 +15,7 @@ const PUBLISHED: [(&str, Text); 5] = [
     ),
     (
         "kuboard_etcd_cluster_token",
-        Text("the etcd token from Kuboard's manual", "Kuboard 手册中的 etcd token"),
+        Text("the etcd token from Kuboard's manual", "Kuboard 手册中的 etcd 令牌"),
     ),
     ("Kuboard123", Text("Kuboard's default password", "Kuboard 的默认密码")),
     ("quest", Text("QuestDB's default password", "QuestDB 的默认密码")),
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn published_secrets_are_found_inside_longer_values() {
-        assert_eq!(published("x=7e5514b1a1c70c779c7a32b9;"), Some("the manual's SSO secret"));
+        assert_eq!(published("x=7e5514b1a1c70c779c7a32b9;"), Some("the SSO secret from Kuboard's manual"));
         assert_eq!(
             published("postgresql://admin:quest@10.0.0.1:8812/qdb"),
             Some("QuestDB's default password")

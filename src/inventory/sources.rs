@@ -212,7 +212,7 @@ mod tests {
             "https://files.m.daocloud.io/github.com/etcd-io/etcd/releases/download/v3.5.33/etcd.tar.gz"
         );
         assert_eq!(second_source(&second), None);
-        assert!(other_sources(&second).contains("try again in some minutes"));
+        assert!(other_sources(&second).contains("try again in a few minutes"));
     }
 
     #[test]
@@ -228,8 +228,8 @@ mod tests {
         ];
         for ((before, after), address) in before.iter().zip(&after).zip(addresses) {
             assert_eq!((after.source.as_str(), &after.sha256), (address, &before.sha256));
-            assert!(other_sources(&before.source).starts_with("in mainland China, `mirror: cn`"));
-            assert!(other_sources(address).contains("Remove this key"));
+            assert!(other_sources(&before.source).starts_with("in mainland China, add `mirror: cn`"));
+            assert!(other_sources(address).contains("Remove `mirror`"));
         }
     }
 

@@ -36,10 +36,6 @@ fn invalid(message: &str, hint: Text) -> ValueError {
 }
 
 fn bracket_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
-    let close_it = Text(
-        "add the closing bracket on this line or on a line above it",
-        "请在这一行或上面的行中补上右括号",
-    );
     let separate = Text(
         "check this line and the lines above it: separate the items with commas, and close every bracket",
         "请检查这一行及上面几行：各项之间要用逗号分隔，括号要成对",
@@ -64,11 +60,6 @@ fn bracket_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
         ErrorKind::ExpectedFlowMappingSeparator => {
             (tr!("a `,` or `}}` is missing", "缺少 `,` 或 `}}`"), separate)
         }
-        ErrorKind::UnexpectedEofFlowSequence
-        | ErrorKind::UnexpectedEofFlowMapping
-        | ErrorKind::UnexpectedEofImplicitFlowMapping => {
-            (tr!("the file ends before a bracket is closed", "直到文件结束，括号都没有闭合"), close_it)
-        }
         ErrorKind::InvalidFlowScalarIndent | ErrorKind::InvalidIndentation => (
             tr!(
                 "a bracket above is still open, or this line is not indented enough",
@@ -86,7 +77,14 @@ fn bracket_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
                 "列表要么写成 `[a, b]`，要么每行写一个 `- item`",
             ),
         ),
-        ErrorKind::ExpectedNodeContent => (
+        // Despite their names, the parser returns these wherever it expects a value and finds something else.
+        ErrorKind::ExpectedNodeContent
+        | ErrorKind::UnexpectedEof
+        | ErrorKind::UnexpectedEofFlowSequence
+        | ErrorKind::UnexpectedEofFlowMapping
+        | ErrorKind::UnexpectedEofImplicitFlowMapping
+        | ErrorKind::UnexpectedEofBlockSequence
+        | ErrorKind::UnexpectedEofBlockMapping => (
             tr!("a value is missing here", "这里缺少一个值"),
             Text(
                 "remove the extra comma or bracket, or add the value",

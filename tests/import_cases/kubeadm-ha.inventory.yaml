@@ -6,7 +6,7 @@
 cluster: kubernetes
 
 ssh:
-  # user: root                          # kubeadm-ha.ini names no user, so ssh decides
+  # user: root                          # kubeadm-ha.ini sets no user, so ssh decides
   host_keys: strict                     # the default; accept-new accepts hosts that ssh does not know yet
 
 hosts:

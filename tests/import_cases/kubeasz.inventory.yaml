@@ -6,7 +6,7 @@
 cluster: kubernetes
 
 ssh:
-  # user: root                          # kubeasz.ini names no user, so ssh decides
+  # user: root                          # kubeasz.ini sets no user, so ssh decides
   host_keys: strict                     # the default; accept-new accepts hosts that ssh does not know yet
 
 # The hosts outside of Kubernetes in these groups are left out: chrony, harbor.

@@ -7,7 +7,7 @@
 cluster: kubernetes
 
 ssh:
-  user: root                            # the default of the installer
+  user: root                            # the installer's default
   identity_file: "~/.ssh/id_rsa"        # privateKeyPath
 
 hosts:

@@ -20,7 +20,7 @@ hosts:
   lb2:
     address: 192.168.0.9                # internalAddress
     ssh:
-      user: root                        # the default of the installer
+      user: root                        # the installer's default
       identity_file: "~/.ssh/id_rsa"    # privateKeyPath
 
 load_balancer:

@@ -7,11 +7,11 @@
 cluster: kubernetes
 
 ssh:
-  # user: root                          # kubesphere-2.1.ini names no user, so ssh decides
+  # user: root                          # kubesphere-2.1.ini sets no user, so ssh decides
   password: { env: SSH_PASSWORD }       # ansible_ssh_pass
 
 hosts:
-  master1: 192.168.0.1                  # ip. CHANGE if this host needs another login: the installer runs there without SSH
+  master1: 192.168.0.1                  # ip. CHANGE if this host needs a different login: the installer runs there without SSH
   master2: 192.168.0.2                  # ip
   master3: 192.168.0.3                  # ip
 

@@ -7,7 +7,7 @@
 cluster: kubernetes
 
 ssh:
-  # user: root                          # masters.ini names no user, so ssh decides
+  # user: root                          # masters.ini sets no user, so ssh decides
   host_keys: strict                     # the default; accept-new accepts hosts that ssh does not know yet
 
 hosts:

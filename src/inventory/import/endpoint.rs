@@ -42,7 +42,10 @@ pub(super) fn endpoint(installation: &Installation, machines: &[&ListedMachine])
             }
             Ok(address) if differs(machines, setting) => (
                 Some(address),
-                format!("CHANGE if this is the wrong one: the hosts differ in {}", setting.key),
+                format!(
+                    "CHANGE if this is the wrong address: the hosts have different values for {}",
+                    setting.key
+                ),
             ),
             Ok(address) => {
                 (Some(address), format!("{}{}", setting.key, named.map_or("", |names| names.remark)))
@@ -52,7 +55,7 @@ pub(super) fn endpoint(installation: &Installation, machines: &[&ListedMachine])
     };
 
     if let Some(internal) = internal.filter(|kind| &*kind.text == "haproxy") {
-        comment = format!("{comment}. To give it to the installer, remove {}", internal.key);
+        comment = format!("{comment}. To give this address to the installer, remove {}", internal.key);
     }
     ClusterEndpoint { address, comment, port: named.and_then(|names| first(names.port)) }
 }

@@ -12,7 +12,7 @@ use crate::inventory::scalar;
 use crate::inventory::text::quoted;
 
 const OWN_KEY: &str = "CHANGE unless ~/.ssh/config or the SSH agent has the bastion's own key";
-const PASSWORD: &str = "CHANGE unless the bastion accepts your key: kuboard-ha sends it no password";
+const PASSWORD: &str = "CHANGE unless the bastion accepts your key: kuboard-ha does not send it a password";
 
 /// The value of `proxy_jump`. `identity` is the host's `identity_file`, which kuboard-ha also offers to the bastion.
 pub(super) fn jump(
@@ -34,7 +34,7 @@ pub(super) fn jump(
         }
         let why = setting.why_unknown();
         if let Some(value) = of_bastion()? {
-            return Ok(Some(value.doubted(&format!("CHANGE if ssh takes another way: {why}"))));
+            return Ok(Some(value.doubted(&format!("CHANGE if ssh connects differently: {why}"))));
         }
         let advice = "CHANGE to [USER@]HOST[:PORT], or remove this line and use ~/.ssh/config";
         return Ok(Some(LoginValue::unknown(CHANGE, setting, format!("{advice}: {why}"))));

@@ -52,7 +52,7 @@ fn each_format_may_have_5000_hosts() {
 
 #[test]
 fn a_range_may_have_5000_hosts() {
-    ends_at(5000, "the name stands for more than 5000 hosts", |count| {
+    ends_at(5000, "the name expands to more than 5000 hosts", |count| {
         format!("[node]\nn[1:{count}]\n[master]\nn1 ip=10.0.0.1\n")
     });
 }
@@ -65,7 +65,7 @@ fn groups_and_their_members_are_limited() {
             many(count - 1, |number, _| format!("[g{number}]\n"))
         )
     });
-    ends_at(100_000, "the file has more than 100000 names of hosts in its groups", |count| {
+    ends_at(100_000, "the file has more than 100000 host entries in its groups", |count| {
         let ranges = "n[1:1000]\n".repeat(99);
         format!("[master]\n10.0.0.1\n[node]\n{ranges}n[1:{}]\n", count - 99_001)
     });
@@ -73,7 +73,7 @@ fn groups_and_their_members_are_limited() {
 
 #[test]
 fn hosts_of_children_count_as_members() {
-    ends_at(99, "the file has more than 100000 names of hosts in its groups", |count| {
+    ends_at(99, "the file has more than 100000 host entries in its groups", |count| {
         let parents = many(count, |number, _| format!("[g{}:children]\ng{number}\n", number + 1));
         format!("[master]\n10.0.0.1\n[g0]\nn[1:999]\n{parents}")
     });
@@ -118,8 +118,8 @@ fn aliases_count_as_the_values_that_they_repeat() {
 
 #[test]
 fn all_limits_are_documented() {
-    for page in [include_str!("../../../docs/kubespray.md"), include_str!("../../../docs/zh-CN/kubespray.md")]
-    {
+    for path in ["docs/installers.md", "docs/zh-CN/installers.md"] {
+        let page = std::fs::read_to_string(path).unwrap();
         for limit in [HOSTS, GROUPS, MEMBERS, NAME, VALUES, LEVELS] {
             assert!(page.contains(&format!(" | {} |", limit.most)), "{}", limit.most);
         }

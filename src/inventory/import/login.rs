@@ -120,9 +120,8 @@ fn values(
 
     let user = setting(keys.user, "user").map(|user| plain(&user, CHANGE, "your login", scalar::user));
     let default_user = if host.is_local() { None } else { keys.default_user };
-    let user = user
-        .transpose()?
-        .or(default_user.map(|user| LoginValue::known(user, "the default of the installer")));
+    let user =
+        user.transpose()?.or(default_user.map(|user| LoginValue::known(user, "the installer's default")));
 
     let port = setting(keys.port, "port")
         .map(|port| {
@@ -182,7 +181,7 @@ fn plain(
 fn path(setting: &Setting) -> Result<LoginValue, Problem> {
     let value = plain(setting, CHANGE, "the path", |text| scalar::line(text).map(|path| quoted(&path)))?;
     Ok(if setting.known().is_some_and(|path| !path.starts_with(['/', '~', '%'])) {
-        value.doubted("CHANGE unless this path starts at the folder of this inventory")
+        value.doubted("CHANGE unless this path is relative to this inventory's directory")
     } else {
         value
     })
@@ -212,7 +211,8 @@ fn passwords(host: &ListedMachine, is_root: bool) -> (Option<LoginValue>, Option
     if let Some(method) =
         host.setting(host.keys.become_method).filter(|method| !method.text.ends_with("sudo"))
     {
-        let advice = format!("CHANGE unless this user has sudo: {} names another program", method.key);
+        let advice =
+            format!("CHANGE unless this user has sudo: {} specifies a different program", method.key);
         sudo = sudo.map(|sudo| sudo.doubted(&advice));
     }
     (password, sudo)

@@ -98,8 +98,8 @@ fn ssh(file: &str, logins: &Logins, hosts: usize) -> String {
     let has_user = |settings: &[LoginSetting]| settings.iter().any(|setting| setting.key == "user");
     let user = match logins.single.values().filter(|settings| has_user(settings)).count() {
         own if own == hosts || has_user(&logins.shared) => String::new(),
-        0 => row("  # user: root", &format!("{file} names no user, so ssh decides")),
-        _ => row("  # user: root", &format!("{file} names no user for some hosts, so ssh decides")),
+        0 => row("  # user: root", &format!("{file} sets no user, so ssh decides")),
+        _ => row("  # user: root", &format!("{file} sets no user for some hosts, so ssh decides")),
     };
     // The section needs a setting: `ssh:` alone is invalid, and no line can be added below `ssh: {}`.
     let settings = if logins.shared.is_empty() {
@@ -143,7 +143,9 @@ fn host_lines(machine: &ListedMachine, host: &BalancerHost, logins: &Logins) -> 
     let comment = match ip {
         None => format!("CHANGE to the IP address of this host: {origin}"),
         Some(_) if machine.is_local() => {
-            format!("{origin}. CHANGE if this host needs another login: the installer runs there without SSH")
+            format!(
+                "{origin}. CHANGE if this host needs a different login: the installer runs there without SSH"
+            )
         }
         Some(_) => origin.clone(),
     };

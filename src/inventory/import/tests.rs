@@ -135,33 +135,33 @@ fn mistakes_in_ini_files_have_a_line_and_a_hint() {
     expect![[r#"
         1: the file is empty
             `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond
-        1: the file has no host in the control plane of Kubernetes
-            `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane in a group such as `kube_control_plane` or `master`
-        2: this is not the start of a section
+        1: the file lists no Kubernetes control plane host
+            `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane hosts in a group such as `kube_control_plane` or `master`
+        2: this is not a valid section header
             write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces
-        1: `[a:host]` is no kind of section
+        1: `[a:host]` is not a known kind of section
             write `children` or `vars` after the colon
-        2: a word after the name of the host has no `=`
+        2: a word after the host name has no `=`
             write `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; put a value with spaces in quotes
         2: a quote is not closed
-            close it, or put the value in quotes
-        2: `[` has no `]`
-            correct the name of the host
-        1: `[a:vars]` belongs to no group
+            add the closing quote, or put the whole value in quotes
+        2: `[` has no closing `]`
+            correct the host name
+        1: `[a:vars]` refers to a group that does not exist
             add a section `[a]`, or correct the name
         3: this variable has no `=`
-            write `KEY=VALUE`, one on each line
+            write one `KEY=VALUE` per line
         2: the group `a` contains the unknown group `b`
             add this group, or correct the name
         2: some groups contain each other
-            remove one of them from the children of the other
+            remove one of these groups from the other's children
         2: `master_1` has no IP address
-            write its IP address as `ip`
+            set `ip` to the host's IP address
         3: ansible_host of `master1`: `10.0.0.1x` is not an IP address
-            write its IP address as `ip`
+            set `ip` to the host's IP address
         2: `a b` is not a user name
             use letters, digits, `.`, `_`, `-` and `@`; start with a letter or `_`
-        3: `n-1` and the host on line 2 both become `n-1`
+        3: `n-1` and the host on line 2 would both be named `n-1`
             rename one of them
     "#]].assert_eq(&errors);
 }
@@ -191,33 +191,33 @@ fn mistakes_in_yaml_files_have_a_line_and_a_hint() {
         "nodes:\n- { address: 10.0.0.300, role: [controlplane] }\n",
     ]);
     expect![[r#"
-        1: this is already an inventory of kuboard-ha
+        1: this is already a kuboard-ha inventory
             check it with `kuboard-ha check FILE`
-        1: the file has no host in the control plane of Kubernetes
-            `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane in a group such as `kube_control_plane` or `master`
+        1: the file lists no Kubernetes control plane host
+            `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane hosts in a group such as `kube_control_plane` or `master`
         1: `hosts` is not a list
             write `- { name: NAME, address: ADDRESS }` for each host
         1: this host has no name
             write `name: NAME`
-        3: a second host has the name `a`
-            it is already on line 2; give each host its own name
-        4: `roleGroups.master` names `b`, which is not in `hosts`
+        3: two hosts are named `a`
+            the first one is on line 2; give each host its own name
+        4: `roleGroups.master` lists `b`, which is not in `hosts`
             add this host to `hosts`, or correct the name
         2: `a` has no IP address
-            write its IP address as `internalAddress`
+            set `internalAddress` to the host's IP address
         3: address of `a`: `SHOULD_BE_REPLACED` is not an IP address
-            write its IP address as `internalAddress`
-        3: invalid YAML: unclosed bracket '['
-            check this line and the lines above it for a missing bracket, quote or colon
+            set `internalAddress` to the host's IP address
+        3: invalid YAML: this `[` is never closed
+            add the closing bracket
         1: this is not UTF-8 text
             save the file as UTF-8
-        1: this is already an inventory of kuboard-ha
+        1: this is already a kuboard-ha inventory
             check it with `kuboard-ha check FILE`
         3: a key must be a single value
             write `key: value`; put a value that starts with `{{` in quotes
         2: this alias (`*`) has no anchor (`&`) above it
             correct its name; put a value that starts with `*` in quotes
-        2: this alias is inside the value of its own anchor
+        2: this alias refers to the value that contains it
             remove the alias
         2: the line is indented with a tab; YAML allows only spaces
             write `  hosts: {}`
@@ -226,10 +226,10 @@ fn mistakes_in_yaml_files_have_a_line_and_a_hint() {
         2: RKE has no role `master`
             write `controlplane`, `etcd` or `worker`
         2: `10.0.0.1` has no role
-            write `role: [controlplane, etcd, worker]`, or some of these
+            write `role: [controlplane, etcd, worker]`, or only some of these roles
         3: this node has no address
             write `address: ADDRESS`
         2: address of `10.0.0.300`: `10.0.0.300` is not an IP address
-            write its IP address as `internal_address`
+            set `internal_address` to the host's IP address
     "#]].assert_eq(&errors);
 }

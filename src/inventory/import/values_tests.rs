@@ -230,7 +230,7 @@ fn the_console_of_each_kubesphere_is_forwarded() {
 fn the_machine_of_the_installer_keeps_its_login() {
     let local = "[kube-master]\nm1 ansible_connection=local ip=10.2.0.1 ansible_user=ops ansible_become_pass=made-up\n";
     let inventory = has(local, &["user: ops", "sudo_password: { env: SUDO_PASSWORD }", "m1: 10.2.0.1 !"]);
-    assert!(!inventory.contains("names no user"), "{inventory}");
+    assert!(!inventory.contains("sets no user"), "{inventory}");
     let two = format!("{local}m2 ip=10.2.0.2 ansible_user=root\n")
         .replace("=local", "=local ansible_host=127.0.0.1");
     assert_eq!(logins(&two), ["ops@10.2.0.1", "root@10.2.0.2"]);

@@ -62,7 +62,7 @@ fn character_is_named_and_the_corrected_line_is_valid() {
         (
             13,
             "    TITLE: ops\u{3000}# 管理员",
-            "full-width space (U+3000) is before `#`",
+            "full-width space (U+3000) comes before `#`",
             "    TITLE: ops # 管理员",
         ),
         (13, "    TITLE: 你好，世界\u{3000}# a", "full-width space", "    TITLE: 你好，世界 # a"),
