@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use expect_test::expect_file;
 use kuboard_ha::cli::output::findings_view::{Detail, Notices};
@@ -39,8 +39,8 @@ use kuboard_ha::plan::title::step_title;
 use kuboard_ha::planner::{lint::lint, plan};
 use kuboard_ha::shell::{SUPPLIED, TITLE, UNLESS};
 use kuboard_ha::status::Verdict;
-use regex::Regex;
 use world::cache::Cache;
+use world::language::{english_lines, has_chinese};
 use world::sampling;
 
 /// The inventory, the facts, the goal and the plan of a case.
@@ -260,10 +260,10 @@ fn false_reassurances(goal: &Goal, inventory: &Inventory, facts: &Facts, plannin
         ("is healthy.".to_owned(), has_drift || facts.has_unreachable_host()),
         (format!("all {} hosts match", facts.hosts.len()), !plan.is_empty() || !facts.without.is_empty()),
         ("No changes on".to_owned(), is_partial),
-        ("Nothing that runs is restarted".to_owned(), is_partial || plan.risk() > Risk::None),
-        ("Nothing is replaced or lost".to_owned(), is_partial || loses),
-        ("Users can log in meanwhile".to_owned(), is_partial),
-        ("Users can log in".to_owned(), verdict.verdict == Verdict::Down),
+        ("No running service is restarted".to_owned(), is_partial || plan.risk() > Risk::None),
+        ("Nothing will be replaced or lost".to_owned(), is_partial || loses),
+        ("Users can still log in during this run".to_owned(), is_partial),
+        ("Users can still log in".to_owned(), verdict.verdict == Verdict::Down),
     ];
     let wrong = claims.into_iter().filter(|(claim, is_contrary)| *is_contrary && screens.contains(claim));
     wrong.map(|(claim, _)| format!("the screens say `{claim}` beside a contrary fact")).collect()
@@ -318,7 +318,8 @@ fn incomplete_question(
     let check = |planning: &Planning, about_logins: &str| {
         let screen = question(inventory, goal, facts, planning, &SCREEN);
         let fits = screen.lines().count() <= 24 && screen.lines().all(|line| columns(line) <= 80);
-        let flat = |text: &str| text.split_whitespace().collect::<String>();
+        // Without case and spaces, "log in" also matches "Logins".
+        let flat = |text: &str| text.to_lowercase().split_whitespace().collect::<String>();
 
         let replacing = planning
             .plan
@@ -371,28 +372,19 @@ fn untranslated(chinese: &Planning, english: &Planning, facts: &Facts) -> Vec<St
     let mut sentences: Vec<String> = plan.steps().map(|(_, step)| step_title(step)).collect();
     sentences.extend(plan.jobs.iter().flat_map(|job| &job.guards).map(|guard| guard.title.clone()));
     sentences.extend(chinese.findings.iter().map(|finding| finding.message.clone()));
-    let has_chinese = |text: &str| text.contains(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
     let mut missing: Vec<String> = sentences.iter().filter(|text| !has_chinese(text)).cloned().collect();
 
     sentences.extend(plan.stages.iter().map(|stage| stage.title.clone()));
     sentences.extend(plan.steps().map(|(_, step)| step.reason.to_string()));
-    // The hint of a note can be a configuration file.
-    let serious = chinese.findings.iter().filter(|finding| finding.severity != Severity::Note);
-    sentences.extend(serious.filter_map(|finding| finding.hint.clone()));
+    let with_prose = chinese.findings.iter().filter(|finding| !has_configuration(finding));
+    sentences.extend(with_prose.filter_map(|finding| finding.hint.clone()));
     let from_hosts = LazyCell::new(|| serde_json::to_string(facts).unwrap());
-    for line in sentences.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with("  ")) {
-        let prose: String = line.split('`').step_by(2).collect();
-        if ENGLISH.find_iter(&prose).any(|words| !from_hosts.contains(words.as_str())) {
-            missing.push(line.to_owned());
-        }
+    for text in &sentences {
+        missing
+            .extend(english_lines(text, |words| from_hosts.contains(words)).into_iter().map(str::to_owned));
     }
     missing.into_iter().map(|text| format!("not Chinese: {text}")).collect()
 }
-
-static ENGLISH: LazyLock<Regex> = LazyLock::new(|| {
-    let word = "(?:[Tt]he|an?|is|are|was|has|have|it|its|not|no|of|and|or|on|in|with|for|that|then|by)";
-    Regex::new(&format!(r"(?-u:\b)(?:{word} [a-z]{{2,}}|[a-z]{{2,}} {word} |(?:and|or|then) )")).unwrap()
-});
 
 /// What a plan does to the hosts, and the codes of its findings.
 fn effect(planning: &Planning) -> Vec<String> {
@@ -488,11 +480,14 @@ fn messages(path: &Path) -> datatest_stable::Result<()> {
     Ok(())
 }
 
+/// Whether the hint is a complete configuration, which has its own expected file.
+fn has_configuration(finding: &Finding) -> bool {
+    finding.severity == Severity::Note && finding.hint.as_ref().is_some_and(|hint| hint.lines().count() > 8)
+}
+
 fn finding_text(finding: &Finding) -> String {
     let hint = finding.hint.as_deref().unwrap_or_default();
-    // A note can contain a complete configuration, which has its own expected file.
-    let is_long = finding.severity == Severity::Note && hint.lines().count() > 8;
-    let shown = hint.lines().take(if is_long { 1 } else { usize::MAX });
+    let shown = hint.lines().take(if has_configuration(finding) { 1 } else { usize::MAX });
     let lines: Vec<&str> = finding.message.lines().chain(shown).collect();
     lines.join("\n  ")
 }

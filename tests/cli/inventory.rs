@@ -10,13 +10,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use expect_test::expect_file;
-use kuboard_ha::catalog;
+use kuboard_ha::inventory::import::import;
 use kuboard_ha::inventory::model::{Audit, EnvValue, QuestdbFlavour, SecretSource};
 use kuboard_ha::inventory::release;
 use kuboard_ha::inventory::{Advice, Context, Loaded, Problem, SCHEMA, load, masked};
 use kuboard_ha::resource::{Arch, HostName};
+use kuboard_ha::{catalog, in_chinese};
 use proptest::prelude::*;
 use serde_json::Value;
+use world::language::{english_lines, has_chinese};
 use world::schema::{described, keys_of};
 
 fn read(path: &Path) -> Result<String, String> {
@@ -90,19 +92,124 @@ fn cases_give_the_expected_problems() {
     }
 }
 
-#[test]
-fn advice_of_all_cases_is_chinese() {
-    let folder = root().join("tests/inventory_cases");
-    let is_chinese = |text: &str| text.contains(|letter| ('\u{4e00}'..='\u{9fff}').contains(&letter));
-    let mut english = Vec::new();
-    for file in yaml_files(&folder) {
-        let text = std::fs::read_to_string(&file).unwrap();
-        let advice = kuboard_ha::in_chinese(|| load_at(&folder, &text)).map(|loaded| loaded.advice);
-        let texts =
-            advice.into_iter().flatten().flat_map(|advice| advice.hint.into_iter().chain([advice.message]));
-        english.extend(texts.filter(|text| !is_chinese(text)));
+/// The messages and hints that are not wholly Chinese.
+fn not_chinese(texts: impl IntoIterator<Item = String>) -> BTreeSet<String> {
+    let has_english = |text: &String| !has_chinese(text) || !english_lines(text, |_| false).is_empty();
+    texts.into_iter().filter(has_english).collect()
+}
+
+fn texts_of(problem: Problem) -> impl Iterator<Item = String> {
+    problem.hint.into_iter().chain([problem.message])
+}
+
+/// All messages and hints about an inventory, in Chinese.
+fn chinese_texts(folder: &Path, text: &str) -> Vec<String> {
+    let read = |path: &Path| read(path).map_err(|_| "文件不存在".to_owned());
+    match in_chinese(|| load(text, &Context { folder, home: None, read: &read })) {
+        Ok(loaded) => loaded
+            .advice
+            .into_iter()
+            .flat_map(|advice| advice.hint.into_iter().chain([advice.message]))
+            .collect(),
+        Err(problems) => problems.into_iter().flat_map(texts_of).collect(),
     }
+}
+
+/// The text with one typing mistake each: a punctuation mark or a space is missing, or a sign of YAML comes before a value.
+fn mistyped(text: &str) -> Vec<String> {
+    let mut variants = Vec::new();
+    for (at, _) in text.match_indices([' ', ':', ',', '[', ']', '{', '}', '"', '=', '-']) {
+        variants.push([&text[..at], &text[at + 1..]].concat());
+    }
+    for (at, _) in text.match_indices(": ").step_by(3) {
+        let (before, value) = text.split_at(at + 2);
+        variants.extend("\t\"'[]{},:-?@%&*!|>".chars().map(|sign| format!("{before}{sign}{value}")));
+    }
+    variants
+}
+
+fn without_comments(path: &Path) -> String {
+    let text = std::fs::read_to_string(path).unwrap();
+    let lines = text.lines().map(|line| line.split('#').next().unwrap().trim_end());
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
+}
+
+#[test]
+fn all_cases_are_explained_in_chinese() {
+    let folder = root().join("tests/inventory_cases");
+    let cases = yaml_files(&folder).into_iter().map(|file| std::fs::read_to_string(file).unwrap());
+    let texts: Vec<String> = cases.flat_map(|text| chinese_texts(&folder, &text)).collect();
+    assert!(texts.len() > 500, "{}", texts.len());
+
+    let english = not_chinese(texts);
     assert!(english.is_empty(), "{english:#?}");
+}
+
+#[test]
+fn typing_mistakes_are_explained_in_chinese() {
+    let folder = root().join("inventories");
+    let variants = mistyped(&without_comments(&folder.join("bastion.yaml")));
+    let texts: Vec<String> = variants.iter().flat_map(|text| chinese_texts(&folder, text)).collect();
+
+    let from_parser: BTreeSet<&String> = texts.iter().filter(|text| text.contains("解析器报告")).collect();
+    assert!(from_parser.is_empty(), "src/inventory/syntax.rs does not explain {from_parser:#?}");
+    let english = not_chinese(texts);
+    assert!(english.is_empty(), "{english:#?}");
+}
+
+#[test]
+fn typing_mistakes_in_an_installers_file_are_explained_in_chinese() {
+    let files = ["kubespray.ini", "rainbond.yaml", "rke.yml"]
+        .map(|name| root().join("tests/import_cases").join(name));
+    let variants = files.iter().flat_map(|file| mistyped(&without_comments(file)));
+    let problems: Vec<Problem> =
+        variants.filter_map(|text| in_chinese(|| import("file", &text)).err()).collect();
+    assert!(problems.len() > 100, "{}", problems.len());
+
+    let english = not_chinese(problems.into_iter().flat_map(texts_of));
+    assert!(english.is_empty(), "{english:#?}");
+}
+
+#[test]
+fn detector_finds_english_prose() {
+    for text in [
+        "the file is empty",
+        "不是有效的 YAML：illegal placement of ':' indicator",
+        "不是有效的 YAML：unclosed bracket '['",
+        "etcd.hosts[0]：unknown host `a`",
+        "请删除 `a` and `b`",
+        "node-1 or node-2 无法连接",
+        "执行 docker (2 arguments)",
+        "无法读取：No such file",
+        "端口被 HAProxy's metrics 占用",
+        "第一行是中文\nsecond line",
+        "请执行 systemctl restart docker，then retry",
+        "注意：kuboard-ha sets it",
+        "等待：QuestDB works",
+        "一个 ` 之后的 English words",
+    ] {
+        assert_eq!(english_lines(text, |_| false).len(), 1, "{text}");
+    }
+}
+
+#[test]
+fn detector_accepts_names_code_and_commands() {
+    for text in [
+        "etcd 的 leader 是 node-1，quorum 正常",
+        "请写 `this is not prose`",
+        "请执行：\n  kubectl config view --raw",
+        "在 node-1 上：systemctl restart docker",
+        "请查看 /var/lib/the-end/of.txt 和 backup.copy_to",
+        "TLS none -> all，平均 4 ms",
+        "如果结果是 \"Empty reply from server\"，端口已开放",
+        "Docker Hub 和 Kubernetes API 需要 cgroup v2",
+    ] {
+        assert_eq!(english_lines(text, |_| false), [""; 0], "{text}");
+    }
+
+    let from_host = |words: &str| "connection timed out".contains(words);
+    assert!(english_lines("无法连接：connection timed out", from_host).is_empty());
+    assert!(!english_lines("cannot connect：connection timed out", from_host).is_empty());
 }
 
 #[test]

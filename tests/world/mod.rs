@@ -15,6 +15,7 @@ mod exposure;
 mod faults;
 pub mod filters;
 pub mod hosts;
+pub mod language;
 mod logins;
 mod observe;
 pub mod pending;

@@ -1,0 +1,4 @@
+cluster: kuboard
+hosts:
+  a: 10.99.16.11
+ssh: user: root

@@ -1,0 +1,3 @@
+cluster: "kuboard
+hosts:
+  a: 10.99.16.11
