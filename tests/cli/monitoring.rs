@@ -11,10 +11,12 @@ use std::process::{Command, Stdio};
 use expect_test::expect_file;
 use serde_json::{Value, json};
 use world::hosts::World;
+use world::language::{english_lines, has_chinese};
 
 const SCRAPE: &str = "out/kuboard-ha-kuboard.scrape.yml";
 const RULES: &str = "out/kuboard-ha-kuboard.rules.yml";
 const WRITE: [&str; 3] = ["plan", "--monitoring", "out"];
+const WRITE_CHINESE: [&str; 5] = ["plan", "--monitoring", "out", "--lang", "zh"];
 const METRICS: [&str; 3] = ["status", "-o", "prometheus"];
 
 /// A running cluster of three hosts.
@@ -140,6 +142,43 @@ fn files_are_readable_and_do_not_change_when_a_host_is_down() {
     assert_eq!(fs::read_dir(watched.path("out")).unwrap().count(), 2);
 }
 
+/// The rules without their annotations, and the texts of the annotations.
+fn split_annotations(rules: &str) -> (Value, Vec<String>) {
+    let mut rules: Value = serde_saphyr::from_str(rules).unwrap();
+    let mut texts = Vec::new();
+    for group in rules["groups"].as_array_mut().unwrap() {
+        for rule in group["rules"].as_array_mut().unwrap() {
+            let annotations = rule["annotations"].take();
+            texts.extend(["summary", "next"].map(|key| annotations[key].as_str().unwrap().to_owned()));
+        }
+    }
+    (rules, texts)
+}
+
+/// Stdout is a pipe here, so only `--lang` chooses the language.
+#[test]
+fn chinese_rules_differ_only_in_their_texts() {
+    let strict = json!({ "monitoring": { "from": ["10.99.16.9"] }, "kuboard": { "audit": "strict" } });
+    let value = regex::Regex::new(r"\{\{.*?\}\}").unwrap();
+    let values =
+        |text: &str| value.find_iter(text).map(|found| found.as_str().to_owned()).collect::<BTreeSet<_>>();
+
+    for watched in [Watched::with_everything(), Watched::new(&strict)] {
+        watched.run(&WRITE, 0);
+        let (scrape, (rules, english)) = (watched.read(SCRAPE), split_annotations(&watched.read(RULES)));
+        watched.run(&WRITE_CHINESE, 0);
+        let (same_rules, chinese) = split_annotations(&watched.read(RULES));
+        assert_eq!((watched.read(SCRAPE), same_rules), (scrape, rules));
+
+        for (english, chinese) in english.iter().zip(&chinese) {
+            let is_command = english.starts_with("kuboard-ha ");
+            assert!(if is_command { chinese == english } else { has_chinese(chinese) }, "{chinese}");
+            assert!(english_lines(chinese, |_| false).is_empty(), "{chinese}");
+            assert_eq!(values(chinese), values(english));
+        }
+    }
+}
+
 #[test]
 fn haproxy_without_the_exporter_is_no_target() {
     let mut watched = Watched::with_everything();
@@ -197,6 +236,9 @@ fn prometheus_accepts_the_files_and_the_metrics() {
         watched.promtool(&["check", "rules", RULES], Stdio::null());
         fs::write(watched.path("status.prom"), watched.metrics()).unwrap();
         watched.promtool(&["check", "metrics"], File::open(watched.path("status.prom")).unwrap().into());
+
+        watched.run(&WRITE_CHINESE, 0);
+        watched.promtool(&["check", "rules", RULES], Stdio::null());
     }
 }
 

@@ -37,7 +37,10 @@ fn install(builder: &mut PlanBuilder<'_>, host: &HostName) -> JobId {
     if !(is_balancer && brings_own) {
         job.packages(
             &["haproxy"],
-            choose("it publishes the metrics to monitoring.from", "它向 monitoring.from 发布指标"),
+            choose(
+                "it serves the metrics to the addresses in monitoring.from",
+                "用于向 monitoring.from 中的地址提供指标",
+            ),
         );
     }
     job.user(USER, HOME);
@@ -62,7 +65,10 @@ fn start(builder: &mut PlanBuilder<'_>, host: &HostName, listen: SocketAddr) {
     job.enabled(UNIT);
     job.reloaded_units(UNIT);
     if restart(&mut job) {
-        let reason = Reason::Needed(tr!("Prometheus reads the metrics there", "Prometheus 从那里读取指标"));
+        let reason = Reason::Needed(tr!(
+            "Prometheus reads the metrics from this proxy",
+            "Prometheus 通过这个代理读取指标"
+        ));
         job.wait(ResourceId::new("monitoring", "proxy"), answers(listen), reason, limits::UNIT);
     }
     job.done();
@@ -76,7 +82,7 @@ fn restart(job: &mut JobBuilder<'_, '_>) -> bool {
     let (why, risk) = match state.filter(|state| state.active == Active::Active) {
         Some(_) if predicted.runs_with(UNIT, &STAMP) => return false,
         Some(_) => (choose("so that it uses its new settings", "使新设置生效"), Risk::Restart),
-        None => (choose("it does not run", "没有运行"), Risk::None),
+        None => (choose("it is not running", "没有运行"), Risk::None),
     };
     job.unit(UNIT, UnitChange::Restart, &STAMP, Reason::Needed(why.to_owned()), risk, limits::UNIT);
     true

@@ -10,6 +10,7 @@ use super::{exporter_name, metrics_path};
 use crate::facts::Facts;
 use crate::facts::model::HostFacts;
 use crate::inventory::{Inventory, Service};
+use crate::language::is_chinese;
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
 use crate::template;
@@ -56,7 +57,7 @@ pub(crate) fn scrape_configuration(inventory: &Inventory, facts: &Facts) -> Resu
     Ok(render(template!("monitoring/scrape.yml"), &values)?.masked())
 }
 
-/// The rules for the scraped services, and for the metrics of `status`.
+/// The rules for the scraped services, and for the metrics of `status`. Only their annotations depend on the language.
 pub(crate) fn alert_rules(inventory: &Inventory, facts: &Facts) -> Result<String, RenderError> {
     let selector = |service| {
         job(service, inventory, facts).map(|job| format!("job=\"{}\"", job.name)).unwrap_or_default()
@@ -67,6 +68,7 @@ pub(crate) fn alert_rules(inventory: &Inventory, facts: &Facts) -> Result<String
         etcd => selector(Service::Etcd),
         questdb => selector(Service::Questdb),
         haproxy => selector(Service::LoadBalancer),
+        is_chinese => is_chinese(),
         replicas => Service::Kuboard.hosts(inventory).len(),
         forwards => !inventory.forwarded_ports().is_empty(),
         is_strict => inventory.strict_audit_log().is_some(),
