@@ -1,5 +1,7 @@
 //! Finds English in text that should be Chinese.
 
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -55,7 +57,7 @@ fn english_phrases(line: &str) -> Vec<String> {
 
         match before.map(regex::Match::as_str) {
             Some(before) if is_function_word || is_lower_case && is_word(before) => {
-                phrases.push(format!("{before} {word}"))
+                phrases.push(format!("{before} {word}"));
             }
             // The space tells a word of a sentence from a part of a name.
             None if is_function_word => phrases.push(format!(" {word} ")),
