@@ -23,7 +23,7 @@ pub use effects::effects;
 pub(crate) use files::{FOLDER, UNIT, USER};
 pub use files::{curl_options, member_name};
 pub(crate) use health::tls_error;
-pub(crate) use plan::{Postponed, apply, has_lost_address, reaches_etcd, start_unless_in_use};
+pub(crate) use plan::{Postponed, STAGE, apply, has_lost_address, reaches_etcd, start_unless_in_use};
 pub use plan::{create_network, retire, start};
 pub use requests::requests;
 pub(crate) use requests::{ready, uses};

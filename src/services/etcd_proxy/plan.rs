@@ -28,7 +28,7 @@ use crate::shell::{Procedure, TITLE};
 
 /// The name of the step that creates the Docker network.
 pub const CREATE: &str = "etcd-proxy.network";
-pub(super) const STAGE: &str = "etcd-proxy";
+pub(crate) const STAGE: &str = "etcd-proxy";
 
 /// Adds the job that creates the Docker network of the replica on `host`, after the job that starts Docker. `None` if it cannot have one.
 pub fn create_network(builder: &mut PlanBuilder<'_>, host: &HostName, docker: &JobId) -> Option<JobId> {

@@ -189,7 +189,11 @@ fn proxy(evidence: &Evidence) -> Option<Cause> {
     let line = log(evidence).iter().rev().find(is_about_proxy)?;
     Some(Cause::new(
         "kuboard.proxy",
-        tr!("The replica tries to reach etcd through a proxy: {}.", "副本通过代理服务器访问 etcd：{}。", plain(line)),
+        tr!(
+            "The replica tries to reach etcd through a proxy: {}.",
+            "副本通过代理服务器访问 etcd：{}。",
+            plain(line)
+        ),
         tr!(
             "`kuboard-ha up` adds etcd's addresses to NO_PROXY when it creates a container. Remove the current container on the host, then run `kuboard-ha up`:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
             "`kuboard-ha up` 会在新容器的 NO_PROXY 中加入 etcd 的地址。请先在主机上删除这个容器，再执行 `kuboard-ha up`：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
@@ -242,8 +246,7 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
 fn no_etcd(evidence: &Evidence) -> Option<Cause> {
     let mut last_start = log(evidence).iter().rev().take_while(|line| !line.contains(SERVER_ENDED));
     let line = last_start.find(|line| line.contains("failed to initialize server"))?;
-    let message =
-        tr!("etcd does not answer Kuboard: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
+    let message = tr!("etcd does not answer Kuboard: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
     let hint = choose(
         "check whether etcd is healthy and whether the container can reach it:\n  kuboard-ha status",
         "查看 etcd 是否健康，以及容器能否连接它：\n  kuboard-ha status",

@@ -267,8 +267,10 @@ fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
         (TITLE, tr!("keep Docker from blocking forwarded packets", "防止 Docker 拦截转发的数据包")),
     ];
     let procedure = Procedure::new(KEEP_FORWARDING, include_str!("forwarding.sh"), args);
-    let reason =
-        Reason::Needed(tr!("this host forwards packets from other sources", "这台主机在转发其他来源的数据包"));
+    let reason = Reason::Needed(tr!(
+        "this host forwards packets from other sources",
+        "这台主机在转发其他来源的数据包"
+    ));
     job.call(ResourceId::new("file", forwarding_file()), procedure, reason, Risk::None, limits::QUICK);
 }
 

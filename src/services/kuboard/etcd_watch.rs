@@ -99,7 +99,10 @@ fn start(job: &mut JobBuilder<'_, '_>) {
         Some(_) => (UnitChange::Restart, choose("to apply its new settings", "使新设置生效")),
         None => (
             UnitChange::Start,
-            choose("Kuboard does not notice when an etcd member hangs", "Kuboard 察觉不到没有响应的 etcd 成员"),
+            choose(
+                "Kuboard does not notice when an etcd member hangs",
+                "Kuboard 察觉不到没有响应的 etcd 成员",
+            ),
         ),
     };
     job.unit(UNIT, change, &STAMP, Reason::Needed(why.to_owned()), Risk::None, limits::QUICK);

@@ -36,22 +36,21 @@ pub(super) struct Before {
     pub image: Vec<JobId>,
 }
 
-/// If QuestDB's host still needs Docker, it has the most packages, so all others wait for it. It starts etcd and QuestDB before it prepares
-/// its own replica.
-pub(super) fn before(builder: &PlanBuilder<'_>, host: &HostName, is_first: bool) -> Before {
-    let lacks_docker = |busy: &&HostName| {
-        builder.observed.host(busy).is_some_and(|observed| observed.docker == Observed::Known(None))
-    };
-    let Some(busy) = host_with_java(builder).filter(lacks_docker) else { return Before::default() };
+/// If QuestDB's host still needs Docker, it has the most to install. So only the host of the first replica prepares its replica before
+/// etcd and QuestDB work.
+pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
+    let busy = host_with_java(builder).and_then(|host| builder.observed.host(host));
+    if busy.is_none_or(|observed| observed.docker != Observed::Known(None)) {
+        return Before::default();
+    }
 
     let etcd = builder.milestone(Milestone::StoreReady);
     let databases = [etcd.clone(), builder.milestone(Milestone::AuditReady)].concat();
-    if builder.inventory.uses_etcd_proxy() {
-        return Before { docker: if host == busy { databases } else { Vec::new() }, image: Vec::new() };
+    Before {
+        docker: if is_first { Vec::new() } else { databases },
+        // A pull on a member would keep etcd from starting, and so the other hosts from pulling.
+        image: if builder.inventory.uses_etcd_proxy() { Vec::new() } else { etcd },
     }
-
-    // A pull on a member would keep etcd from starting, and so the other hosts from pulling.
-    Before { docker: if is_first { Vec::new() } else { databases }, image: etcd }
 }
 
 /// The host of a new Kuboard that needs both Java and Docker, if another one can have the first replica. What it has already does not

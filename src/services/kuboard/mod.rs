@@ -58,6 +58,7 @@ pub(crate) use etcd_watch::{ERROR_FILE as WATCH_ERROR, UNIT as WATCH_UNIT};
 pub use missing_agents::{MISSING as MISSING_AGENTS, is_settled};
 pub use names::{CONTAINER, ENV_FILE, SERVED};
 pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER, port_in_image};
+pub(crate) use plan::STAGE;
 pub use plan::plan;
 pub use profile::profile;
 pub use replica::{renew, stop};

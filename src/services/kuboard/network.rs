@@ -69,10 +69,7 @@ pub(super) fn test(builder: &mut PlanBuilder<'_>, host: &HostName, created: JobI
     );
     let mut job = builder.job(passed.name, STAGE, host);
     job.after([&tested]).guard(
-        choose(
-            "the replica's new network can reach etcd and QuestDB",
-            "副本的新网络能连接 etcd 和 QuestDB",
-        ),
+        choose("the replica's new network can reach etcd and QuestDB", "副本的新网络能连接 etcd 和 QuestDB"),
         passed,
     );
     job.record(REPLICA_NETWORK, "works");

@@ -113,7 +113,7 @@ fn prepare_host(
     secrets: &SecretJobs,
     is_first: bool,
 ) -> JobId {
-    let mut before = first_start::before(builder, host, is_first);
+    let mut before = first_start::before(builder, is_first);
     let engine = docker::engine(builder, host, &before.docker);
 
     // Only its secrets show that a host has got the role. Without them, an undone edit would leave the network behind.

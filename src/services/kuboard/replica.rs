@@ -420,7 +420,9 @@ pub(super) fn difference(inventory: &Inventory, host: &HostName, observed: &Host
     }
 
     (!found.running).then(|| match found.exit_code {
-        Some(code) => Reason::Differs(tr!("it is not running (exit code {code})", "没有运行（退出码 {code}）")),
+        Some(code) => {
+            Reason::Differs(tr!("it is not running (exit code {code})", "没有运行（退出码 {code}）"))
+        }
         None => Reason::Differs(tr!("it is not running", "没有运行")),
     })
 }

@@ -131,7 +131,9 @@ impl Unusable {
     pub(crate) fn describe(self, server: &Server) -> String {
         let name = &server.host;
         match self {
-            Self::Loopback => tr!("{name} resolves to loopback in the replica", "{name} 在副本中指向回环地址"),
+            Self::Loopback => {
+                tr!("{name} resolves to loopback in the replica", "{name} 在副本中指向回环地址")
+            }
             Self::Unknown => tr!("the replica cannot resolve {name}", "副本无法解析 {name}"),
             Self::NotPassed => tr!(
                 "the replica cannot resolve {name} until `kuboard-ha up` copies it from /etc/hosts",

@@ -45,8 +45,10 @@ fn start_docker(job: &mut JobBuilder<'_, '_>) {
         engine(observed).is_none() && matches!(observed.units.get(DOCKER_UNIT), Some(Some(_)))
     };
     if job.predicted().is_some_and(is_stopped) {
-        let reason =
-            Reason::Needed(tr!("a later start of Docker would restart the replica", "否则它下次启动时也会启动副本"));
+        let reason = Reason::Needed(tr!(
+            "a later start of Docker would restart the replica",
+            "否则它下次启动时也会启动副本"
+        ));
         job.unit(DOCKER_UNIT, UnitChange::Start, &[], reason, Risk::None, limits::READY);
     }
 }

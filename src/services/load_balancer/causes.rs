@@ -83,7 +83,10 @@ pub(crate) fn packet_loss() -> Cause {
 pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
     let (why, hint) = match verdict {
         BalancerVerdict::Blind => (
-            choose("Keepalived's check script cannot probe the network.", "Keepalived 的检查脚本无法探测网络。"),
+            choose(
+                "Keepalived's check script cannot probe the network.",
+                "Keepalived 的检查脚本无法探测网络。",
+            ),
             tr!(
                 "the script needs perl or python3, and raw sockets. On the host:\n  {}",
                 "它需要 perl 或 python3，以及原始套接字。在该主机上执行：\n  {}",

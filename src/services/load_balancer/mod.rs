@@ -60,6 +60,7 @@ pub use files::machine_name;
 pub use profile::profile;
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
+pub(crate) use rollout::STAGE;
 pub(crate) use running_balancers::find_installed;
 pub(crate) use served::{renewal, served_expiry};
 pub(crate) use strict_audit::ends as ends_strict_audit;

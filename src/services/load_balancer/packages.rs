@@ -27,7 +27,9 @@ pub(super) fn packages(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, h
         let why = match needed.as_slice() {
             [("haproxy", _)] => choose("it distributes requests", "它分发请求"),
             [_] => choose("it moves the floating address", "它负责地址漂移"),
-            _ => choose("they distribute requests and move the floating address", "它们负责分发请求和地址漂移"),
+            _ => {
+                choose("they distribute requests and move the floating address", "它们负责分发请求和地址漂移")
+            }
         };
         if job.packages(&names, why) {
             job.after(&replica);

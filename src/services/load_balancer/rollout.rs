@@ -29,7 +29,7 @@ use super::{
     packages, strict_audit, switch,
 };
 
-pub(super) const STAGE: &str = "balancer";
+pub(crate) const STAGE: &str = "balancer";
 
 /// Adds the jobs for all reachable balancer hosts.
 pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
@@ -276,11 +276,9 @@ fn run(
 
     let (change, reason, risk) = match state {
         Some(state) if matches!(state.active, Active::Active | Active::Reloading) => match &state.running {
-            Observed::Known(Some(_)) if !predicted.runs_with(unit, &stamp) => (
-                change,
-                Reason::Needed(tr!("to apply its new configuration", "使新配置生效")),
-                Risk::Restart,
-            ),
+            Observed::Known(Some(_)) if !predicted.runs_with(unit, &stamp) => {
+                (change, Reason::Needed(tr!("to apply its new configuration", "使新配置生效")), Risk::Restart)
+            }
             Observed::Known(None) => (
                 UnitChange::Restart,
                 Reason::Needed(tr!("its running configuration is unknown", "无法确定它正在使用的配置")),

@@ -37,7 +37,11 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
         ))
     } else {
         is_newer.then(|| {
-            tr!("its data was written by a version newer than {}", "它的数据是比 {} 更新的版本写入的", questdb.version)
+            tr!(
+                "its data was written by a version newer than {}",
+                "它的数据是比 {} 更新的版本写入的",
+                questdb.version
+            )
         })
     };
 

@@ -48,7 +48,10 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     ]) {
         return Some(Cause::new(
             "questdb.java-too-old",
-            choose("QuestDB was started with a Java version older than 11.", "启动 QuestDB 的 Java 版本低于 11。"),
+            choose(
+                "QuestDB was started with a Java version older than 11.",
+                "启动 QuestDB 的 Java 版本低于 11。",
+            ),
             choose(
                 "set questdb.flavour: rt, or choose a newer Java on the host:\n  update-alternatives --config java",
                 "设置 questdb.flavour: rt，或者在主机上选择较新的 Java：\n  update-alternatives --config java",

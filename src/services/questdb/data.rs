@@ -189,8 +189,10 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             "{dir}/db was written by {by}. QuestDB {wanted} cannot read data from newer versions, and may damage it.",
             "{dir}/db 是 {by} 写入的。QuestDB {wanted} 无法读取较新版本的数据，还可能损坏它。"
         );
-        let hint =
-            tr!("set questdb.version to the version that wrote the data", "把 questdb.version 设为写入数据的版本");
+        let hint = tr!(
+            "set questdb.version to the version that wrote the data",
+            "把 questdb.version 设为写入数据的版本"
+        );
         return Some((Severity::Blocked, "questdb.newer-data", message, hint));
     }
 

@@ -181,7 +181,9 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "confirmed") else { return };
     let Some(predicted) = job.predicted().cloned() else { return };
-    procedure.args.insert(TITLE, tr!("delete audit records older than {days} days", "删除 {days} 天前的审计记录"));
+    procedure
+        .args
+        .insert(TITLE, tr!("delete audit records older than {days} days", "删除 {days} 天前的审计记录"));
     let which = match &predicted.capabilities.questdb.audit_records {
         Some(AuditRecords::Expired { before, count }) => {
             procedure.args.insert("bound", before.clone());

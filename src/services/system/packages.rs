@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::STAGE;
 use crate::facts::capabilities::Bundled;
-use crate::facts::model::{Facts, HostFacts};
+use crate::facts::model::Facts;
 use crate::inventory::Inventory;
 use crate::inventory::model::Transfer;
 use crate::language::{choose, tr};
@@ -12,13 +12,16 @@ use crate::limits;
 use crate::plan::model::{Action, Job, JobId, Reason, Risk, StageId, Step};
 use crate::resource::{Artifact, HostName, ResourceId};
 use crate::services::common::earlier_plans;
-use crate::services::common::jobs::{CLOSE_JOB, SYSTEM_JOB};
+use crate::services::common::jobs::{CLOSE_JOB, DOCKER_JOB, SYSTEM_JOB};
 use crate::services::kuboard::KEEP_FORWARDING;
+use crate::services::{etcd_proxy, kuboard, load_balancer, questdb};
 
 const JOB: &str = "system.packages";
+const REPLICA_JOB: &str = "kuboard.packages";
 const CURL: &str = "curl";
 
-/// Gives each host at most one step that installs packages, and the files for it if they come from a bundle.
+/// Gives each host one step that installs its packages, and the files for it if they come from a bundle. [`before_replica`] has the one
+/// case with a second step.
 pub(crate) fn collect_packages(jobs: &mut Vec<Job>, inventory: &Inventory, facts: &Facts) {
     for host in inventory.hosts.keys() {
         let Some(observed) = facts.host(host) else { continue };
@@ -26,9 +29,17 @@ pub(crate) fn collect_packages(jobs: &mut Vec<Job>, inventory: &Inventory, facts
             continue;
         }
 
-        merge(jobs, inventory, host, observed);
+        // A host that downloads an archive would install curl by itself.
+        let needs_curl = inventory.transfer == Transfer::Pull && !observed.has_package(CURL);
+        let first = empty_job(JOB, STAGE, host, BTreeSet::new());
         if let Some(Bundled::Used(parcel)) = &observed.capabilities.network.bundled {
+            merge(jobs, first, needs_curl, |_| true);
             add_parcel(jobs, host, &parcel.artifact());
+        } else if let Some(databases) = before_replica(jobs, host) {
+            merge(jobs, first, needs_curl, |job| !serves_replica(job));
+            merge(jobs, empty_job(REPLICA_JOB, kuboard::STAGE, host, databases), false, serves_replica);
+        } else {
+            merge(jobs, first, needs_curl, |_| true);
         }
     }
 }
@@ -37,22 +48,39 @@ fn is_package(step: &Step) -> bool {
     matches!(step.action, Action::Package { .. })
 }
 
-/// Moves the packages of a host into a job of their own, if they would take several transactions.
-fn merge(jobs: &mut Vec<Job>, inventory: &Inventory, host: &HostName, observed: &HostFacts) {
-    // A host that downloads an archive would install curl by itself.
-    let needs_curl = inventory.transfer == Transfer::Pull && !observed.has_package(CURL);
+/// The jobs that Docker waits for on the QuestDB host of a new Kuboard (`kuboard::first_start`). The first replica runs on another host
+/// and needs only QuestDB from this one, so this host installs the packages of its own replica and balancer while that replica starts.
+fn before_replica(jobs: &[Job], host: &HostName) -> Option<BTreeSet<JobId>> {
+    let docker = jobs.iter().find(|job| job.id == JobId::new(DOCKER_JOB, host))?;
+    let is_own_questdb = |job: &Job| job.host == *host && job.stage.0 == questdb::STAGE;
+    let waits = jobs.iter().any(|job| is_own_questdb(job) && docker.after.contains(&job.id));
+    (waits && docker.steps.iter().any(is_package)).then(|| docker.after.clone())
+}
+
+fn serves_replica(job: &Job) -> bool {
+    let stages = [kuboard::STAGE, etcd_proxy::STAGE, load_balancer::STAGE];
+    stages.contains(&job.stage.0.as_str()) && job.steps.iter().any(is_package)
+}
+
+fn empty_job(name: &str, stage: &str, host: &HostName, after: BTreeSet<JobId>) -> Job {
+    let (id, stage) = (JobId::new(name, host), StageId(stage.to_owned()));
+    Job { id, stage, host: host.clone(), after, guards: Vec::new(), steps: Vec::new(), undo: Vec::new() }
+}
+
+/// Moves the packages of the `chosen` jobs on its host into the job `merged`, if they would take several transactions.
+fn merge(jobs: &mut Vec<Job>, mut merged: Job, needs_curl: bool, chosen: impl Fn(&Job) -> bool) {
+    let is_chosen = |job: &Job| job.host == merged.host && chosen(job);
     let downloads =
         |step: &Step| needs_curl && matches!(&step.action, Action::Stage { artifact } if !artifact.is_file());
 
-    let steps = || jobs.iter().filter(|job| job.host == *host).flat_map(|job| &job.steps);
+    let steps = || jobs.iter().filter(|job| is_chosen(job)).flat_map(|job| &job.steps);
     let adds_curl = steps().any(downloads);
     if steps().filter(|step| is_package(step)).count() + usize::from(adds_curl) < 2 {
         return;
     }
 
-    let id = JobId::new(JOB, host);
     let (mut first_steps, mut installations) = (Vec::new(), Vec::new());
-    for job in jobs.iter_mut().filter(|job| job.host == *host) {
+    for job in jobs.iter_mut().filter(|job| is_chosen(job)) {
         // An upload needs nothing of the host, so it runs during the transaction.
         if !job.steps.is_empty() && job.steps.iter().all(|step| matches!(step.action, Action::Stage { .. })) {
             job.after.retain(|id| ![SYSTEM_JOB, CLOSE_JOB].contains(&id.name()));
@@ -60,7 +88,7 @@ fn merge(jobs: &mut Vec<Job>, inventory: &Inventory, host: &HostName, observed: 
         if !job.steps.iter().any(|step| is_package(step) || downloads(step)) {
             continue;
         }
-        job.after.insert(id.clone());
+        job.after.insert(merged.id.clone());
         // Docker's package starts Docker.
         let keeps_forwarding =
             |step: &mut Step| matches!(&step.action, Action::Call(call) if call.name == KEEP_FORWARDING);
@@ -68,13 +96,9 @@ fn merge(jobs: &mut Vec<Job>, inventory: &Inventory, host: &HostName, observed: 
         installations.extend(job.steps.extract_if(.., |step| is_package(step)));
     }
 
-    let place = jobs.iter().position(|job| job.after.contains(&id)).unwrap_or_default();
-    let steps = first_steps.into_iter().chain([transaction(&installations, adds_curl)]).collect();
-    let (stage, host) = (StageId(STAGE.to_owned()), host.clone());
-    jobs.insert(
-        place,
-        Job { id, stage, host, after: BTreeSet::new(), guards: Vec::new(), steps, undo: Vec::new() },
-    );
+    let place = jobs.iter().position(|job| job.after.contains(&merged.id)).unwrap_or_default();
+    merged.steps = first_steps.into_iter().chain([transaction(&installations, adds_curl)]).collect();
+    jobs.insert(place, merged);
 }
 
 /// The step that replaces these. It may take as long as all of them.
