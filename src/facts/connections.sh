@@ -101,7 +101,8 @@ connect_from_container() {
 # exchange_vrrp OWN PEER...: sends packets of IP protocol 112 to other balancers, which do the same at this moment, and prints
 # `vrrp PEER yes|no`, or nothing for a peer in another network. Keepalived ignores packets of an unknown version.
 # vrrp.pl and vrrp.py get a number of turns, their own address and PEER=INTERFACE-INDEX=HARDWARE-ADDRESS words. They send through a packet
-# socket: with a normal one, connection tracking would take the packets of the peer for replies and accept them.
+# socket: with a normal one, connection tracking would take the packets of the peer for replies and accept them. The last byte of a
+# packet says whether its sender has heard all peers. Until each peer has said so, a host that has heard them all sends for another second.
 exchange_vrrp() {
 	own=$1
 	shift

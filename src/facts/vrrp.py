@@ -17,18 +17,22 @@ for peer, index, hardware in targets:
     while total >> 16:
         total = (total >> 16) + (total & 65535)
     head = head[:10] + struct.pack("!H", ~total & 65535) + head[12:]
-    packets.append((head + b"\xf0kuboard-ha\0", (socket.if_indextoname(int(index)), 2048, 0, 0, bytes.fromhex(hardware))))
+    packets.append((head + b"\xf0kuboard-ha", (socket.if_indextoname(int(index)), 2048, 0, 0, bytes.fromhex(hardware))))
 
 missing, done = {peer for peer, _, _ in targets}, None
+listening = set(missing)
 for turn in range(int(sys.argv[1])):
     for packet, address in packets:
-        send.sendto(packet, address)
+        send.sendto(packet + (b"\0" if done is None else b"\1"), address)
     time.sleep(0.1)
     while select.select([receive], [], [], 0)[0]:
-        missing.discard(receive.recvfrom(2048)[1][0])
+        packet, (sender, _) = receive.recvfrom(2048)
+        missing.discard(sender)
+        if packet.endswith(b"kuboard-ha\1"):
+            listening.discard(sender)
     if done is None and not missing:
         done = turn
-    if done is not None and turn > done + 9:
+    if done is not None and turn > done + (9 if listening else 0):
         break
 
 for peer, _, _ in targets:
