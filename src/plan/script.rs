@@ -189,7 +189,10 @@ fn change_unit(unit: &str, change: UnitChange, stamp: &[String]) -> String {
 
     let mut text = match change {
         UnitChange::DaemonReload => format!("reload_for {unit}"),
-        UnitChange::Enable => format!("systemctl enable --quiet {unit}"),
+        // A package may have enabled it meanwhile. Doing so again takes half a second if it also has a SysV script.
+        UnitChange::Enable => format!(
+            "[ \"$(systemctl is-enabled {unit} 2>&1)\" = enabled ] || systemctl enable --quiet {unit}"
+        ),
         UnitChange::DisableNow => format!("systemctl disable --quiet --now {unit}"),
         UnitChange::Start => format!("systemctl start {unit}"),
         UnitChange::StartNoBlock => format!("systemctl start --no-block {unit}"),
