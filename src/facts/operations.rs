@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use crate::facts::manifest::{FORMAT_2_ADOPTION, FORMAT_2_RESTORE, FORMAT_2_ROTATION, OPERATION, is_word};
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
+use crate::language::choose;
 use crate::resource::HostName;
 use crate::secret::SecretId;
 
@@ -60,6 +61,22 @@ impl OperationKind {
         }
     }
 
+    /// Its name in the user's language.
+    pub(crate) fn word(self) -> &'static str {
+        let chinese = match self {
+            Self::Restore => "恢复",
+            Self::Migration => "迁移",
+            Self::Acceptance => "丢失确认",
+            Self::Rotation => "轮换",
+            Self::Adoption => "接管",
+            Self::Stop => "停止",
+            Self::Uninstall => "卸载",
+            Self::Deletion => "删除",
+            Self::Start => "启动",
+        };
+        choose(self.as_str(), chinese)
+    }
+
     pub(crate) fn stops_or_starts(self) -> bool {
         matches!(self, Self::Stop | Self::Uninstall | Self::Deletion | Self::Start)
     }
@@ -86,6 +103,16 @@ impl OperationState {
             Self::Abandoned => "abandoned",
             Self::Done => "done",
         }
+    }
+
+    /// Its name in the user's language.
+    pub(crate) fn word(self) -> &'static str {
+        let chinese = match self {
+            Self::Started => "已开始",
+            Self::Abandoned => "已放弃",
+            Self::Done => "已完成",
+        };
+        choose(self.as_str(), chinese)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The results of requests to a resident shell.
 
-use crate::language::{choose, tr};
+use crate::language::{tr, user_on_machine};
 use crate::shell::JobScript;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -137,10 +137,11 @@ impl Holder {
 
     /// `alice on bastion-1, started 3 min ago`. `now` is the host's time in seconds since the epoch.
     pub fn describe(&self, now: u64) -> String {
-        let who = self.started_by.as_deref().unwrap_or(choose("an unknown user", "未知用户"));
+        let who =
+            self.started_by.as_deref().map_or_else(|| tr!("an unknown user", "未知用户"), user_on_machine);
         let seconds = now.saturating_sub(self.leased_at);
         match (self.leased_at, seconds) {
-            (0, _) => who.to_owned(),
+            (0, _) => who,
             (_, 0..60) => tr!("{who}, started {seconds} s ago", "{who}，{seconds} 秒前开始"),
             (_, 60..7200) => tr!("{who}, started {} min ago", "{who}，{} 分钟前开始", seconds / 60),
             _ => tr!("{who}, started {} h ago", "{who}，{} 小时前开始", seconds / 3600),

@@ -1,7 +1,7 @@
 //! Step titles, as plans, events and scripts show them.
 
 use crate::facts::operations::OperationRecord;
-use crate::language::{choose, tr};
+use crate::language::{choose, spaced, tr};
 use crate::plan::model::{Action, ContainerChange, ImageSource, Reason, SecretChange, Step, UnitChange};
 use crate::resource::Artifact;
 use crate::shell::Procedure;
@@ -120,12 +120,13 @@ pub fn procedure_title(procedure: &Procedure) -> &str {
 /// The meaning of a manifest entry, if it is known.
 fn record_title(entry: &str, value: &str) -> String {
     if let Some(OperationRecord { kind, subject, state, .. }) = OperationRecord::parse(entry, value) {
-        return tr!(
-            "record the {} of {subject} as {}",
-            "记录 {subject} 的操作：{} {}",
-            kind.as_str(),
-            state.as_str()
-        );
+        let subject = match subject.as_str() {
+            "services" => choose("services", "各服务"),
+            "data" => choose("data", "数据"),
+            name => name,
+        };
+        let (kind, subject, state) = (kind.word(), spaced(subject), state.word());
+        return tr!("record the {kind} of {subject} as {state}", "记录{subject}的{kind}{state}");
     }
 
     let known = match (entry, value) {

@@ -105,8 +105,10 @@ pub(crate) fn new_faults(inventory: &Inventory, before: &Facts, now: &Facts) -> 
     for ((service, host), state) in health::availability(inventory, now).services {
         if state.own != State::Works && earlier.of(service, &host).own == State::Works {
             let why = state.own.why().unwrap_or_else(|| tr!("its state is unknown", "状态未知"));
-            findings
-                .push(new_fault(&host, &tr!("{} is not working: {why}", "{} 不可用：{why}", service.title())));
+            findings.push(new_fault(
+                &host,
+                &tr!("{} is not working: {why}", "{} 不可用：{why}", service.title()),
+            ));
         }
     }
 

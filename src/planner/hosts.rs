@@ -22,8 +22,10 @@ pub(super) fn find(
     match state {
         HostState::Unreachable { .. } if facts.without.contains(host) => {
             let message = choose("This run skips this host.", "本次运行跳过这台主机。");
-            let hint =
-                choose("when the host is back, run `up` again without the --without option", "主机恢复后，请不带 --without 再执行 `up`");
+            let hint = choose(
+                "when the host is back, run `up` again without the --without option",
+                "主机恢复后，请不带 --without 再执行 `up`",
+            );
             Some(Finding::on(host, Severity::Warning, "host.left-out", message).hint(hint))
         }
 
@@ -47,8 +49,10 @@ pub(super) fn find(
 /// The advice from ssh, if it has any. For a host that does not answer at all, also the command that leaves it out.
 fn next_step(inventory: &Inventory, facts: &Facts, answered: bool, advice: Option<&str>) -> String {
     if answered {
-        return advice
-            .map_or_else(|| tr!("{CHECK}. Then run `up` again", "{CHECK}，然后再次执行 `up`"), str::to_owned);
+        return advice.map_or_else(
+            || tr!("{CHECK}. Then run `up` again", "{CHECK}，然后再次执行 `up`"),
+            str::to_owned,
+        );
     }
 
     let advice = advice.unwrap_or(CHECK.get());

@@ -1,5 +1,5 @@
-//! Rules that every finished plan must follow. A violation is a bug in this program. The planner blocks a plan that cannot finish, and
-//! the tests check all rules.
+//! Rules that every finished plan must follow. A violation is a bug in this program. Every plan is checked before it runs: if its jobs
+//! would wait for each other, the finding `plan.defect` blocks it. The tests check all rules.
 
 use std::collections::BTreeSet;
 

@@ -639,6 +639,7 @@ fn local_links_are_valid() {
         "CHANGELOG.md",
         "docs/architecture.md",
         "examples/ci/README.md",
+        "examples/ci/README.zh-CN.md",
         "examples/lab/README.md",
         "examples/pictures/README.md",
     ];

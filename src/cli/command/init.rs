@@ -16,7 +16,7 @@ use crate::cli::language::{result_or_error, tr, with_comments};
 use crate::cli::output::console::Console;
 use crate::cli::output::text::clean_line;
 use crate::inventory::LARGEST;
-use crate::inventory::import::{READABLE, VariableFile, import_with};
+use crate::inventory::import::{VariableFile, import_with, what_init_reads};
 use crate::shell::path_word;
 
 /// Print a new inventory, with comments
@@ -150,8 +150,9 @@ fn entries(folder: &Path) -> Vec<PathBuf> {
 
 fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
     let usage = tr!(
-        "run `init` without an argument, or with an existing file:\n  {READABLE}",
-        "请不带参数执行 `init`，或者指定一个已有的文件：\n  {READABLE}"
+        "run `init` without an argument, or with an existing file. {}",
+        "请不带参数执行 `init`，或者指定一个已有的文件。{}",
+        what_init_reads()
     );
     match error.kind() {
         _ if path.is_dir() => {

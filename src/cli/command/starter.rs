@@ -39,7 +39,7 @@ load_balancer:
 
 kuboard:
   hosts: [host-1, host-2, host-3]
-  # After a later change of the URL, agents need their YAML again.
+  # If you change the URL later, you must reapply the YAML of each agent.
   # url: https://kuboard.example.com
   # admin_password: { env: KUBOARD_ADMIN_PASSWORD }   # generated if you leave it out
   # audit: strict                   # refuse all requests while the audit log is down
@@ -47,7 +47,7 @@ kuboard:
 etcd:
   hosts: [host-1, host-2, host-3]
   version: {newest_etcd}                   # the newest tested release
-  tls: all                          # keeps the users of these hosts from the kubeconfigs
+  tls: all                          # stops local users from reading the kubeconfigs
   # data_dir: /var/lib/etcd         # a fast disk of its own is best
 
 questdb:                            # stores the audit log

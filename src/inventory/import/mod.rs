@@ -42,7 +42,7 @@ pub const READABLE: &str =
     "the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond";
 
 /// The hint for a file that [`import`] does not recognise.
-fn what_init_reads() -> String {
+pub(crate) fn what_init_reads() -> String {
     tr!(
         "`init` reads {READABLE}",
         "`init` 可以读取 Ansible（KubeSphere 2.1、kubespray、kubeasz）、KubeKey、RKE 或 Rainbond 的清单"

@@ -134,7 +134,10 @@ fn exposed(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         ports.join(", ")
     );
     let hint = if can_close {
-        choose("`kuboard-ha up` will close the ports with nftables", "`kuboard-ha up` 会用 nftables 关闭这些端口")
+        choose(
+            "`kuboard-ha up` will close the ports with nftables",
+            "`kuboard-ha up` 会用 nftables 关闭这些端口",
+        )
     } else {
         choose(
             "install the nftables package on this host. `kuboard-ha up` will then close the ports",

@@ -323,7 +323,13 @@ fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Re
     if !job.predicted().is_some_and(is_loaded) {
         let args = [
             ("unit", OUTGOING.name.to_owned()),
-            (TITLE, tr!("block other containers from reaching etcd and QuestDB", "阻止其他容器访问 etcd 和 QuestDB")),
+            (
+                TITLE,
+                tr!(
+                    "block other containers from reaching etcd and QuestDB",
+                    "阻止其他容器访问 etcd 和 QuestDB"
+                ),
+            ),
         ];
         let load = Procedure::new(
             LOAD,
@@ -386,7 +392,10 @@ fn belongs_to_other_cluster(inventory: &Inventory, observed: &HostFacts) -> bool
 }
 
 fn remove(job: &mut JobBuilder<'_, '_>) {
-    let why = choose("neither etcd nor QuestDB accepts connections from this host", "etcd 和 QuestDB 都不接受来自这台主机的连接");
+    let why = choose(
+        "neither etcd nor QuestDB accepts connections from this host",
+        "etcd 和 QuestDB 都不接受来自这台主机的连接",
+    );
     job.no_unit(OUTGOING.name, OUTGOING.file, why);
     for path in FILES {
         job.no_file(path, why);

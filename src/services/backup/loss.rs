@@ -49,10 +49,7 @@ pub(crate) fn check_data(builder: &mut PlanBuilder<'_>) {
 
     if *builder.goal == Goal::AcceptDataLoss {
         let reset = reset_replicas(builder, is_emptied);
-        let why = choose(
-            "Kuboard continues without the lost data",
-            "Kuboard 放弃已丢失的数据，继续运行",
-        );
+        let why = choose("Kuboard continues without the lost data", "Kuboard 放弃已丢失的数据，继续运行");
         accept(builder, &history, why, Risk::Replace, &reset);
         builder.end_part(Rest::CheckedLater);
     } else if state != Some(ClusterState::Emptied) {

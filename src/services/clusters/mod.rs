@@ -51,7 +51,10 @@ pub(crate) fn forget_imports(job: &mut JobBuilder<'_, '_>) {
     for entry in finished.map(|(entry, _)| entry.clone()).collect::<Vec<_>>() {
         job.forget(
             &entry,
-            Reason::Needed(tr!("this cluster may be missing from the new data", "新的数据中可能没有这个集群")),
+            Reason::Needed(tr!(
+                "this cluster may be missing from the new data",
+                "新的数据中可能没有这个集群"
+            )),
         );
     }
 }

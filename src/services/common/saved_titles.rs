@@ -7,7 +7,10 @@ const REWORDED: &[(&str, &str)] = &[
     ("create the etcd CA", "create the CA of etcd"),
     ("create the replica's Docker network", "create the Docker network of the replica"),
     ("delete audit records older than {} days", "delete audit records after {} days"),
-    ("delete links and empty directories, and restore the packages' original files", "delete links and empty directories, and restore the files of packages"),
+    (
+        "delete links and empty directories, and restore the packages' original files",
+        "delete links and empty directories, and restore the files of packages",
+    ),
     ("keep Docker from blocking forwarded packets", "keep forwarding on beside Docker"),
     ("record QuestDB's data directory", "record the data directory of QuestDB"),
     ("record that etcd's data is still owned by root", "record that its data still belongs to root"),
@@ -25,15 +28,30 @@ const REWORDED: &[(&str, &str)] = &[
     ("resume {}", "let {} continue"),
     ("retry the failed backup", "try the failed backup again"),
     ("save the current data as a backup", "save the present data as a backup"),
-    ("set aside the data in {} (moved to its subdirectory aside-…, not deleted)", "set aside the data in {} (moved to aside-RUN in it, not deleted)"),
-    ("stop backing up the audit log (existing backups are kept)", "end the backups of the audit log (the existing ones are kept)"),
+    (
+        "set aside the data in {} (moved to its subdirectory aside-…, not deleted)",
+        "set aside the data in {} (moved to aside-RUN in it, not deleted)",
+    ),
+    (
+        "stop backing up the audit log (existing backups are kept)",
+        "end the backups of the audit log (the existing ones are kept)",
+    ),
     ("stop draining {}", "end the drain of {}"),
-    ("stop the manually installed QuestDB, and copy its data from {} to {}", "stop the QuestDB of the user, and copy its data from {} to {}"),
+    (
+        "stop the manually installed QuestDB, and copy its data from {} to {}",
+        "stop the QuestDB of the user, and copy its data from {} to {}",
+    ),
     ("switch to the data from the backup", "put the unpacked backup in place"),
     ("take and verify a backup", "take a backup and prove it"),
-    ("take over {}, and keep the original as {}.before-kuboard-ha", "take over {}, and keep it as {}.before-kuboard-ha"),
+    (
+        "take over {}, and keep the original as {}.before-kuboard-ha",
+        "take over {}, and keep it as {}.before-kuboard-ha",
+    ),
     ("terminate the etcd process", "end the process of etcd"),
-    ("test connections from the replica's new network", "test the connections from the new network of the replica"),
+    (
+        "test connections from the replica's new network",
+        "test the connections from the new network of the replica",
+    ),
     ("unpack the backup next to the current data", "unpack the backup beside the present data"),
 ];
 

@@ -180,10 +180,8 @@ fn intact_settings(observed: &HostFacts) -> Option<Settings> {
 /// The finding about an edit that a restore could not leave out: it forms the cluster with the members and ports of the inventory.
 pub(crate) fn edit_in_restore(inventory: &Inventory, facts: &Facts) -> Option<Finding> {
     if let Some(put_back) = immutable_settings::earlier_values(inventory, facts) {
-        let why = tr!(
-            "the inventory changes a member's name, address or port",
-            "清单修改了成员的名称、地址或端口"
-        );
+        let why =
+            tr!("the inventory changes a member's name, address or port", "清单修改了成员的名称、地址或端口");
         return Some(repair_refused(&why, &put_back));
     }
 

@@ -24,7 +24,8 @@ const DROPS: Text = Text("etcd will close Kuboard's connections", "etcd 会断�
 const BUSY: Text = Text("the members will be too busy to answer in time", "成员会忙得无法及时响应");
 const MEMORY: Text = Text("all members will run out of memory at the same time", "所有成员会同时耗尽内存");
 const SPACE: Text = Text("all members will run out of space at the same time", "所有成员会同时耗尽空间");
-const LATE: Text = Text("the members will be slow to notice that a peer has failed", "成员很晚才会发现其他成员宕机");
+const LATE: Text =
+    Text("the members will be slow to notice that a peer has failed", "成员很晚才会发现其他成员宕机");
 
 /// Without `ETCD_` and `EXPERIMENTAL_`. Settings that are not listed do no harm, or etcd corrects them or does not start.
 const BOUNDS: [(&str, Bound, Text); 16] = [

@@ -406,10 +406,7 @@ pub(super) fn formed_probe(builder: &PlanBuilder<'_>, host: &HostName, hosts: &[
             ("peer_port", etcd.peer_port.to_string()),
             ("client_port", etcd.client_port.to_string()),
             ("names", names.join(" ")),
-            (
-                TITLE,
-                tr!("the member is healthy and all others have joined", "成员健康，且其他成员都已加入"),
-            ),
+            (TITLE, tr!("the member is healthy and all others have joined", "成员健康，且其他成员都已加入")),
         ],
     )
     .read_by(preconditions::FORMED)

@@ -238,7 +238,13 @@ fn announce(job: &mut JobBuilder<'_, '_>) {
 
     let args = [
         ("port", port),
-        (TITLE, tr!("restart etcd if its announcement to the cluster was lost", "如果 etcd 发给集群的通告丢失，就重启 etcd")),
+        (
+            TITLE,
+            tr!(
+                "restart etcd if its announcement to the cluster was lost",
+                "如果 etcd 发给集群的通告丢失，就重启 etcd"
+            ),
+        ),
     ];
     let announce = Procedure::new("etcd.announce", include_str!("sh/announce.sh"), args);
     job.call(member(), announce, reason, Risk::None, limits::START);

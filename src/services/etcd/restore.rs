@@ -82,8 +82,10 @@ pub fn restore(
     if let Some(artifact) = &unpacked.artifact {
         links(&mut job, artifact);
     }
-    let args =
-        [("data_dir", data_dir.clone()), (TITLE, tr!("switch to the data from the backup", "改用备份中的数据"))];
+    let args = [
+        ("data_dir", data_dir.clone()),
+        (TITLE, tr!("switch to the data from the backup", "改用备份中的数据")),
+    ];
     let place = Procedure::new(PLACE, include_str!("sh/place_snapshot.sh"), args);
     let reason = Reason::Needed(tr!("a restore was requested", "按要求恢复"));
     job.call(ResourceId::new("etcd", "snapshot"), place, reason, Risk::Replace, limits::START);
@@ -104,8 +106,10 @@ pub fn restore(
         include_str!("sh/disarm.sh")
     );
     let healthy = Procedure::new(HEALTHY, text, args);
-    let reason =
-        Reason::Needed(tr!("the other members will copy the data from this one", "其他成员从这个成员复制数据"));
+    let reason = Reason::Needed(tr!(
+        "the other members will copy the data from this one",
+        "其他成员从这个成员复制数据"
+    ));
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, limits::START);
     record_restored_cluster(&mut job);
     job.done()

@@ -1,4 +1,5 @@
-//! Decides what runs. Health is judged by this, so that an edit of the inventory is only drift until `up` has applied it.
+//! Decides what runs: the hosts of each service come from `common::placement`, and its settings from the facts. `status`, the confirmation
+//! of `up` and the order of a rolling update are based on this, so an edit of the inventory is only drift until `up` has applied it.
 
 use crate::facts::requests::Probe;
 use crate::facts::{Facts, HostFacts, Observed};

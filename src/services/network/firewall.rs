@@ -145,10 +145,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
             ),
         )
     } else {
-        (
-            BLOCKED,
-            tr!("{place} blocks required connections: {parts}.", "{place}拦截了必需的连接：{parts}。"),
-        )
+        (BLOCKED, tr!("{place} blocks required connections: {parts}.", "{place}拦截了必需的连接：{parts}。"))
     };
 
     let commands = commands(&blocked.openings, observed, inventory.kuboard.hosts.contains(host));

@@ -113,7 +113,10 @@ pub(crate) fn provide(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<
     }
     let mut job = builder.job(CERTIFICATE_JOB, "etcd", host);
     job.after([&JobId::new(AUTHORITY_JOB, &from)]);
-    job.packages(&["curl"], choose("needed to query the etcd members over TLS", "用于通过 TLS 查询 etcd 成员"));
+    job.packages(
+        &["curl"],
+        choose("needed to query the etcd members over TLS", "用于通过 TLS 查询 etcd 成员"),
+    );
     if let Some(reason) = reason {
         store(&mut job, certificate(), SecretChange::Issue { from, host: host.clone(), address }, reason);
     }

@@ -15,8 +15,10 @@ pub(in super::super) const DEFAULT: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA
 /// Earlier releases of 3.5 never use TLS 1.3.
 const FIRST_PATCH_WITH_1_3: u32 = 8;
 
-const NO_HANDSHAKE: Text =
-    Text("no client will be able to connect with etcd's certificates", "任何客户端都无法用 etcd 的证书建立连接");
+const NO_HANDSHAKE: Text = Text(
+    "no client will be able to connect with etcd's certificates",
+    "任何客户端都无法用 etcd 的证书建立连接",
+);
 const NO_START: Text = Text("etcd will not start", "etcd 无法启动");
 
 fn is_set_to(settings: &BTreeMap<String, String>, name: &str, wanted: &str) -> bool {

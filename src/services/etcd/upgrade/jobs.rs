@@ -203,8 +203,10 @@ impl EtcdPlanner<'_, '_> {
         ];
         let store = Procedure::new("etcd.store-members", include_str!("../sh/store_members.sh"), args);
         let mut job = self.builder.job("etcd.store-members", "etcd", host);
-        let reason =
-            Reason::Needed(tr!("otherwise 3.6 would use outdated names and URLs", "否则 3.6 会使用过时的名称和 URL"));
+        let reason = Reason::Needed(tr!(
+            "otherwise 3.6 would use outdated names and URLs",
+            "否则 3.6 会使用过时的名称和 URL"
+        ));
         job.after(after).wait(ResourceId::new("etcd", "members"), store, reason, limits::START);
         job.done()
     }
@@ -218,7 +220,8 @@ impl EtcdPlanner<'_, '_> {
         ];
         let check = Procedure::new("etcd.check-v2", include_str!("../sh/check_v2.sh"), args);
         let mut job = self.builder.job("etcd.check-v2", "etcd", host);
-        let reason = Reason::Needed(tr!("etcd 3.6 does not start with such keys", "有这些键时 etcd 3.6 无法启动"));
+        let reason =
+            Reason::Needed(tr!("etcd 3.6 does not start with such keys", "有这些键时 etcd 3.6 无法启动"));
         job.after(after).call(ResourceId::new("etcd", "data"), check, reason, Risk::None, limits::START);
         job.done()
     }

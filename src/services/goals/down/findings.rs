@@ -169,7 +169,10 @@ impl DownPlanner<'_, '_> {
         );
         let finding = Finding::cluster(Severity::Warning, DOWN_FORWARDED_PORTS, message);
         (!ports.is_empty()).then(|| {
-            finding.hint(choose("point these clients at a different address first", "请先让这些客户端改用其他地址"))
+            finding.hint(choose(
+                "point these clients at a different address first",
+                "请先让这些客户端改用其他地址",
+            ))
         })
     }
 

@@ -153,8 +153,10 @@ pub(crate) fn not_applied(inventory: &Inventory, facts: &Facts, host: &HostName)
         }
         None => return None,
     };
-    let message =
-        tr!("The inventory has not been applied to this host yet: {why}.", "清单还没有应用到这台主机：{why}。");
+    let message = tr!(
+        "The inventory has not been applied to this host yet: {why}.",
+        "清单还没有应用到这台主机：{why}。"
+    );
     let hint = choose(
         "run `kuboard-ha up` first, or use the last applied inventory",
         "先执行 `kuboard-ha up`，或者使用最近一次应用的清单",

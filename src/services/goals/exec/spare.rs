@@ -25,7 +25,9 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
         let what = spaced(what);
         match need {
             Some(Need::Only) => only.push(what),
-            Some(Need::NoOtherWorks) => reasons.push(tr!("no other {what} is working", "没有其他可用的{what}")),
+            Some(Need::NoOtherWorks) => {
+                reasons.push(tr!("no other {what} is working", "没有其他可用的{what}"))
+            }
             Some(Need::Quorum { needed, healthy }) => {
                 reasons.push(tr!(
                     "etcd needs {needed} healthy members for its quorum, but would have only {healthy}",

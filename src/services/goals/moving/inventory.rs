@@ -278,7 +278,10 @@ impl InventoryText {
         if let Some(version) = &cluster.etcd_version {
             self.row(&format!("  version: {version}"), "the version that is running");
         }
-        self.row("  # tls: all", "set it after the adoption: it stops other users from reading the kubeconfigs");
+        self.row(
+            "  # tls: all",
+            "set it after the adoption: it stops other users from reading the kubeconfigs",
+        );
 
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");
