@@ -100,7 +100,7 @@ const ETCD_FIXES: &[(u32, Text)] = &[
     (23, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
     (26, Text("the promotion of a member may be lost", "成员的提升可能丢失")),
     (28, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
-    (30, Text("a dead member cannot be replaced without removing it first", "不先移除宕机的成员就无法替换它")),
+    (30, Text("a dead member cannot be replaced unless it is removed first", "不先移除宕机的成员就无法替换它")),
     (33, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
 ];
 
@@ -113,7 +113,7 @@ const ETCD_3_6_FIXES: &[(u32, Text)] = &[
     (4, Text("a member that was promoted from a learner may fail to start", "由 learner 提升的成员可能无法启动")),
     (5, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
     (9, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
-    (11, Text("a dead member cannot be replaced without removing it first", "不先移除宕机的成员就无法替换它")),
+    (11, Text("a dead member cannot be replaced unless it is removed first", "不先移除宕机的成员就无法替换它")),
     (14, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
 ];
 

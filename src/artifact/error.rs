@@ -297,8 +297,7 @@ impl Error {
                 };
 
                 tr!(
-                    "compare the digest with the publisher's; if it is correct, put it in `{}.sha256`. To compute \
-                     it:\n  {}",
+                    "compare the digest with the publisher's; if they match, put the digest in `{}.sha256`. To compute the digest:\n  {}",
                     "请与发布方的摘要核对；如果无误，把它写入 `{}.sha256`。计算摘要：\n  {}",
                     section(what),
                     command
@@ -350,7 +349,7 @@ impl Error {
 /// The hint for an image whose source is gone.
 pub(crate) fn saved_image(image: &str) -> String {
     tr!(
-        "if the source is gone, the hosts of the other replicas still have the image. On one of them, save it as an archive for kuboard.image_archive:\n  docker save {image} | gzip > kuboard.tar.gz",
+        "if the source is gone, the other Kuboard hosts still have the image. On one of those hosts, save the image as an archive for kuboard.image_archive:\n  docker save {image} | gzip > kuboard.tar.gz",
         "如果来源已不存在，其他副本的主机上仍有这个镜像。可以在那里为 kuboard.image_archive 生成镜像包：\n  docker save {image} | gzip > kuboard.tar.gz"
     )
 }
@@ -378,8 +377,7 @@ impl FetchFailure {
                  file. To test the address:\n  curl -fLO '{url}'", "如果需要代理，请设置 https_proxy；也可以把 `{section}.url` 指向镜像源或本地文件。测试该地址：\n  curl -fLO '{url}'"
             ),
             Self::Tls { .. } => {
-                choose("for a private CA, set SSL_CERT_FILE to a PEM file with its \
-                 certificate; if this machine has no certificates, install ca-certificates", "使用私有 CA 时，请把 SSL_CERT_FILE 指向它的 PEM 证书；如果本机没有任何证书，请安装 ca-certificates")
+                choose("for a private CA, set SSL_CERT_FILE to a PEM file that contains the CA certificate; if this machine has no certificates, install ca-certificates", "使用私有 CA 时，请把 SSL_CERT_FILE 指向它的 PEM 证书；如果本机没有任何证书，请安装 ca-certificates")
                     .into()
             }
             Self::Status { .. } | Self::Truncated { .. } => {

@@ -57,7 +57,7 @@ impl Proxy {
         );
         if address.starts_with("socks5://") {
             own = tr!(
-                "with socks5://, this machine resolves {host}. Use socks5h:// to let the proxy resolve it\notherwise, {own}",
+                "with socks5://, this machine resolves {host}. Use socks5h:// to let the proxy resolve the name\notherwise, {own}",
                 "使用 socks5:// 时，由本机解析 {host}。写成 socks5h:// 则由代理解析\n如果不是解析的问题：{own}"
             );
         }
@@ -84,7 +84,7 @@ pub(crate) fn note(url: &str) -> String {
 pub(super) fn hint(url: &str, failure: Option<&FetchFailure>, direct: String) -> String {
     match Url::parse(url).ok().as_ref().and_then(unusable) {
         Some(Unusable::Login { variable }) => tr!(
-            "in the user name and password in {variable}, write %23 for #, %2F for / and %3F for ?",
+            "encode the user name and password in {variable}: use %23 for #, %2F for / and %3F for ?",
             "在 {variable} 的账号和密码中，请把 # 写成 %23，把 / 写成 %2F，把 ? 写成 %3F"
         ),
         Some(Unusable::Scheme { variable }) => tr!(

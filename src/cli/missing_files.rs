@@ -25,7 +25,7 @@ pub(super) fn note(inventory: &Inventory) -> Option<Finding> {
 
     keys.sort();
     let message = tr!(
-        "These are missing on this machine, so they were not compared with the hosts: {}.",
+        "The following are missing on this machine, so they were not compared with the hosts: {}.",
         "本机缺少以下内容，所以没有与主机比较：{}。",
         keys.join(choose(", ", "、"))
     );

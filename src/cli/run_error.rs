@@ -93,7 +93,7 @@ fn not_locked(errors: &[LeaseError]) -> CliError {
     let mut hints: Vec<String> = errors.iter().flat_map(|error| lease_error(error).hints).collect();
     if errors.iter().any(|error| matches!(error, LeaseError::Locked { .. })) {
         hints.push(
-            tr!("wait until the other run ends, then run the same command again. `up --wait 10m` does that for you. To see whether the other run is still active:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。`up --wait 10m` 会自动等待。查看它是否仍在运行：\n  kuboard-ha status"),
+            tr!("wait until the other run ends, then run the same command again. `up --wait 10m` does this automatically. To see whether the other run is still active:\n  kuboard-ha status", "等另一次运行结束后，再次执行同一条命令。`up --wait 10m` 会自动等待。查看它是否仍在运行：\n  kuboard-ha status"),
         );
     }
     for hint in hints {

@@ -257,11 +257,11 @@ fn unreadable(name: &str, error: &std::io::Error) -> CliError {
             )
         }
         ErrorKind::NotFound => tr!(
-            "give its path as the argument, or set {VARIABLE}. To fetch an existing cluster's inventory from one of its hosts:\n  kuboard-ha init HOST --to FOLDER\nto create a new inventory:\n  kuboard-ha init > {DEFAULT}",
+            "specify the inventory's path as the argument, or set {VARIABLE}. To fetch an existing cluster's inventory from one of its hosts:\n  kuboard-ha init HOST --to FOLDER\nto create a new inventory:\n  kuboard-ha init > {DEFAULT}",
             "请把路径作为参数，或设置 {VARIABLE}。从集群的一台主机取回清单：\n  kuboard-ha init HOST --to FOLDER\n生成新的清单：\n  kuboard-ha init --lang zh > {DEFAULT}"
         ),
         _ => files::hint(error)
-            .unwrap_or(choose("give the path of a file that you can read", "请给出一个可读文件的路径"))
+            .unwrap_or(choose("specify a readable file", "请给出一个可读文件的路径"))
             .to_owned(),
     };
     let finding = Finding::cluster(Severity::Blocked, "inventory.invalid", format!("{name}: {error}"));

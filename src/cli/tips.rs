@@ -57,7 +57,7 @@ pub(super) fn for_mistake(error: &clap::Error, arguments: &[OsString]) -> Option
         "display" => (tr!("to see the state of the cluster:", "查看集群状态："), "status"),
         "-f" | "--file" | "-c" | "--config" | "-i" | "--inventory" => (
             tr!(
-                "pass the inventory as a plain argument, for example:",
+                "specify the inventory as a plain argument, for example:",
                 "清单直接作为参数，不需要选项，例如："
             ),
             "check FILE",

@@ -41,7 +41,7 @@ pub(crate) fn invalid_certificates(milliseconds: i64) -> Option<Cause> {
         "这台主机的时钟比运行 kuboard-ha 的机器{difference}，新签发的证书在这台主机上会无效。"
     );
     let hint = choose(
-        "compare `date -u` on both machines. On the one that is wrong, turn on time synchronisation:\n  timedatectl set-ntp true",
+        "compare `date -u` on both machines. On the machine with the wrong time, turn on time synchronisation:\n  timedatectl set-ntp true",
         "请比较两台机器上 `date -u` 的输出，并在时间不对的那台上开启时间同步：\n  timedatectl set-ntp true",
     );
     Some(Cause::new("host.clock", message, hint))

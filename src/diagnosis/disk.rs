@@ -68,7 +68,7 @@ pub fn noexec(path: &str, point: &str, title: &str) -> Cause {
             "{path} 位于 {point}，它以 noexec 挂载，而 {title} 要从那里运行程序。"
         ),
         tr!(
-            "remount it, and remove noexec from /etc/fstab:\n  mount -o remount,exec {point}",
+            "remount the file system, and remove noexec from /etc/fstab:\n  mount -o remount,exec {point}",
             "重新挂载，并从 /etc/fstab 中去掉 noexec：\n  mount -o remount,exec {point}"
         ),
     )
@@ -83,7 +83,7 @@ pub fn read_only(path: &str, point: &str, title: &str) -> Cause {
             "{path} 位于 {point}，它以只读方式挂载，而 {title} 要写入那里。"
         ),
         tr!(
-            "the kernel may have made it read-only after a disk error. Read the kernel log first:\n  dmesg | tail -n 50\nremount the disk only if the log shows no error:\n  # writing to a damaged file system destroys more data\n  mount -o remount,rw {point}",
+            "the kernel may have made the file system read-only after a disk error. Read the kernel log first:\n  dmesg | tail -n 50\nremount the disk only if the log shows no error:\n  # writing to a damaged file system destroys more data\n  mount -o remount,rw {point}",
             "这可能是内核在磁盘出错后的保护措施。请先查看内核日志：\n  dmesg | tail -n 50\n确认没有错误之后，再重新挂载：\n  # 向已损坏的文件系统写入会毁掉更多数据\n  mount -o remount,rw {point}"
         ),
     )
@@ -199,7 +199,7 @@ pub(super) fn owner(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "data.owner",
         tr!(
-            "{path} belongs to {}, but {} runs as {user} and cannot access it.",
+            "{path} belongs to {}, but {} runs as {user} and cannot access that path.",
             "{path} 属于 {}，而 {} 以用户 {user} 运行，无法访问它。",
             owned.owner,
             profile.title

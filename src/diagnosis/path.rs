@@ -28,7 +28,7 @@ pub(crate) fn closed(observed: &HostFacts, title: &str, user: &str, directory: &
         Cause::new(
             "path.closed",
             tr!(
-                "{title} uses files in {directory} as the user {user}, who cannot enter {}.",
+                "{title} uses files in {directory} as the user {user}, but that user cannot enter {}.",
                 "{title} 以用户 {user} 使用 {directory} 中的文件，但该用户无法进入 {}。",
                 described.join(choose(" and ", "、"))
             ),

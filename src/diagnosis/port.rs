@@ -21,7 +21,7 @@ pub(crate) fn taken_with_key(key: Option<&str>, port: u16, at: &str, by: &str, t
     Cause::new(
         PORT_TAKEN,
         tr!(
-            "Port {port} on {at} is already used by {by}, but {title} needs it.",
+            "Port {port} on {at} is already used by {by}, but {title} needs this port.",
             "{at} 上的端口 {port} 已被 {by} 占用，而 {title} 需要它。"
         ),
         tr!(
@@ -96,7 +96,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "host.address-missing",
         tr!(
-            "No interface on this host has the address {address}, which {} needs to listen on.",
+            "{} needs to listen on {address}, but no interface on this host has that address.",
             "这台主机的网卡上都没有地址 {address}，而 {} 要监听它。",
             evidence.profile.title
         ),

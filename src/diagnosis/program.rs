@@ -59,7 +59,7 @@ pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
                 "{title} 需要库 {library}，但它没有安装。"
             ),
             tr!(
-                "install the package that contains it; find it with: apt-file search {library}, or dnf provides '*/{library}'",
+                "install the package that contains the library. To find the package: apt-file search {library}, or dnf provides '*/{library}'",
                 "安装包含它的软件包；查找方法：apt-file search {library}，或 dnf provides '*/{library}'"
             ),
         ));
@@ -78,7 +78,10 @@ fn not_executed(program: &ProgramEvidence, title: &str) -> Option<Cause> {
                 "{path} is missing, or is a link to a file that does not exist.",
                 "{path} 不存在，或者链接到了不存在的文件。"
             ),
-            choose("run `kuboard-ha up` again to install it", "再次执行 `kuboard-ha up`，它会安装该文件"),
+            choose(
+                "run `kuboard-ha up` again to install the file",
+                "再次执行 `kuboard-ha up`，它会安装该文件",
+            ),
         )),
         "no-loader" => Some(libc(tr!(
             "{path} needs the GNU C library's loader {loader}, which is missing.",

@@ -36,7 +36,7 @@ fn of_unit(unit: &UnitEvidence, evidence: &Evidence) -> Option<Cause> {
             "unit.missing",
             tr!("The unit {name} does not exist.", "单元 {name} 不存在。"),
             choose(
-                "if the unit belongs to a package, reinstall that package. If its file was deleted during this run, `kuboard-ha up` will write it again",
+                "if the unit belongs to a package, reinstall that package. If the unit file was deleted during this run, `kuboard-ha up` will write it again",
                 "如果该单元属于某个软件包，请重新安装这个包。如果单元文件是在本次运行期间被删除的，`kuboard-ha up` 会重新写入",
             ),
         ));

@@ -70,9 +70,9 @@ impl Late {
     /// A sentence without a full stop.
     pub(crate) fn summary(&self, host: &HostName) -> String {
         match self {
-            Self::Systemd => tr!("systemd on {host} does not answer", "{host} 上的 systemd 没有应答"),
-            Self::Docker => tr!("Docker on {host} does not answer", "{host} 上的 Docker 没有应答"),
-            Self::Packages => tr!("rpm on {host} does not answer", "{host} 上的 rpm 没有应答"),
+            Self::Systemd => tr!("systemd on {host} is not responding", "{host} 上的 systemd 没有应答"),
+            Self::Docker => tr!("Docker on {host} is not responding", "{host} 上的 Docker 没有应答"),
+            Self::Packages => tr!("rpm on {host} is not responding", "{host} 上的 rpm 没有应答"),
             Self::Mount(path) => {
                 tr!("the file system {path} on {host} is hanging", "{host} 上的文件系统 {path} 没有响应")
             }
@@ -82,9 +82,11 @@ impl Late {
                     "{host} 上的探测 `{name}` 没有按时结束"
                 )
             }
-            Self::State => tr!("reading the state of {host} takes too long", "读取 {host} 的状态耗时过长"),
+            Self::State => {
+                tr!("reading the state of {host} is taking too long", "读取 {host} 的状态耗时过长")
+            }
             Self::Resolver => {
-                tr!("DNS does not answer the replica on {host}", "DNS 没有应答 {host} 上的副本")
+                tr!("DNS is not answering the replica on {host}", "DNS 没有应答 {host} 上的副本")
             }
             Self::PackageLock(pid) => tr!(
                 "the stopped process {pid} on {host} holds the package manager's lock",

@@ -47,8 +47,7 @@ pub(super) fn timed_out(login: &LoginOutput, stderr: &str, options: &SessionOpti
         );
         return HostError::new(HostErrorKind::Sudo, message).hint(
             choose(
-                "sudo may be waiting for a one-time code, a fingerprint or a directory service. Run it as this user on the host:\n  sudo -S true\n\
-                 if it cannot resolve the host's name, run as root:\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
+                "sudo may be waiting for a one-time code, a fingerprint or a directory service. Test sudo as this user on the host:\n  sudo -S true\nif sudo cannot resolve the host's name, run as root:\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
                 "它可能在等待一次性验证码、指纹，或没有应答的目录服务。请在主机上以该用户执行：\n  sudo -S true\n\
                  如果它无法解析主机名，请以 root 身份执行：\n  echo \"127.0.1.1 $(uname -n)\" >> /etc/hosts",
             ),
@@ -88,7 +87,7 @@ pub(super) fn no_password() -> HostError {
         ),
     )
     .hint(tr!(
-        "write `sudo_password: {{ env: SUDO_PASSWORD }}` under `ssh`, or {}",
+        "add `sudo_password: {{ env: SUDO_PASSWORD }}` under `ssh`, or {}",
         "请在 `ssh` 下写 `sudo_password: {{ env: SUDO_PASSWORD }}`，或者{}",
         sudo_rule("USER ALL=(ALL) NOPASSWD: ALL")
     ))

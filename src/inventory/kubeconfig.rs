@@ -87,7 +87,7 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
     );
     let other = |what: &str| ValueError::new(format!("{file} {what}"), &rewrite);
 
-    let hint = choose("write the path of a kubeconfig on this machine", "请填写本机上 kubeconfig 的路径");
+    let hint = choose("specify the path of a kubeconfig on this machine", "请填写本机上 kubeconfig 的路径");
     let text =
         context.read_file(path, &tr!("cannot read {file}", "无法读取 {file}"), hint).map_err(|error| {
             match error.hint {

@@ -77,7 +77,7 @@ impl<'a> SectionReader<'a> {
                 path,
                 tr!("{} must be a mapping, not {}", "{} 必须是映射，不能是{}", title(path), node.kind()),
                 choose(
-                    "write `key: value` lines, or `{ key: value }`",
+                    "use `key: value` lines, or `{ key: value }`",
                     "请逐行写 `key: value`，或写成 `{ key: value }`",
                 ),
             ),
@@ -271,12 +271,12 @@ pub(crate) fn scalar_at<T>(
         },
         Shape::Null => ValueError::new(
             tr!("{} has no value", "{} 没有值", title(path)),
-            choose("write a value, or remove the key", "请填写一个值，或删除这个键"),
+            choose("add a value, or remove the key", "请填写一个值，或删除这个键"),
         ),
         _ => ValueError::new(
             tr!("{} must be a single value, not {}", "{} 必须是单个值，不能是{}", title(path), node.kind()),
             choose(
-                "write one plain value, without brackets or further lines",
+                "use one plain value, without brackets or further lines",
                 "请只写一个值，不要加括号或换行",
             ),
         ),
@@ -288,7 +288,7 @@ pub(crate) fn scalar_at<T>(
 /// A secret at `path`: `{ env: NAME }` or `{ file: PATH }`.
 pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<SecretSource> {
     let form = choose(
-        "write where the value comes from: `{ env: NAME }` or `{ file: PATH }`",
+        "specify where the value comes from: `{ env: NAME }` or `{ file: PATH }`",
         "请写明值的来源：`{ env: NAME }` 或 `{ file: PATH }`",
     );
     if matches!(node.shape, Shape::Scalar(_)) {
@@ -312,7 +312,7 @@ pub(crate) fn secret(reading: Reading<'_>, node: &Node, path: &str) -> Option<Se
                 title(path)
             );
             let hint = choose(
-                "write the name of the variable that contains the secret; use letters, digits and `_`",
+                "specify the name of the variable that contains the secret, using letters, digits and `_`",
                 "请填写保存该值的变量名，只能使用字母、数字和 `_`",
             );
             reading.report.problem_with_secret(section.at("env"), message, hint);

@@ -78,7 +78,7 @@ pub fn questdb_artifact(questdb: &Questdb, arch: Arch) -> Result<Artifact, NoDig
     if questdb.flavour == QuestdbFlavour::Rt && arch == Arch::Arm64 {
         return Err(NoDigest {
             hint: choose(
-                "the QuestDB release that includes Java is only available for amd64; write `flavour: no-jre`",
+                "the QuestDB release that includes Java is only available for amd64; set `flavour: no-jre`",
                 "自带 Java 的 QuestDB 只有 amd64 版本；请写 `flavour: no-jre`",
             )
             .to_owned(),
@@ -172,8 +172,7 @@ impl Release<'_> {
             version: self.version.to_owned(),
             arch,
             hint: tr!(
-                "compute the digest, compare it with the publisher's, and write it to `{}.sha256.{arch}`:{fetch}\n  \
-                 sha256sum {file}",
+                "compute the digest, compare it with the publisher's, and put it in `{}.sha256.{arch}`:{fetch}\n  sha256sum {file}",
                 "请计算摘要，与发布者给出的核对，再写入 `{}.sha256.{arch}`：{fetch}\n  sha256sum {file}",
                 self.key,
             ),

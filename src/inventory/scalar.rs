@@ -42,7 +42,7 @@ pub(crate) fn port(text: &str) -> Parsed<u16> {
     whole::<u16>(text).filter(|port| *port > 0).ok_or_else(|| {
         ValueError::new(
             tr!("`{text}` is not a valid port", "`{text}` 不是有效的端口"),
-            choose("write a number from 1 to 65535", "请填写 1 到 65535 之间的数字"),
+            choose("use a number from 1 to 65535", "请填写 1 到 65535 之间的数字"),
         )
     })
 }
@@ -52,7 +52,7 @@ pub(crate) fn router_id(text: &str) -> Parsed<u8> {
     whole::<u8>(text).filter(|id| *id > 0).ok_or_else(|| {
         ValueError::new(
             tr!("`{text}` is not a valid virtual router ID", "`{text}` 不是有效的虚拟路由器 ID"),
-            choose("write a number from 1 to 255", "请填写 1 到 255 之间的数字"),
+            choose("use a number from 1 to 255", "请填写 1 到 255 之间的数字"),
         )
     })
 }
@@ -79,7 +79,7 @@ pub(crate) fn duration(text: &str) -> Parsed<Duration> {
             ValueError::new(
                 message,
                 choose(
-                    "write a whole number with ms, s or m: `250ms`, `5s`, `1m`",
+                    "use a whole number with ms, s or m: `250ms`, `5s`, `1m`",
                     "请写整数加 ms、s 或 m，例如 `250ms`、`5s`、`1m`",
                 ),
             )
@@ -104,7 +104,7 @@ pub(crate) fn size(text: &str) -> Parsed<u64> {
         ValueError::new(
             message,
             choose(
-                "write a whole number with KiB, MiB or GiB: `512MiB`, `1GiB`",
+                "use a whole number with KiB, MiB or GiB: `512MiB`, `1GiB`",
                 "请写整数加 KiB、MiB 或 GiB，例如 `512MiB`、`1GiB`",
             ),
         )
@@ -123,7 +123,7 @@ pub(crate) fn address(text: &str) -> Parsed<IpAddr> {
         Some(why) => Err(ValueError::new(
             tr!("`{text}` is {why}: other hosts cannot reach it", "`{text}` 是{why}，其他主机无法访问"),
             choose(
-                "write the address of the host's network interface; `ip address` on the host shows it",
+                "specify the address of the host's network interface; `ip address` on the host shows it",
                 "请填写主机网卡的地址，可在主机上用 `ip address` 查看",
             ),
         )),
@@ -165,7 +165,7 @@ pub(crate) fn endpoint(text: &str) -> Parsed<String> {
     Err(ValueError::new(
         tr!("`{text}` is neither a host name nor an IP address", "`{text}` 既不是主机名，也不是 IP 地址"),
         choose(
-            "write only the name (letters, digits, `.`, `_`, `-`) or the address, without a user or a port",
+            "specify only the name (letters, digits, `.`, `_`, `-`) or the address, without a user or a port",
             "只写名称（字母、数字、`.`、`_`、`-`）或地址，不要带用户和端口",
         ),
     ))
@@ -179,7 +179,7 @@ pub(crate) fn jump(text: &str) -> Parsed<String> {
     Err(ValueError::new(
         tr!("`{text}` is not a valid bastion", "`{text}` 不是有效的跳板机"),
         choose(
-            "write `[user@]host[:port]`; separate several bastions with commas",
+            "use `[user@]host[:port]`; separate several bastions with commas",
             "请写 `[user@]host[:port]`，多台跳板机用逗号分隔",
         ),
     ))
@@ -216,7 +216,7 @@ pub(crate) fn interface(text: &str) -> Parsed<String> {
         ValueError::new(
             tr!("`{text}` is not a network interface", "`{text}` 不是网卡名"),
             choose(
-                "write the name that `ip link` shows on the host, at most 15 characters",
+                "specify the name that `ip link` shows on the host, at most 15 characters",
                 "请填写主机上 `ip link` 显示的名称，最多 15 个字符",
             ),
         )
@@ -280,7 +280,7 @@ pub(crate) fn sha256(text: &str) -> Parsed<Sha256Digest> {
         ValueError::new(
             message,
             choose(
-                "write the 64 hexadecimal digits that `sha256sum FILE` prints",
+                "specify the 64 hexadecimal digits that `sha256sum FILE` prints",
                 "请填写 `sha256sum FILE` 输出的 64 位十六进制数",
             ),
         )
@@ -332,11 +332,11 @@ fn address_hint(text: &str) -> String {
         && whole::<u16>(port).is_some()
     {
         return tr!(
-            "write `{host}` without the port; ports have separate keys",
+            "use `{host}` without the port; ports have separate keys",
             "请写 `{host}`，不要带端口；端口有单独的键"
         );
     }
-    choose("write an IPv4 or IPv6 address, not a name; put a DNS name for SSH in `ssh.host`, and a DNS name for browsers in `kuboard.url`", "请写 IPv4 或 IPv6 地址；SSH 用的域名写在 `ssh.host`，浏览器用的域名写在 `kuboard.url`")
+    choose("use an IPv4 or IPv6 address, not a name; put a DNS name for SSH in `ssh.host`, and a DNS name for browsers in `kuboard.url`", "请写 IPv4 或 IPv6 地址；SSH 用的域名写在 `ssh.host`，浏览器用的域名写在 `kuboard.url`")
         .to_owned()
 }
 

@@ -160,7 +160,7 @@ pub(crate) fn other_sources(source: &str) -> &'static str {
     let prefixes = [CN_ETCD, CN_GITHUB, CN_DOCKER, CN_IMAGE].map(|address| address.split('{').next());
     if fetches_on_demand(source) {
         choose(
-            "this source comes from `mirror: cn`. It fetches each file when it is first requested, so try again in a few minutes. Remove `mirror` to use GitHub, or see `kuboard-ha bundle --help`",
+            "this source comes from `mirror: cn`. The mirror fetches each file on first request, so try again in a few minutes. Remove `mirror` to use GitHub, or see `kuboard-ha bundle --help`",
             "这是 `mirror: cn` 的下载源，它在首次请求时才去获取文件，请几分钟后重试。删除 `mirror` 可改用 GitHub，或参见 `kuboard-ha bundle --help`",
         )
     } else if prefixes.into_iter().flatten().any(|prefix| source.starts_with(prefix)) {

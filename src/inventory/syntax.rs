@@ -73,7 +73,7 @@ fn bracket_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
         ErrorKind::BlockEntryInFlowCollection | ErrorKind::PlainScalarStartsWithDashFlowIndicator => (
             tr!("`-` cannot start an item inside brackets", "括号中的项不能以 `-` 开头"),
             Text(
-                "write a list either as `[a, b]`, or with one `- item` per line",
+                "format a list either as `[a, b]`, or with one `- item` per line",
                 "列表要么写成 `[a, b]`，要么每行写一个 `- item`",
             ),
         ),
@@ -133,12 +133,12 @@ fn line_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
     Some(match kind {
         ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey => (
             tr!("a `:` is missing after a key", "键的后面缺少 `:`"),
-            Text("write each setting as `key: value`", "每项设置都要写成 `key: value`"),
+            Text("format each setting as `key: value`", "每项设置都要写成 `key: value`"),
         ),
         ErrorKind::InvalidColonPlacement | ErrorKind::MappingValueNotAllowed => (
             tr!("this `:` is unexpected", "这里不应该出现 `:`"),
             Text(
-                "check the lines above for a missing `:` or closing bracket; put a value that contains `: ` in quotes",
+                "check the lines above for a missing `:` or closing bracket; quote any value that contains `: `",
                 "请检查上面几行是否漏了 `:` 或右括号；含有 `: ` 的值要加引号",
             ),
         ),
@@ -155,16 +155,17 @@ fn line_mistake(kind: &ErrorKind) -> Option<(String, Text)> {
         ErrorKind::BlockSequenceEntryNotAllowed => (
             tr!("a list item cannot start here", "列表项不能从这里开始"),
             Text(
-                "put each `- item` on a line of its own, or write `[a, b]`",
+                "put each `- item` on a line of its own, or use `[a, b]`",
                 "每个 `- item` 要单独占一行，或者写成 `[a, b]`",
             ),
         ),
         ErrorKind::CommentInterceptedScalar
         | ErrorKind::ExpectedDocumentStart
         | ErrorKind::InvalidDocumentEnd
-        | ErrorKind::InvalidBlockScalarIndent => {
-            (tr!("this text does not fit the lines above it", "这里的内容与上面几行衔接不上"), CHECK_LINES)
-        }
+        | ErrorKind::InvalidBlockScalarIndent => (
+            tr!("this text is inconsistent with the lines above it", "这里的内容与上面几行衔接不上"),
+            CHECK_LINES,
+        ),
         _ => return None,
     })
 }

@@ -255,7 +255,7 @@ fn resolve_entry(
         let error = ValueError::new(
             tr!("a key must be a single value, not {}", "键必须是单个值，不能是{}", key.kind()),
             choose(
-                "write `key: value`; put a value that contains `{`, `[` or `: ` in quotes",
+                "use `key: value`; quote the value if it contains `{`, `[` or `: `",
                 "请写成 `key: value`；含有 `{`、`[` 或 `: ` 的值要加引号",
             ),
         );
@@ -319,7 +319,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
                 "这里不支持 YAML 锚点和别名（`&`、`*`）",
             ),
             choose(
-                "write the value itself; put a value that starts with `&` or `*` in quotes",
+                "use the value itself; quote it if it starts with `&` or `*`",
                 "请直接写出值；以 `&` 或 `*` 开头的值要加引号",
             ),
         ),
@@ -338,7 +338,7 @@ fn syntax_problem(error: &serde_saphyr::Error, body: &str, shift: usize, max_nod
         Error::UnsupportedTag { .. } => ValueError::new(
             choose("YAML tags (`!…`) are not supported here", "这里不支持 YAML 标签（`!…`）"),
             choose(
-                "remove the tag; put a value that starts with `!` in quotes",
+                "remove the tag; quote the value if it starts with `!`",
                 "请删除标签；以 `!` 开头的值要加引号",
             ),
         ),

@@ -341,7 +341,7 @@ impl JobBuilder<'_, '_> {
         let message = match self.link_at(path) {
             Some(target) => {
                 tr!(
-                    "{path} is a link to {target} that kuboard-ha did not create, so it will not be replaced.",
+                    "{path} is a link to {target}. kuboard-ha did not create the link and will not replace it.",
                     "{path} 是指向 {target} 的链接，不是 kuboard-ha 创建的，所以不会被替换。"
                 )
             }

@@ -118,11 +118,11 @@ fn obstacle_of_bundle(host: &HostFacts, package: &str) -> Option<Cause> {
             Some(Cause::new(
                 "bundle.system",
                 tr!(
-                    "This host runs {own}, but the bundle has packages only for {systems}. The host's own package sources cannot provide them either.",
+                    "This host runs {own}, but the bundle has packages only for {systems}. The host's own package sources do not provide the required packages either.",
                     "这台主机的系统是 {own}，但离线包中只有 {systems} 的软件包。主机自己的软件源也无法提供。"
                 ),
                 tr!(
-                    "make the bundle again, and add a HOST that runs {own} and can reach its package sources:\n  {make}",
+                    "rebuild the bundle with an additional HOST that runs {own} and can reach its package sources:\n  {make}",
                     "请重新制作离线包，并加上一台运行 {own} 且能访问软件源的 HOST：\n  {make}"
                 ),
             ))
@@ -149,8 +149,7 @@ fn obstacle_of_bundle(host: &HostFacts, package: &str) -> Option<Cause> {
                 ),
             };
             let hint = tr!(
-                "make the bundle again from this inventory, with a HOST whose package sources have the same updates as this host:\n  {make}\n\
-                 or give this host a package source that works",
+                "rebuild the bundle from this inventory, using a HOST whose package sources offer the updates installed on this host:\n  {make}\nor give this host a working package source",
                 "请用这份清单重新制作离线包，HOST 的软件源要与这台主机处于同一更新级别：\n  {make}\n或者为这台主机配置可用的软件源"
             );
             Some(Cause::new("bundle.packages", message, hint))

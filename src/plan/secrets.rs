@@ -168,7 +168,7 @@ impl<'a> PlanBuilder<'a> {
     /// Adds a warning that secrets are copied from a host without the role.
     fn warn_about_source(&mut self, from: &HostName) {
         let message = tr!(
-            "No reachable host with this role has all of the cluster's secrets, so they will be copied from {from}, which no longer has the role. Anyone who had access to {from} knows them.",
+            "No reachable host with this role has all of the cluster's secrets, so the secrets will be copied from {from}, which no longer has the role. Anyone who had access to {from} knows these secrets.",
             "担任这个角色且能连接的主机都没有集群的全部敏感信息，所以将从已不再担任该角色的 {from} 复制。能访问 {from} 的人都知道这些敏感信息。"
         );
         let hint = tr!(
@@ -190,8 +190,7 @@ impl<'a> PlanBuilder<'a> {
         let severity = if left_out { Severity::Blocked } else { Severity::Unknown };
         let names = unreachable.iter().map(|host| host.as_str()).collect::<Vec<_>>().join(", ");
         let message = tr!(
-            "No reachable host has all of this cluster's secrets. They may be on {names}, which kuboard-ha cannot read now. New \
-             secrets would lock out replicas, users and the agents of imported clusters.",
+            "No reachable host has all of this cluster's secrets. The secrets may be on {names}, but kuboard-ha cannot read from there right now. New secrets would lock out replicas, users and the agents of imported clusters.",
             "能连接的主机都没有这个集群的全部敏感信息。它们可能在 {names} 上，但 kuboard-ha 现在无法读取。重新生成会使副本、用户和已导入集群的 agent 都无法接入。"
         );
         let hint = tr!(
@@ -254,8 +253,7 @@ impl<'a> PlanBuilder<'a> {
         let groups: Vec<String> =
             values.iter().map(|value| names(present, |fingerprint| fingerprint == *value)).collect();
         let message = tr!(
-            "The hosts have different values for the secret {id}: one on {}. They are in use, so choosing the wrong one could lock out \
-             users or replicas.",
+            "The hosts have different values for the secret {id}: one on {}. These values are in use, so choosing the wrong one could lock out users or replicas.",
             "各主机上敏感信息 {id} 的值不同：一种在 {}。有进程正在使用它们，选错会使用户或副本无法接入。",
             groups.join(choose("; another on ", "；另一种在 "))
         );

@@ -77,11 +77,11 @@ fn finding(host: &HostName, late: &Late, severity: Severity) -> Option<Finding> 
         // Only Kuboard's jobs need Docker, so they report it.
         Late::Docker => return None,
         Late::Systemd => tr!(
-            "run this on the host, and reboot the host if it fails:\n  kill -CONT 1; timeout 60 systemctl daemon-reexec",
+            "run this on the host, and reboot the host if the command fails:\n  kill -CONT 1; timeout 60 systemctl daemon-reexec",
             "如果在主机上执行以下命令失败，请重启主机：\n  kill -CONT 1; timeout 60 systemctl daemon-reexec"
         ),
         Late::Packages => tr!(
-            "another program holds the package manager's lock. Wait for that program, or stop it. To find it on the host:\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper",
+            "another program holds the package manager's lock. Wait for that program, or stop it. To find the program on the host:\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper",
             "另一个程序持有包管理器的锁。请等待或结束该程序。在主机上查找：\n  ps -o pid,stat,etime,args -C rpm,dnf,yum,zypper"
         ),
         Late::Mount(path) => tr!(

@@ -122,7 +122,7 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
         lists.join(choose("; ", "；"))
     );
     let hint = choose(
-        "these hosts need a package mirror. Without one, put the packages into a bundle:\n  kuboard-ha bundle --to FILE --packages-from HOST",
+        "these hosts need a package mirror. If there is no mirror, put the packages into a bundle:\n  kuboard-ha bundle --to FILE --packages-from HOST",
         "这些主机需要可用的软件源。如果没有，请把软件包放进离线包：\n  kuboard-ha bundle --to FILE --packages-from HOST",
     );
     (!lists.is_empty()).then(|| Finding::cluster(Severity::Note, "package.needed", message).hint(hint))

@@ -214,7 +214,7 @@ impl HostSource<'_> {
                     plain(why)
                 );
                 let hint = tr!(
-                    "with `transfer: push`, this machine downloads it instead\n{}. To test it on the host:\n  curl -fLO '{url}'",
+                    "with `transfer: push`, this machine downloads the file instead\n{}. To test the download on the host:\n  curl -fLO '{url}'",
                     "设置 `transfer: push` 可改由本机下载\n{}。在主机上测试：\n  curl -fLO '{url}'",
                     other_sources(&url)
                 );

@@ -141,7 +141,7 @@ fn backups(status: &Status, reasons: &mut Reasons) {
         reasons.add(
             Evidence::Defect,
             choose(
-                "a restore is unfinished: `kuboard-ha up` continues it",
+                "a restore is unfinished: `kuboard-ha up` resumes it",
                 "有一次恢复尚未完成：`kuboard-ha up` 会继续",
             ),
         );
@@ -175,7 +175,7 @@ fn no_contact(status: &Status, contact: Contact, reasons: &mut Reasons) {
         );
     } else {
         let all = choose(
-            "no host answers: either all hosts or this machine's network is down",
+            "no host answers: either all hosts are down, or this machine's network is",
             "所有主机都没有响应：主机全部宕机，或者本机网络不通",
         );
         reasons.add(Evidence::FailedRequest, tr!("{all} ({why})", "{all}（{why}）"));

@@ -279,10 +279,8 @@ fn login(
     let no_host = || {
         let message =
             tr!("--packages-from: {name:?} is not a valid host", "--packages-from：{name:?} 不是有效的主机");
-        let hint = choose(
-            "write [USER@]HOST, or `local` for this machine",
-            "请写 [USER@]HOST，或用 `local` 表示本机",
-        );
+        let hint =
+            choose("use [USER@]HOST, or `local` for this machine", "请写 [USER@]HOST，或用 `local` 表示本机");
         CliError::new(Exit::Usage, message).hint(hint)
     };
     let named = NamedHost::parse(name).ok_or_else(no_host)?;

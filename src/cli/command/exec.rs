@@ -83,7 +83,7 @@ pub struct ExecArgs {
 fn seconds(text: &str) -> Result<u64, &'static str> {
     match super::wait::duration(text)?.as_secs() {
         seconds @ 1..=604_800 => Ok(seconds),
-        _ => Err(choose("it must be between 1 s and 7 days.", "必须在 1 秒到 7 天之间")),
+        _ => Err(choose("the value must be between 1 s and 7 days.", "必须在 1 秒到 7 天之间")),
     }
 }
 
@@ -162,7 +162,7 @@ pub(super) async fn run(args: &ExecArgs, global: &Global, console: &Console) -> 
         let _ = console.result(&Stream::Stdout.in_language(|| outputs(unprinted, console.canvas())));
         if report.hosts.values().any(|result| result.state.output.lines().any(|line| line == "***")) {
             let note = tr!(
-                "*** stands for one of the cluster's secrets. To read it, log in to the host with ssh.",
+                "*** stands for one of the cluster's secrets. To read the secret, log in to the host with ssh.",
                 "*** 代表集群的敏感信息。要查看它，请用 ssh 登录主机。"
             );
             console.say(&console.stderr_canvas().wrapped(&note));
@@ -187,7 +187,7 @@ fn require_program(words: &[String]) -> Result<(), CliError> {
         "命令中没有程序：带 `=` 的词只会设置变量"
     );
     let hint = tr!(
-        "write the command without quotes, or pass it to a shell: `-- sh -c 'COMMAND'`",
+        "write the command without quotes, or run it through a shell: `-- sh -c 'COMMAND'`",
         "去掉命令两边的引号，或交给 shell 解析：`-- sh -c 'COMMAND'`"
     );
     Err(CliError::new(Exit::Usage, error).hint(hint))

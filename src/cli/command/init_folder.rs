@@ -166,7 +166,7 @@ fn with_inventory(named: &Site, inventory: Inventory) -> Site {
 fn no_inventory(source: &str) -> CliError {
     let message = tr!("found no kuboard-ha inventory in {source}", "{source} 中没有 kuboard-ha 的清单");
     CliError::new(Exit::Blocked, message).hint(choose(
-        "specify a host or a backup of a cluster that was built with `up`. For any other Kuboard, leave out --to",
+        "specify a host or a backup. Its cluster must have been built with `up`. For any other Kuboard, leave out --to",
         "请指定由 `up` 部署的集群的主机或备份。对于其他 Kuboard，请去掉 --to",
     ))
 }

@@ -94,7 +94,7 @@ pub(super) async fn run(
                 );
                 let error = hint.iter().cloned().fold(error, CliError::hint);
                 return Err(error.hint(tr!(
-                    "there is no file named {text}, so it was treated as a host",
+                    "there is no file named {text}, so the argument was treated as a host",
                     "没有名为 {text} 的文件，所以把它当作主机"
                 )));
             }

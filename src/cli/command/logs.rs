@@ -148,13 +148,11 @@ fn start(text: &str) -> Result<Duration, &'static str> {
         (Some(age), _) => Ok(now().saturating_sub(age)),
         (None, Some(time)) if time <= now() => Ok(time),
         (None, Some(_)) => Err(choose(
-            "this time is in the future.\nCheck its time zone: Z means UTC, and +08:00 means China.",
+            "this time is in the future.\nCheck the time zone: Z means UTC, and +08:00 means China.",
             "这个时间在未来。\n请检查时区：Z 表示 UTC，+08:00 表示北京时间。",
         )),
         (None, None) => Err(choose(
-            "it is neither a duration nor a time.\n\
-            Write a duration such as 30s, 10m, 1h30m or 2d, or a time with its zone, such as\n\
-            2026-12-25T08:00:00Z or 2026-12-25T16:00:00+08:00.",
+            "not a valid duration or time.\nUse a duration such as 30s, 10m, 1h30m or 2d, or a time with its zone, such as\n2026-12-25T08:00:00Z or 2026-12-25T16:00:00+08:00.",
             "既不是时长，也不是时间。\n\
              请写时长，例如 30s、10m、1h30m、2d；或者带时区的时间，例如\n\
              2026-12-25T08:00:00Z、2026-12-25T16:00:00+08:00。",

@@ -95,5 +95,5 @@ fn unwritable(directory: &Path, error: &io::Error) -> CliError {
         tr!("cannot write files into the directory {}", "无法在目录 {} 中写入文件", directory.display()),
     )
     .because(error)
-    .hint(choose("give --monitoring a directory that you can write to", "为 --monitoring 指定一个可写的目录"))
+    .hint(choose("specify a writable directory for --monitoring", "为 --monitoring 指定一个可写的目录"))
 }

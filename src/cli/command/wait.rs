@@ -35,7 +35,7 @@ impl WaitArg {
 pub(super) fn duration(text: &str) -> Result<Duration, &'static str> {
     let seconds = text.parse().ok().map(Duration::from_secs);
     seconds.or_else(|| age(text)).ok_or(choose(
-        "it is not a duration.\nWrite a number of seconds, or a duration such as 90s, 10m or 1h30m.",
+        "not a valid duration.\nUse a number of seconds, or a duration such as 90s, 10m or 1h30m.",
         "不是有效的时长。\n请写秒数，或者 90s、10m、1h30m 这样的时长。",
     ))
 }

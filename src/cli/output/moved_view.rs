@@ -56,9 +56,7 @@ impl Moved {
             row(
                 "agents",
                 &tr!(
-                    "these clusters may use an agent, which still connects to the old address: {}. Either move the old address to the \
-                     load balancer and give {} a different one, or reinstall the agent: in each cluster, run this command with the name \
-                     and the token shown on that cluster's page in Kuboard",
+                    "these clusters may use an agent, which still connects to the old address: {}. Either move the old address to the load balancer and give {} a new address, or reinstall the agent. In each cluster, run this command with the name and the token shown on that cluster's page in Kuboard",
                     "这些集群可能使用了 agent，而 agent 仍在连接原来的地址：{}。可以把原来的地址交给负载均衡，并为 {} 换一个地址。\
                      也可以重新安装 agent：在每个集群中执行下面的命令，名称和 token 见 Kuboard 中该集群的页面",
                     names.join(&tr!(", ", "、")),

@@ -66,21 +66,21 @@ fn kubernetes(balancer: &LoadBalancer, port: u16) -> Vec<(&'static str, String)>
         (
             "KubeKey",
             tr!(
-                "write into `spec`, without `internalLoadbalancer`:\n  {key_of_kubekey}",
+                "add to `spec`, without `internalLoadbalancer`:\n  {key_of_kubekey}",
                 "写入 `spec`，并去掉 `internalLoadbalancer`：\n  {key_of_kubekey}"
             ),
         ),
         (
             "kubespray",
             tr!(
-                "write into group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):\n  {key_of_kubespray}",
+                "add to group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):\n  {key_of_kubespray}",
                 "写入 group_vars/all/all.yml（KubeSphere 2.1 为 conf/common.yaml）：\n  {key_of_kubespray}"
             ),
         ),
         (
             "RKE",
             tr!(
-                "write into cluster.yml:\n  authentication: {{ sans: [\"{address}\"] }}",
+                "add to cluster.yml:\n  authentication: {{ sans: [\"{address}\"] }}",
                 "写入 cluster.yml：\n  authentication: {{ sans: [\"{address}\"] }}"
             ),
         ),

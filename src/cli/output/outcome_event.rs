@@ -235,7 +235,7 @@ fn after_bad_image(site: &Site, outcome: &Outcome) -> Option<[String; 2]> {
     };
     let up = site.command("up");
     let way_back = tr!(
-        "to roll back, put this line back into the `kuboard` section, along with the old image's archive if it had one, and run `{up}`:\n  image: {}",
+        "to roll back, restore this line in the `kuboard` section (and the old image's archive, if you used one), then run `{up}`:\n  image: {}",
         "如需回滚，把下面这一行（以及它原来的镜像文件）写回清单的 `kuboard` 一节，再执行 `{up}`：\n  image: {}",
         rollback.image
     );

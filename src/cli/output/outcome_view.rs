@@ -388,7 +388,7 @@ fn sign_in(site: &Site, without: &BTreeSet<HostName>) -> String {
     }
     if site.goal == Goal::Adopt {
         return tr!(
-            "as {user}, with the same password as before. If it is the default from Kuboard's manual, change it",
+            "as {user}, with the same password as before. Change it if it is the default from Kuboard's manual",
             "用户 {user}，密码不变。如果仍是 Kuboard 手册中的默认密码，请修改"
         );
     }

@@ -282,7 +282,7 @@ fn explain(log: Log<'_>) -> LoginFailure {
         Refused => choose("connection refused", "连接被拒绝").to_owned(),
         NoSuchName => choose("the host name does not resolve", "无法解析主机名").to_owned(),
         Silent if log.has("Connection established.") || log.has("banner exchange") => choose(
-            "connection timed out: the host accepted it, but sshd did not answer",
+            "connection timed out: the host accepted the connection, but sshd did not answer",
             "连接超时：主机接受了连接，但 sshd 没有应答",
         )
         .to_owned(),

@@ -37,7 +37,7 @@ impl LoginHints<'_> {
                 )
             }
             HostErrorKind::HostKeyChanged if log.has_revoked_key() => tr!(
-                "this machine lists the key as revoked, so ssh will not accept it. Give the host a new key, add it to known_hosts, then try:{}",
+                "this machine lists the key as revoked, so ssh will not accept it. Give the host a new key, add the new key to known_hosts, then try:{}",
                 "本机把这个密钥列为已吊销，ssh 不会接受它。请为主机生成新密钥并加入 known_hosts，然后测试：{}",
                 command("")
             ),
@@ -65,26 +65,23 @@ impl LoginHints<'_> {
                 )
             }
             HostErrorKind::Refused => tr!(
-                "either sshd is not listening on {port}, or a firewall or fail2ban rejects this machine. Check `ssh.port`. On the host's console:\n  systemctl status ssh sshd; fail2ban-client status sshd\nthen try:{}",
+                "either sshd is not listening on {port}, or a firewall or fail2ban is rejecting this machine. Check `ssh.port`. On the host's console:\n  systemctl status ssh sshd; fail2ban-client status sshd\nthen try:{}",
                 "可能是 sshd 没有监听 {port}，也可能是防火墙或 fail2ban 拒绝了本机。请检查 `ssh.port`，并在主机的控制台上执行：\n  \
                  systemctl status ssh sshd; fail2ban-client status sshd\n然后测试：{}",
                 command("-v")
             ),
             HostErrorKind::ConnectionClosed => tr!(
-                "sshd may be starting, have too many connections (`MaxStartups`) or block this address (/etc/hosts.deny). To connect to fewer \
-                 hosts at a time, use `--parallel 4`. If a bastion is refusing, set it as `ssh.proxy_jump`, so that all hosts share \
-                 one connection to it. For details:{}",
+                "sshd may be starting up, limiting connections (`MaxStartups`) or blocking this address (/etc/hosts.deny). To connect to fewer hosts at a time, use `--parallel 4`. If the refusal comes from a bastion, specify that bastion in `ssh.proxy_jump`, so that all hosts share one connection to it. For details:{}",
                 "sshd 可能正在启动、连接数过多（`MaxStartups`）或屏蔽了本机地址（/etc/hosts.deny）。用 `--parallel 4` 可减少并发连接。如果是跳板机拒绝，请把它设为 `ssh.proxy_jump`，所有主机将共用一个连接。查看详情：{}",
                 command("-v")
             ),
             HostErrorKind::Unreachable | HostErrorKind::Silent => tr!(
-                "check that the host is running, that its address is correct and that no firewall blocks {port}:{}",
+                "check that the host is running, that its address is correct and that no firewall is blocking {port}:{}",
                 "请确认主机已开机、地址正确，且防火墙没有拦截 {port}：{}",
                 command("-v")
             ),
             HostErrorKind::Protocol if log.0.contains("Unable to negotiate") => tr!(
-                "sshd on the host offers only algorithms that this SSH client rejects. Allow them for this host in a file, and set `ssh.config_file` to its path. For example:\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms \
-                 +ssh-rsa\nthen try:{}",
+                "sshd on the host offers only algorithms that this SSH client rejects. Allow them for this host in an SSH config file, and set `ssh.config_file` to that file's path. For example:\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms +ssh-rsa\nthen try:{}",
                 "主机的 sshd 只提供本机 SSH 客户端不接受的算法。请在 `ssh.config_file` 指定的文件中为这台主机启用这些算法，例如：\n  HostKeyAlgorithms +ssh-rsa\n  PubkeyAcceptedAlgorithms +ssh-rsa\n然后测试：{}",
                 command("-v")
             ),
@@ -116,8 +113,7 @@ impl LoginHints<'_> {
                 if self.0.is_bastion =>
             {
                 tr!(
-                    "`ssh.password` is never sent to a bastion, so the bastion must accept a key alone. Check its user in `ssh.proxy_jump`. Set \
-                 `ssh.identity_file`, and allow that key on the bastion:\n  {copy}\nthen try:\n  {}",
+                    "`ssh.password` is never sent to a bastion, so the bastion must accept a key alone. Check the bastion's user name in `ssh.proxy_jump`. Set `ssh.identity_file`, and allow that key on the bastion:\n  {copy}\nthen try:\n  {}",
                     "`ssh.password` 不会发给跳板机，所以它必须允许只用密钥登录。请检查 `ssh.proxy_jump` 中的用户，设置 \
                  `ssh.identity_file`，并把该密钥复制到跳板机：\n  {copy}\n然后测试：\n  {}",
                     self.command("-o BatchMode=yes")
@@ -177,13 +173,12 @@ impl LoginHints<'_> {
                 "请把 `ssh.user` 设为有 sudo 权限的用户，或为 sshd 设置 `PermitRootLogin prohibit-password`。然后：\n  kuboard-ha check"
             ),
             Refusal::SecondMethod | Refusal::OnlyPasswords => tr!(
-                "write `password: {{ env: SSH_PASSWORD }}` under `ssh`; one-time codes do not work. Then enter the password:\n  \
-                 read -rs SSH_PASSWORD; export SSH_PASSWORD",
+                "add `password: {{ env: SSH_PASSWORD }}` under `ssh`; one-time codes do not work. Then enter the password:\n  read -rs SSH_PASSWORD; export SSH_PASSWORD",
                 "请在 `ssh` 下写 `password: {{ env: SSH_PASSWORD }}`（不支持一次性验证码）。然后输入密码：\n  \
                  read -rs SSH_PASSWORD; export SSH_PASSWORD"
             ),
             Refusal::OnlyKeys => tr!(
-                "set `ssh.identity_file` to a key that the host knows. To see those keys, run on the host:\n  cat ~{user}/.ssh/authorized_keys",
+                "set `ssh.identity_file` to a key that is authorized on the host. To see those keys, run on the host:\n  cat ~{user}/.ssh/authorized_keys",
                 "请把 `ssh.identity_file` 设为主机认可的密钥。在主机上查看这些密钥：\n  cat ~{user}/.ssh/authorized_keys"
             ),
             Refusal::Password => tr!(
@@ -198,8 +193,7 @@ impl LoginHints<'_> {
                 "请设置 `ssh.password` 或 `ssh.identity_file`。或者生成密钥并复制到主机：\n  test -e ~/.ssh/id_ed25519 || ssh-keygen -t ed25519\n  {copy}"
             ),
             Refusal::Keys => tr!(
-                "if the host has the key, its log shows which rule refused the login, such as `AllowUsers`:\n  {SSHD_LOG}\notherwise check `ssh.user`. \
-                 Then set `ssh.password` or `ssh.identity_file`, or allow the key on the host:\n  {copy}",
+                "if the host has the key, the sshd log shows which rule refused the login, such as `AllowUsers`:\n  {SSHD_LOG}\notherwise check `ssh.user`. Then set `ssh.password` or `ssh.identity_file`, or allow the key on the host:\n  {copy}",
                 "如果主机上已有该密钥，它的日志会指出是哪条规则，例如 `AllowUsers`：\n  {SSHD_LOG}\n否则请检查 `ssh.user`，然后设置 \
                  `ssh.password` 或 `ssh.identity_file`，或把密钥复制到主机：\n  {copy}"
             ),

@@ -82,7 +82,7 @@ impl<'a> Refusal<'a> {
                 tr!("ssh cannot use the key ({})", "ssh 无法使用该密钥（{}）", without_prefix(error))
             }
             Self::Passphrase(key) => tr!(
-                "the host accepts the key {key}, but it has a passphrase and is not in the SSH agent",
+                "the host accepts the key {key}, but the key has a passphrase and is not in the SSH agent",
                 "主机接受密钥 {key}，但它设有口令，且不在 SSH agent 中"
             ),
             Self::Root => tr!(

@@ -39,7 +39,7 @@ pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet
             &path,
             message,
             choose(
-                "remove it: when `accept` overrides a blocking finding, kuboard-ha always says so",
+                "remove it: when `accept` overrides a blocking finding, kuboard-ha always reports that",
                 "请删除它：`accept` 放行了本来无法继续的问题时，kuboard-ha 总会提示",
             ),
         );

@@ -24,13 +24,13 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
         reading.report.problem_with_secret(
             section.at("encrypt_to"),
             choose("backup.encrypt_to is not an age public key", "backup.encrypt_to 不是 age 公钥"),
-            choose("write the public key that `age-keygen` prints, `age1…`. Never write the private key into the inventory", "请填写 `age-keygen` 输出的公钥 `age1…`。切勿把私钥写进清单"),
+            choose("use the public key that `age-keygen` prints, `age1…`. Never put the private key in the inventory", "请填写 `age-keygen` 输出的公钥 `age1…`。切勿把私钥写进清单"),
         );
     } else if settings.copy_to.is_some() && settings.encrypt_to.is_none() {
         reading.report.problem(
             section.at("copy_to"),
             choose("backup.copy_to needs backup.encrypt_to, because a backup gives access to every imported cluster", "拿到备份就能访问所有已导入的集群，所以 backup.copy_to 需要 backup.encrypt_to"),
-            choose("create a key with `age-keygen -o key.txt`, keep that file in a safe place, and write its public key: `encrypt_to: age1…`", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，再填写公钥：`encrypt_to: age1…`"),
+            choose("create a key with `age-keygen -o key.txt`, keep that file in a safe place, and specify the public key: `encrypt_to: age1…`", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，再填写公钥：`encrypt_to: age1…`"),
         );
     } else if settings.copy_to.is_some() && settings.is_post_quantum() {
         reading.report.problem(
@@ -49,7 +49,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
                 "backup.encrypt_to 是公开的示例公钥：你无法解密异地备份，别人却有可能解密"
             ),
             tr!(
-                "create your own key, and write its public key:\n  age-keygen -o key.txt",
+                "create your own key, and specify its public key:\n  age-keygen -o key.txt",
                 "请生成自己的密钥，并填写它的公钥：\n  age-keygen -o key.txt"
             ),
         );
@@ -62,7 +62,7 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> Backup
 /// Reads `copy_to`.
 fn off_site_folder(section: SectionReader<'_>) -> Option<OffSiteFolder> {
     let hint = choose(
-        "write the name of a remote from your rclone configuration, followed by a directory: `s3:bucket/kuboard`",
+        "specify the name of a remote from your rclone configuration, followed by a directory: `s3:bucket/kuboard`",
         "请填写 rclone 配置中的远程存储名称和目录，例如 `s3:bucket/kuboard`",
     );
     let rclone = section.required_value("rclone", storage, hint);
@@ -71,7 +71,7 @@ fn off_site_folder(section: SectionReader<'_>) -> Option<OffSiteFolder> {
         section.missing(
             "config",
             choose(
-                "create it with `rclone config`, and write `config: { file: PATH }`",
+                "create the file with `rclone config`, and set `config: { file: PATH }`",
                 "请用 `rclone config` 生成配置文件，再写 `config: { file: PATH }`",
             ),
         );
@@ -91,7 +91,7 @@ fn storage(text: &str) -> Result<String, ValueError> {
                 "值的开头不是 rclone 远程存储的名称",
             ),
             choose(
-                "write the name of a remote from your rclone configuration, followed by a directory: `s3:bucket/kuboard`",
+                "specify the name of a remote from your rclone configuration, followed by a directory: `s3:bucket/kuboard`",
                 "请填写 rclone 配置中的远程存储名称和目录，例如 `s3:bucket/kuboard`",
             ),
         )),
@@ -108,7 +108,7 @@ fn interval(text: &str) -> Result<usize, ValueError> {
     let hours = if text == "1d" { Some(24) } else { text.strip_suffix('h').and_then(scalar::whole) };
     hours.filter(|hours| (1..=24).contains(hours) && 24 % hours == 0).ok_or_else(|| {
         let hint = choose(
-            "write `1h`, `2h`, `3h`, `4h`, `6h`, `8h`, `12h` or `1d`",
+            "use `1h`, `2h`, `3h`, `4h`, `6h`, `8h`, `12h` or `1d`",
             "请写 `1h`、`2h`、`3h`、`4h`、`6h`、`8h`、`12h` 或 `1d`",
         );
         ValueError::new(tr!("backups cannot be taken every `{text}`", "备份间隔不能是 `{text}`"), hint)
@@ -121,7 +121,7 @@ pub(super) fn period(what: &str, text: &str) -> Result<usize, ValueError> {
     let weeks = text.strip_suffix('w').and_then(scalar::whole::<usize>);
     days.or_else(|| weeks?.checked_mul(7)).filter(|days| (1..=3660).contains(days)).ok_or_else(|| {
         let hint = choose(
-            "write a whole number of days or weeks, at most 10 years: `14d`, `5w`",
+            "use a whole number of days or weeks, at most 10 years: `14d`, `5w`",
             "请写整数天或整数周，最长 10 年，例如 `14d`、`5w`",
         );
         ValueError::new(tr!("{what} cannot be kept for `{text}`", "{what}的保留时间不能是 `{text}`"), hint)

@@ -19,7 +19,7 @@ pub(super) fn balancer(
     all: &BTreeMap<HostName, Host>,
 ) -> LoadBalancer {
     let hint = choose(
-        "write the floating address of `load_balancer.hosts`, or the address of your own balancer",
+        "specify the floating address of `load_balancer.hosts`, or the address of your own balancer",
         "请填写 `load_balancer.hosts` 的浮动地址，或自备负载均衡的地址",
     );
     let address = section.required_value("address", parse_address, hint);
@@ -53,7 +53,7 @@ fn parse_address(text: &str) -> Result<IpAddr, ValueError> {
         Ok(_) => scalar::address(text).map_err(|error| {
             ValueError::new(
                 error.message,
-                choose("write an address in the balancer's network", "请填写负载均衡所在网段的地址"),
+                choose("use an address in the balancer's network", "请填写负载均衡所在网段的地址"),
             )
         }),
         Err(_) => scalar::address(text),

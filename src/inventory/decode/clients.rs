@@ -33,7 +33,7 @@ fn network(text: &str) -> Result<Network, ValueError> {
         ValueError::new(
             tr!("`{text}` is not a network", "`{text}` 不是网段"),
             choose(
-                "write an address and a prefix length, as in `10.99.16.0/24`",
+                "specify an address and a prefix length, as in `10.99.16.0/24`",
                 "请写地址和前缀长度，例如 `10.99.16.0/24`",
             ),
         )
@@ -44,7 +44,7 @@ fn network(text: &str) -> Result<Network, ValueError> {
     Err(ValueError::new(
         tr!("`{text}` is neither a single address nor a network", "`{text}` 既不是单个地址，也不是网段"),
         tr!(
-            "write `{base}` for one machine, or `{network}` for the network",
+            "use `{base}` for one machine, or `{network}` for the network",
             "单台机器请写 `{base}`，整个网段请写 `{network}`"
         ),
     ))

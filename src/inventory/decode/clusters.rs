@@ -11,7 +11,7 @@ use crate::resource::shown_address;
 use crate::secret::Secret;
 
 const FORM: Text = Text(
-    "write the path of a kubeconfig on this machine, as in `kubeconfig: { file: prod.kubeconfig }`",
+    "specify the path of a kubeconfig on this machine, as in `kubeconfig: { file: prod.kubeconfig }`",
     "请填写本机上 kubeconfig 的路径，例如 `kubeconfig: { file: prod.kubeconfig }`",
 );
 const LIST_HINT: Text = Text(
@@ -83,7 +83,7 @@ fn advise_context(reading: Reading<'_>, name: &str, path: &str) {
         format!("{path}/kubeconfig"),
         "kubernetes.other-context",
         tr!(
-            "the kubeconfig has a context called {name}, but clusters.{name} uses the current context, which is a different one",
+            "the kubeconfig has a context called {name}, but clusters.{name} uses the current context, not that context",
             "kubeconfig 中有名为 {name} 的 context，但 clusters.{name} 使用的是它的当前 context，两者不同"
         ),
         tr!(
@@ -133,7 +133,7 @@ fn server(access: &Access) -> Result<String, ValueError> {
                 "设置了 `tls-server-name`，但 Kuboard 的导入功能没有已知的对应设置",
             ),
             tr!(
-                "{LIST_HINT}. Use addresses that are listed in their certificates",
+                "{LIST_HINT}. Use addresses that are listed in the apiservers' certificates",
                 "{LIST_HINT}。请使用它们的证书中列出的地址"
             ),
         ));
@@ -149,7 +149,7 @@ fn listed_apiserver(text: &str) -> Result<String, ValueError> {
         let message =
             tr!("`{text}` has no port, and Kuboard needs one", "`{text}` 没有端口，而 Kuboard 要求写明端口");
         let hint = tr!(
-            "write {url}:6443, as for most clusters, or {url}:443 if the port really is 443",
+            "use {url}:6443, as for most clusters, or {url}:443 if the port really is 443",
             "大多数集群应写 {url}:6443；如果端口确实是 443，请写 {url}:443"
         );
         return Err(ValueError::new(message, hint));
@@ -160,7 +160,7 @@ fn listed_apiserver(text: &str) -> Result<String, ValueError> {
 /// An HTTPS URL without a path that a replica can reach.
 fn apiserver(text: &str) -> Result<WebUrl<'_>, ValueError> {
     let form = choose(
-        "write `https://ADDRESS:PORT`; most clusters use port 6443",
+        "use `https://ADDRESS:PORT`; most clusters use port 6443",
         "请写 `https://ADDRESS:PORT`；大多数集群使用端口 6443",
     );
     let (fault, hint) = match WebUrl::parse(text) {
@@ -173,7 +173,7 @@ fn apiserver(text: &str) -> Result<WebUrl<'_>, ValueError> {
                 "带有路径（例如 Rancher 的代理地址），但导入时必须直接连接 apiserver",
             ),
             choose(
-                "use the cluster's own kubeconfig from one of its masters, with an address that has no path",
+                "use the kubeconfig from one of the cluster's masters, with an address that has no path",
                 "请使用集群某台 master 上的 kubeconfig，地址中不要带路径",
             ),
         ),

@@ -42,7 +42,7 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
     if rest.contains(['{', '}']) {
         return Err(ValueError::new(
             tr!("`{}` has an unmatched brace", "`{}` 中的花括号不配对", shown_address(text)),
-            choose("write placeholders as `{version}` and `{arch}`", "占位符请写成 `{version}` 和 `{arch}`"),
+            choose("use the placeholders `{version}` and `{arch}`", "占位符请写成 `{version}` 和 `{arch}`"),
         ));
     }
 
@@ -56,7 +56,7 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
         Err(UrlError::Scheme(scheme)) => Err(ValueError::new(
             tr!("`{scheme}://` is not supported", "不支持 `{scheme}://`"),
             choose(
-                "write an `http://` or `https://` address, or the path of a file on this machine",
+                "use an `http://` or `https://` address, or the path of a file on this machine",
                 "请填写 `http://` 或 `https://` 地址，或本机上的文件路径",
             ),
         )),
@@ -66,14 +66,14 @@ fn source(reading: Reading<'_>, text: &str) -> Result<String, ValueError> {
                 "地址中含有凭据，它们会出现在每份计划中",
             ),
             choose(
-                "use an address without credentials, or download the file yourself and write its path",
+                "use an address without credentials, or download the file yourself and specify its path",
                 "请使用不含凭据的地址，或者自行下载文件并填写它的路径",
             ),
         )),
         _ => Err(ValueError::new(
             tr!("`{}` is not a valid address", "`{}` 不是有效的地址", shown_address(text)),
             choose(
-                "write an address such as `https://mirror.example/FILE`",
+                "use an address such as `https://mirror.example/FILE`",
                 "请写成 `https://mirror.example/FILE` 的形式",
             ),
         )),

@@ -52,7 +52,7 @@ fn intermediate_version(text: &str) -> Result<String, ValueError> {
     Err(ValueError::new(
         tr!("etcd cannot be upgraded to 3.6 from `{}`", "etcd 不能从 `{}` 升级到 3.6", text.escape_debug()),
         tr!(
-            "write a 3.5 release that is {oldest} or later, for example `{}`",
+            "use a 3.5 release that is {oldest} or later, for example `{}`",
             "请填写不低于 {oldest} 的 3.5 版本，例如 `{}`",
             newest_etcd()
         ),

@@ -80,7 +80,7 @@ fn endpoints(reading: Reading<'_>, section: &SectionReader<'_>) -> Vec<SocketAdd
 /// The address of `https://10.99.16.11:2379`.
 fn endpoint(text: &str, has_tls: bool) -> Result<SocketAddr, ValueError> {
     let form = choose(
-        "write `https://ADDRESS:PORT` with the member's IP address",
+        "use `https://ADDRESS:PORT` with the member's IP address",
         "请写 `https://ADDRESS:PORT`，其中的地址是成员的 IP 地址",
     );
     let invalid = || {

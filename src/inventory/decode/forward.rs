@@ -125,7 +125,7 @@ fn machine(text: &str, port: u16, all: &BTreeMap<HostName, Host>) -> Result<Mach
             let hint = error.hint.unwrap_or_default();
             let end = if hint.ends_with(['?', '？']) { "" } else { choose(".", "。") };
             let hint = tr!(
-                "{hint}{end} For a machine that is not in `hosts`, write its IP address",
+                "{hint}{end} For a machine that is not in `hosts`, use its IP address",
                 "{hint}{end}不在 `hosts` 中的机器请写 IP 地址"
             );
             ValueError::new(error.message, hint)

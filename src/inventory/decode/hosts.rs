@@ -57,7 +57,7 @@ pub(super) fn hosts(
             "hosts",
             choose("hosts is empty", "hosts 为空"),
             choose(
-                "write each host with its address, as in `hosts: { etcd1: 10.99.16.11 }`",
+                "specify each host with its address, as in `hosts: { etcd1: 10.99.16.11 }`",
                 "请写出每台主机及其地址，例如 `hosts: { etcd1: 10.99.16.11 }`",
             ),
         );
@@ -121,7 +121,7 @@ fn host(reading: Reading<'_>, node: &Node, path: &str, defaults: &SshKeys) -> Ho
 
     let section = SectionReader::open(reading, node, path);
     let hint = choose(
-        "write the IP address at which other hosts can reach this host",
+        "specify the IP address at which other hosts can reach this host",
         "请填写其他主机访问这台主机所用的 IP 地址",
     );
     let address = section.required_value("address", scalar::host_address, hint).unwrap_or(BROKEN);
@@ -166,7 +166,7 @@ fn persist(text: &str) -> Result<Duration, ValueError> {
         return Ok(Duration::ZERO);
     }
     let hint = choose(
-        "write `off`, or how long connections should stay open: `60s`, `5m`",
+        "use `off`, or specify how long connections should stay open: `60s`, `5m`",
         "请写 `off`，或连接保持的时长，例如 `60s`、`5m`",
     );
     let duration = scalar::duration(text).map_err(|error| ValueError::new(error.message, hint))?;

@@ -50,7 +50,7 @@ pub(super) fn kuboard(
         reading.report.problem(
             "kuboard/memory_limit",
             choose("kuboard.memory_limit is too small", "kuboard.memory_limit 太小"),
-            choose("write `256MiB` or more, for example `2GiB`", "至少 `256MiB`，例如 `2GiB`"),
+            choose("use `256MiB` or more, for example `2GiB`", "至少 `256MiB`，例如 `2GiB`"),
         );
     }
 
@@ -97,7 +97,7 @@ fn docker_archive(reading: Reading<'_>, section: SectionReader<'_>) -> Option<Do
 
 fn docker_version(text: &str) -> Result<String, ValueError> {
     let hint = tr!(
-        "write version 20.10.10 or later, for example `{DOCKER_VERSION}`",
+        "use version 20.10.10 or later, for example `{DOCKER_VERSION}`",
         "请填写 20.10.10 或更高的版本，例如 `{DOCKER_VERSION}`"
     );
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
@@ -122,14 +122,14 @@ fn registry(section: SectionReader<'_>) -> Option<Registry> {
     let username = section.required_value(
         "username",
         scalar::line,
-        choose("write the user name for the image registry", "请填写镜像仓库的用户名"),
+        choose("specify the user name for the image registry", "请填写镜像仓库的用户名"),
     );
     let password = section.secret("password");
     if section.node("password").is_none() {
         section.missing(
             "password",
             choose(
-                "write where the value comes from: `{ env: NAME }` or `{ file: PATH }`",
+                "specify where the value comes from: `{ env: NAME }` or `{ file: PATH }`",
                 "请写明值的来源：`{ env: NAME }` 或 `{ file: PATH }`",
             ),
         );

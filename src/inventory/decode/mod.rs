@@ -28,14 +28,14 @@ const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("prese
 pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let root = SectionReader::open(reading, tree, "");
     let hint = choose(
-        "write `cluster: kuboard`, for example; the name is also used for a directory on the hosts",
+        "set `cluster: kuboard`, for example; the name is also used for a directory on the hosts",
         "例如写 `cluster: kuboard`；主机上会有一个同名目录",
     );
     let cluster = root.required_value("cluster", scalar::cluster, hint).unwrap_or_default();
 
     let defaults = hosts::defaults(reading, root.section("ssh"));
     let hint = choose(
-        "write each host with its address, as in `hosts: { etcd1: 10.99.16.11 }`",
+        "specify each host with its address, as in `hosts: { etcd1: 10.99.16.11 }`",
         "请写出每台主机及其地址，例如 `hosts: { etcd1: 10.99.16.11 }`",
     );
     let hosts = hosts::hosts(reading, &root.required("hosts", hint), &defaults);

@@ -38,7 +38,7 @@ fn unprivileged_port(text: &str) -> Result<u16, ValueError> {
     let port = scalar::port(text)?;
     if port < FIRST_UNPRIVILEGED_PORT {
         let hint = tr!(
-            "write a port from {FIRST_UNPRIVILEGED_PORT} to 65535",
+            "use a port from {FIRST_UNPRIVILEGED_PORT} to 65535",
             "请填写 {FIRST_UNPRIVILEGED_PORT} 到 65535 之间的端口"
         );
         return Err(ValueError::new(

@@ -17,7 +17,7 @@ pub(super) fn questdb(
     all: &BTreeMap<HostName, Host>,
 ) -> Questdb {
     let hint =
-        choose("write one of the hosts, as in `host: questdb`", "请填写其中一台主机，例如 `host: questdb`");
+        choose("specify one of the hosts, as in `host: questdb`", "请填写其中一台主机，例如 `host: questdb`");
     let host = section.required_value("host", |text| hosts::known(text, all), hint);
     let version = section.value_or("version", scalar::line, "6.6.1".to_owned());
     let words = [("rt", Some(QuestdbFlavour::Rt)), ("no-jre", Some(QuestdbFlavour::NoJre))];

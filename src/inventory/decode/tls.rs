@@ -15,7 +15,7 @@ pub(super) fn tls(reading: Reading<'_>, section: &SectionReader<'_>) -> Option<T
     let certificate = pem(reading, section, "certificate");
     let key = section.secret("key");
     if section.node("key").is_none() {
-        section.missing("key", choose("write `key: { file: PATH }`", "请写 `key: { file: PATH }`"));
+        section.missing("key", choose("set `key: { file: PATH }`", "请写 `key: { file: PATH }`"));
     }
     let ((certificate, certificate_pem), key) = certificate.zip(key)?;
     Some(Tls { certificate, certificate_pem, key })
@@ -28,7 +28,7 @@ pub(super) fn pem(
     key: &'static str,
 ) -> Option<(PathBuf, String)> {
     let hint = choose(
-        "write the path of the PEM certificate chain on this machine",
+        "specify the path of the PEM certificate chain on this machine",
         "请填写本机上 PEM 证书链的路径",
     );
     section.required_value(key, |text| read_certificates(reading, &section.at(key), text), hint)
@@ -46,7 +46,7 @@ fn read_certificates(
     }
 
     let hint = choose(
-        "write the path of a PEM file on this machine; a relative path starts from the inventory's directory",
+        "specify the path of a PEM file on this machine; a relative path is resolved from the inventory's directory",
         "请填写本机上 PEM 文件的路径；相对路径从清单所在的目录算起",
     );
     let pem = reading.context.read_file(&path, &tr!("cannot read `{text}`", "无法读取 `{text}`"), hint)?;

@@ -146,7 +146,7 @@ fn mapping(items: &[FileValue]) -> Result<ValueShape, Problem> {
             ValueShape::Null => {}
             _ => {
                 let hint = choose(
-                    "write `key: value`; put a value that starts with `{{` in quotes",
+                    "use `key: value`; quote the value if it starts with `{{`",
                     "请写成 `key: value`；以 `{{` 开头的值要加引号",
                 );
                 return Err(mistake(
@@ -172,7 +172,7 @@ fn syntax_problem(error: &ScanError, text: &str) -> Problem {
                 "这个别名（`*`）前面没有对应的锚点（`&`）",
             ),
             choose(
-                "correct its name; put a value that starts with `*` in quotes",
+                "correct the alias name, or quote the value if it starts with a literal `*`",
                 "请更正名称；以 `*` 开头的值要加引号",
             ),
         ),

@@ -41,7 +41,7 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
                         number,
                         message,
                         choose(
-                            "write `children` or `vars` after the colon",
+                            "use `children` or `vars` after the colon",
                             "请在冒号后面写 `children` 或 `vars`",
                         ),
                     ));
@@ -51,7 +51,7 @@ pub(super) fn read(text: &str) -> Result<Installation, Problem> {
             file.groups.open(name, number)?.is_declared |= kind != SectionKind::Vars;
         } else if line.starts_with('[') && line.ends_with(']') {
             let hint = choose(
-                "write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces",
+                "use `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces",
                 "请写 `[GROUP]`、`[GROUP:children]` 或 `[GROUP:vars]`，不要带空格",
             );
             return Err(mistake(
@@ -100,7 +100,10 @@ fn add_host(file: &mut GroupedMachines, group: &str, line: &str, number: usize) 
     let mut settings = FileMapping::default();
     for variable in variables {
         let (key, value) = variable.split_once('=').ok_or_else(|| {
-            let hint = choose("write `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; put a value with spaces in quotes", "请写 `NAME KEY=VALUE KEY=VALUE`，`=` 两边不要有空格；含有空格的值要加引号");
+            let hint = choose(
+                "use `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; quote values that contain spaces",
+                "请写 `NAME KEY=VALUE KEY=VALUE`，`=` 两边不要有空格；含有空格的值要加引号",
+            );
             mistake(number, choose("a word after the host name has no `=`", "主机名后面有一项缺少 `=`"), hint)
         })?;
         settings.set(key, value_of(value, number));

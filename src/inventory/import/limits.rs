@@ -32,7 +32,7 @@ impl FileLimit {
 
     pub fn exceeded(&self, line: usize) -> Problem {
         let hint = choose(
-            "check that this is the right file, or give `init` a copy with only the control plane and the balancer hosts",
+            "check that this is the right file, or run `init` on a copy that lists only the control plane and the balancer hosts",
             "请确认没有选错文件；或者另存一份只含控制平面和负载均衡主机的文件，再交给 `init`",
         );
         mistake(

@@ -47,7 +47,7 @@ fn values(range: &str) -> Result<Vec<String>, &'static str> {
     };
     if all.is_empty() || step == 0 {
         return Err(choose(
-            "the range is empty: write the smaller value first",
+            "the range is empty: put the smaller value first",
             "范围为空：请把较小的值写在前面",
         ));
     }

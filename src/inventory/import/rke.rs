@@ -40,7 +40,7 @@ pub(super) fn read(tree: &FileValue) -> Result<Installation, Problem> {
         }
         if machine.groups.is_empty() {
             let hint = choose(
-                "write `role: [controlplane, etcd, worker]`, or only some of these roles",
+                "use `role: [controlplane, etcd, worker]`, or only some of these roles",
                 "请写 `role: [controlplane, etcd, worker]`，或其中的一部分",
             );
             return Err(mistake(node.line, tr!("`{name}` has no role", "`{name}` 没有角色"), hint));

@@ -19,7 +19,7 @@ pub(super) fn read(
 ) -> Result<Installation, Problem> {
     let ValueShape::List(items) = &hosts.shape else {
         let hint = choose(
-            "write `- { name: NAME, address: ADDRESS }` for each host",
+            "use `- { name: NAME, address: ADDRESS }` for each host",
             "请为每台主机写一行 `- { name: NAME, address: ADDRESS }`",
         );
         return Err(mistake(hosts.line, choose("`hosts` is not a list", "`hosts` 不是列表"), hint));

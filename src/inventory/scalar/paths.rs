@@ -10,7 +10,7 @@ pub(crate) fn path(text: &str) -> Parsed<&str> {
         return Err(ValueError::new(
             choose("the path is empty", "路径为空"),
             choose(
-                "write a path; a relative path starts from the inventory's directory",
+                "specify a path; a relative path is resolved from the inventory's directory",
                 "请填写路径；相对路径从清单所在的目录算起",
             ),
         ));
@@ -25,7 +25,7 @@ pub(crate) fn directory(text: &str) -> Parsed<String> {
     if !text.starts_with('/') {
         return refuse(
             choose("is not an absolute path", "不是绝对路径"),
-            choose("write the full path, as in `/var/lib/NAME`", "请写完整路径，例如 `/var/lib/NAME`"),
+            choose("specify the full path, as in `/var/lib/NAME`", "请写完整路径，例如 `/var/lib/NAME`"),
         );
     }
     if !text.bytes().all(|b| b.is_ascii_alphanumeric() || b"._/-".contains(&b)) {

@@ -15,7 +15,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
 
     if balancer.tls.is_some() && balancer.port == 443 {
         let hint = choose(
-            "write the HTTP port here, such as 80; with `tls`, HTTPS always uses port 443",
+            "specify the HTTP port here, such as 80; with `tls`, HTTPS always uses port 443",
             "这里填写 HTTP 端口，例如 80；设置 `tls` 后 HTTPS 固定使用 443",
         );
         report.problem(
@@ -39,7 +39,7 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
     if balancer.is_local() && (inventory.kuboard.is_present() || !managed) {
         let (message, hint) = if managed {
             let hint = choose(
-                "write an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
+                "use an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
                 "请填写 `load_balancer.hosts` 所在网段的一个空闲地址，它会在这些主机之间漂移",
             );
             (
@@ -70,12 +70,12 @@ fn check_address(inventory: &Inventory, balancer: &LoadBalancer, report: &Report
     {
         let hint = if report.is_set("load_balancer/hosts") {
             choose(
-                "write an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
+                "use an unused address in the network of `load_balancer.hosts`: the address moves between these hosts",
                 "请填写 `load_balancer.hosts` 所在网段的一个空闲地址，它会在这些主机之间漂移",
             )
         } else {
             choose(
-                "write the address of your own balancer; for a managed balancer, write an unused address and add `load_balancer.hosts`",
+                "specify the address of your own balancer; for a managed balancer, use an unused address and add `load_balancer.hosts`",
                 "请填写自备负载均衡的地址；如由 kuboard-ha 管理，请填写空闲地址并添加 `load_balancer.hosts`",
             )
         };
@@ -93,7 +93,7 @@ fn check_unmanaged(report: &Report) {
         (
             "tls",
             choose(
-                "your own balancer terminates TLS; write `kuboard: { url: https://… }`",
+                "your own balancer terminates TLS; set `kuboard: { url: https://… }`",
                 "TLS 由自备的负载均衡终止，请写 `kuboard: { url: https://… }`",
             ),
         ),

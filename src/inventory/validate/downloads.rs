@@ -52,7 +52,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             report.problem(
                 format!("{path}/url"),
                 choose("kuboard.image_archive.url is missing", "缺少 kuboard.image_archive.url"),
-                choose("write the archive's path or URL", "请填写镜像文件的路径或 URL"),
+                choose("specify the archive's path or URL", "请填写镜像文件的路径或 URL"),
             );
         }
         check_archive_digest(inventory, report);
@@ -79,7 +79,7 @@ fn check_digest(
         let path = if report.is_set(&path) { path } else { format!("{section}/download") };
         let hint = match other {
             Some(other) => tr!(
-                "write `version: {other}`, which has built-in digests; or {}",
+                "set `version: {other}`, which has built-in digests; or {}",
                 "请写 `version: {other}`，这个版本的摘要已内置。如果要用现在的版本，{}",
                 first.hint
             ),
@@ -114,7 +114,7 @@ fn check_shared_file(path: &str, download: &Download, report: &Report) {
             format!("{path}/url"),
             message,
             choose(
-                "write `{arch}` in the address instead of amd64 or arm64",
+                "use `{arch}` in the address instead of amd64 or arm64",
                 "请把地址中的 amd64 或 arm64 写成 `{arch}`",
             ),
         );
@@ -132,7 +132,7 @@ fn check_pull(path: &str, download: &Download, transfer: Transfer, report: &Repo
             format!("{path}/url"),
             message,
             choose(
-                "write `transfer: push`, or an address that the hosts can reach",
+                "set `transfer: push`, or use an address that the hosts can reach",
                 "请写 `transfer: push`，或填写主机可以访问的地址",
             ),
         );
@@ -151,7 +151,7 @@ fn advise_own_build(inventory: &Inventory, download: &Download, report: &Report)
                     "这不是 etcd {version} 官方发行版（{arch}）的摘要"
                 ),
                 choose(
-                    "keep it if this is your own build; otherwise remove `sha256`",
+                    "keep the digest if this is your own build; otherwise remove `sha256`",
                     "如果是自行编译的版本，请保留；否则请删除 `sha256`",
                 ),
             );

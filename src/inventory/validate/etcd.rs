@@ -131,7 +131,7 @@ fn version(version: &str, report: &Report) {
         numbers.len() == 3 && numbers.iter().all(|n| crate::inventory::scalar::whole::<u32>(n).is_some());
     if !plain {
         let hint = tr!(
-            "write three numbers, as in `{}`; release candidates are not supported",
+            "use three numbers, as in `{}`; release candidates are not supported",
             "请写三段数字，例如 `{}`；不支持候选版本",
             catalog::newest_etcd()
         );
@@ -147,7 +147,7 @@ fn version(version: &str, report: &Report) {
         report.problem(
             path,
             tr!("etcd {version} is not supported: kuboard-ha installs 3.5 and 3.6", "不支持 etcd {version}：kuboard-ha 只安装 3.5 和 3.6"),
-            tr!("write `version: {}` or `version: {}`; other versions do not support all the settings that kuboard-ha uses", "请写 `version: {}` 或 `version: {}`；其他版本不支持 kuboard-ha 用到的部分设置",
+            tr!("set `version: {}` or `version: {}`; other versions do not support all the settings that kuboard-ha uses", "请写 `version: {}` 或 `version: {}`；其他版本不支持 kuboard-ha 用到的部分设置",
                 catalog::newest_etcd(),
                 catalog::Minor::V3_6.newest()
             ),
@@ -169,7 +169,7 @@ fn version(version: &str, report: &Report) {
             "etcd.version-advised-against",
             tr!("etcd {version} has known bugs: {}", "etcd {version} 有已知的缺陷：{}", advisory.reason),
             tr!(
-                "write `version: {}`, which fixes them",
+                "set `version: {}`, which fixes them",
                 "请写 `version: {}`，该版本已修复这些问题",
                 advisory.better
             ),

@@ -112,7 +112,7 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             let hint = match known(name) {
                 Some(_) => tr!("write `ETCD_{name}`", "请写 `ETCD_{name}`"),
                 None => choose(
-                    "write the name of etcd's environment variable, `ETCD_…`",
+                    "specify the name of etcd's environment variable, `ETCD_…`",
                     "请写 etcd 的环境变量名 `ETCD_…`",
                 )
                 .to_owned(),
@@ -161,7 +161,7 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             && scalar::whole::<u64>(value).is_some_and(|quota| quota > QUOTA_ADVISED);
         if is_too_new {
             let hint = tr!(
-                "write `version: {}`, which supports it",
+                "set `version: {}`, which supports it",
                 "请写 `version: {}`，该版本支持这项设置",
                 catalog::newest_etcd()
             );
@@ -174,7 +174,7 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             report.problem(
                 path,
                 tr!("{name} is empty, so etcd would ignore it", "{name} 为空，etcd 会忽略它"),
-                choose("write a value, or remove the key", "请填写一个值，或删除这个键"),
+                choose("add a value, or remove the key", "请填写一个值，或删除这个键"),
             );
         } else if let Some(expected) = expected_form(form, value) {
             report.problem(
@@ -227,8 +227,10 @@ fn known(setting: &str) -> Option<&'static Form> {
 fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
     let owned = choose("kuboard-ha sets it", "它由 kuboard-ha 设置");
     let tls = choose("kuboard-ha manages etcd's certificates", "etcd 的证书由 kuboard-ha 管理");
-    let blind =
-        choose("kuboard-ha would no longer be able to observe etcd", "kuboard-ha 将无法再获取 etcd 的状态");
+    let blind = choose(
+        "kuboard-ha would no longer be able to read etcd's state",
+        "kuboard-ha 将无法再获取 etcd 的状态",
+    );
     let one_way = choose("its effect cannot be undone", "它造成的后果无法撤销");
 
     Some(match setting {
@@ -304,13 +306,17 @@ fn refusal(setting: &str) -> Option<(&'static str, &'static str)> {
         _ if setting.starts_with("LISTEN_") || setting.starts_with("ADVERTISE_") => (
             owned,
             choose(
-                "remove it: it is derived from `hosts`, `etcd.client_port` and `etcd.peer_port`",
+                "remove it: this setting is derived from `hosts`, `etcd.client_port` and `etcd.peer_port`",
                 "请删除它：它由 `hosts`、`etcd.client_port` 和 `etcd.peer_port` 决定",
             ),
         ),
-        _ if setting.starts_with("INITIAL_") => {
-            (owned, choose("remove it: it is derived from `etcd.hosts`", "请删除它：它由 `etcd.hosts` 决定"))
-        }
+        _ if setting.starts_with("INITIAL_") => (
+            owned,
+            choose(
+                "remove it: this setting is derived from `etcd.hosts`",
+                "请删除它：它由 `etcd.hosts` 决定",
+            ),
+        ),
         _ if setting.starts_with("DISCOVERY") || setting.starts_with("PROXY") => (
             owned,
             choose("remove it: `etcd.hosts` lists the members", "请删除它：成员已在 `etcd.hosts` 中列出"),

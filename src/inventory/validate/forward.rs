@@ -24,7 +24,7 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
                 path,
                 message,
                 choose(
-                    "write the addresses of the machines behind the balancer",
+                    "specify the addresses of the machines behind the balancer",
                     "请填写负载均衡后面的机器的地址",
                 ),
             );
@@ -47,7 +47,7 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
                 )
             } else {
                 choose(
-                    "list either all of the balancer hosts behind this port or none of them, or forward a different port, as in `8443: [master-1:6443]`",
+                    "behind this port, list either all balancer hosts or none. Or forward a different port, as in `8443: [master-1:6443]`",
                     "请把全部负载均衡主机都列在这个端口后面，或者都不列，或者转发其他端口，例如 `8443: [master-1:6443]`",
                 )
             };
@@ -63,7 +63,7 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
                     "端口 {port} 是 NodePort，它在浮动 IP 上可能没有响应"
                 ),
                 tr!(
-                    "forward a different port to it, as in `80: [{}:{port}]`",
+                    "forward a different port to the NodePort, as in `80: [{}:{port}]`",
                     "请把其他端口转发给它，例如 `80: [{}:{port}]`",
                     machines[0].name
                 ),

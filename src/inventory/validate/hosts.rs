@@ -107,7 +107,7 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
                 &path,
                 message,
                 choose(
-                    "write the address at which the agents in imported clusters can reach this host",
+                    "specify the address that agents in imported clusters use to reach this host",
                     "请填写已导入集群的 agent 访问这台主机所用的地址",
                 ),
             );
@@ -117,7 +117,7 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
                 &path,
                 message,
                 choose(
-                    "write a name or an address that other machines can reach",
+                    "use a name or an address that other machines can reach",
                     "请填写其他机器可以访问的域名或地址",
                 ),
             );
@@ -128,7 +128,7 @@ fn agent_addresses(inventory: &Inventory, report: &Report) {
                 host.agent_address
             );
             let hint = choose(
-                "write the host's own address: agents connect to each replica, not to the balancer",
+                "specify the host's own address: agents connect to each replica, not to the balancer",
                 "请填写这台主机自己的地址：agent 连接的是每个副本，而不是负载均衡",
             );
             report.problem(&path, message, hint);
@@ -200,12 +200,12 @@ fn containers(inventory: &Inventory, report: &Report) {
     let Some(first) = members.first() else { return };
     let names: Vec<&str> = members.iter().map(|name| name.as_str()).collect();
     let message = tr!(
-        "Kuboard's containers cannot reach etcd on {}: these hosts have IPv6 addresses, and Docker's default bridge has none",
+        "Kuboard's containers cannot reach etcd on {}: these hosts have IPv6 addresses, and Docker's default bridge does not support IPv6",
         "Kuboard 的容器无法连接 {} 上的 etcd：这些主机是 IPv6 地址，而 Docker 的默认网桥没有 IPv6",
         all_of(&names)
     );
     let hint = choose(
-        "write IPv4 addresses for the etcd hosts, or enable IPv6 in Docker on each Kuboard host",
+        "use IPv4 addresses for the etcd hosts, or enable IPv6 in Docker on each Kuboard host",
         "请为 etcd 主机填写 IPv4 地址，或者在每台 Kuboard 主机的 Docker 中启用 IPv6",
     );
     report.advise(address_path(report, first), "kuboard.container-ipv6", message, hint);

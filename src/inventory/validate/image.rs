@@ -146,7 +146,7 @@ fn moving_tag(tag: &str) -> ValueError {
 
 fn fixed_release() -> &'static str {
     choose(
-        "write an exact version, as in `eipwork/kuboard:v3.5.2.9`",
+        "use an exact version, as in `eipwork/kuboard:v3.5.2.9`",
         "请写固定的版本，例如 `eipwork/kuboard:v3.5.2.9`",
     )
 }

@@ -29,17 +29,17 @@ const OWNED: &[(&str, Text)] = &[
     ),
     (
         "KUBOARD_ETCD_ENDPOINTS",
-        Text("remove it: it is derived from `etcd.hosts`", "请删除它：它由 `etcd.hosts` 决定"),
+        Text("remove it: this setting is derived from `etcd.hosts`", "请删除它：它由 `etcd.hosts` 决定"),
     ),
     (
         "KUBOARD_QUEST_DB_URI",
-        Text("remove it: it is derived from `questdb`", "请删除它：它由 `questdb` 决定"),
+        Text("remove it: this setting is derived from `questdb`", "请删除它：它由 `questdb` 决定"),
     ),
     ("KUBOARD_DISABLE_AUDIT", Text("use `kuboard.audit` instead", "请改用 `kuboard.audit`")),
     (
         "KUBOARD_AGENT_ENDPOINT",
         Text(
-            "remove it: it is derived from `kuboard.hosts` and their `agent_address`",
+            "remove it: this setting is derived from `kuboard.hosts` and their `agent_address`",
             "请删除它：它由 `kuboard.hosts` 及各主机的 `agent_address` 决定",
         ),
     ),
@@ -64,7 +64,7 @@ const OWNED: &[(&str, Text)] = &[
     (
         "KUBOARD_SERVER_NODE_PORT",
         Text(
-            "remove it: it makes Kuboard assume that it is running inside Kubernetes",
+            "remove it: this setting makes Kuboard assume that it is running inside Kubernetes",
             "请删除它：它会让 Kuboard 以为自己运行在 Kubernetes 中",
         ),
     ),
@@ -109,7 +109,7 @@ fn replicas(inventory: &Inventory, report: &Report) {
         count if inventory.load_balancer.is_none() => report.problem(
             "load_balancer",
             tr!("{count} replicas need a `load_balancer`", "{count} 个副本需要 `load_balancer`"),
-            choose("write `load_balancer: { address: …, hosts: [...] }` for a managed balancer, or only `address` for your own", "由 kuboard-ha 管理时写 `load_balancer: { address: …, hosts: [...] }`，自备负载均衡时只写 `address`"),
+            choose("set `load_balancer: { address: …, hosts: [...] }` for a managed balancer, or set only `address` for your own", "由 kuboard-ha 管理时写 `load_balancer: { address: …, hosts: [...] }`，自备负载均衡时只写 `address`"),
         ),
         _ => {}
     }
@@ -134,7 +134,7 @@ fn url(inventory: &Inventory, report: &Report) {
                     "{url} 使用 HTTPS，但负载均衡只提供 HTTP"
                 ),
                 choose(
-                    "add `load_balancer.tls`, unless another proxy in front of it terminates TLS",
+                    "add `load_balancer.tls`, unless another proxy in front of the balancer terminates TLS",
                     "请添加 `load_balancer.tls`，除非前面另有代理终止 TLS",
                 ),
             );
@@ -276,7 +276,7 @@ fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
         UrlError::NoScheme | UrlError::Login => (
             tr!("`{url}` is not a URL", "`{url}` 不是 URL"),
             choose(
-                "write a URL such as `https://kuboard.example.com`",
+                "use a URL such as `https://kuboard.example.com`",
                 "请写成 `https://kuboard.example.com` 的形式",
             )
             .to_owned(),
@@ -287,7 +287,7 @@ fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
         ),
         UrlError::Port(place) => (
             tr!("`{place}` has an invalid port", "`{place}` 的端口无效"),
-            choose("write a port from 1 to 65535", "请填写 1 到 65535 之间的端口").to_owned(),
+            choose("use a port from 1 to 65535", "请填写 1 到 65535 之间的端口").to_owned(),
         ),
         UrlError::Brackets(address) => (
             choose("an IPv6 address must be in brackets", "IPv6 地址必须写在方括号中").to_owned(),
@@ -301,7 +301,7 @@ fn invalid_url(url: &str, error: UrlError<'_>) -> (String, String) {
 }
 
 const REACHABLE_HINT: Text = Text(
-    "write the name or address at which browsers and agents reach Kuboard",
+    "specify the name or address at which browsers and agents reach Kuboard",
     "请填写浏览器和 agent 访问 Kuboard 所用的域名或地址",
 );
 
@@ -333,7 +333,7 @@ fn env(kuboard: &Kuboard, report: &Report) {
                         "{name} 是敏感信息，不能直接写在清单中"
                     ),
                     tr!(
-                        "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
+                        "specify where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
                         "请写明值的来源：`{name}: {{ env: NAME }}` 或 `{{ file: PATH }}`"
                     ),
                 );
@@ -346,7 +346,7 @@ fn env(kuboard: &Kuboard, report: &Report) {
                         "{name} 看起来是敏感信息，而能读到清单的人都能看到它"
                     ),
                     tr!(
-                        "write where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
+                        "specify where the value comes from: `{name}: {{ env: NAME }}` or `{{ file: PATH }}`",
                         "请写明值的来源：`{name}: {{ env: NAME }}` 或 `{{ file: PATH }}`"
                     ),
                 );

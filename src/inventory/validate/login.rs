@@ -35,7 +35,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
         Some(EnvValue::Text(kind)) => kind.as_str(),
         Some(EnvValue::Secret(_)) => {
             let hint = choose(
-                "write the login type as plain text, so that its other settings can be checked",
+                "specify the login type as plain text, so that its other settings can be checked",
                 "请直接写出登录类型，以便检查与它相关的其他设置",
             );
             report.problem(
@@ -88,7 +88,7 @@ pub(super) fn check(env: &BTreeMap<String, EnvValue>, report: &Report) {
         report.problem(
             path,
             tr!("login type `{kind}` also needs {}", "登录类型 `{kind}` 还需要 {}", all_of(&missing)),
-            choose("add them to `kuboard.env`. KUBOARD_ROOT_USER is the user name of Kuboard's administrator. Write secrets as `{ env: NAME }`", "请把它们加入 `kuboard.env`。KUBOARD_ROOT_USER 是 Kuboard 管理员的用户名；敏感信息请写成 `{ env: NAME }`"),
+            choose("add them to `kuboard.env`. KUBOARD_ROOT_USER is the user name of Kuboard's administrator. Specify secrets as `{ env: NAME }`", "请把它们加入 `kuboard.env`。KUBOARD_ROOT_USER 是 Kuboard 管理员的用户名；敏感信息请写成 `{ env: NAME }`"),
         );
     }
 }

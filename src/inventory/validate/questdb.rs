@@ -13,8 +13,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
     if inventory.kuboard.audit == Audit::Strict && !is_managed {
         report.problem(
             "kuboard/audit",
-            choose("`audit: strict` needs `load_balancer.hosts`, because it is HAProxy on these hosts that refuses requests while QuestDB is down", "`audit: strict` 需要 `load_balancer.hosts`：QuestDB 不可用时，要由这些主机上的 HAProxy 拒绝请求"),
-            choose("add `hosts` to `load_balancer`, or write `kuboard: { audit: enabled }`", "请在 `load_balancer` 中添加 `hosts`，或者写 `kuboard: { audit: enabled }`"),
+            choose("`audit: strict` needs `load_balancer.hosts`, because HAProxy on those hosts must refuse requests while QuestDB is down", "`audit: strict` 需要 `load_balancer.hosts`：QuestDB 不可用时，要由这些主机上的 HAProxy 拒绝请求"),
+            choose("add `hosts` to `load_balancer`, or set `kuboard: { audit: enabled }`", "请在 `load_balancer` 中添加 `hosts`，或者写 `kuboard: { audit: enabled }`"),
         );
     }
 
@@ -22,8 +22,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         if inventory.kuboard.audit != Audit::Disabled {
             report.problem(
                 "kuboard/audit",
-                choose("the audit log needs `questdb`: without it, each replica would store only its own part of the log", "审计日志需要 `questdb`：否则每个副本只保存自己的那部分日志"),
-                choose("add `questdb: { host: … }`, or write `kuboard: { audit: disabled }`", "请添加 `questdb: { host: … }`，或者写 `kuboard: { audit: disabled }`"),
+                choose("the audit log needs `questdb`: otherwise, each replica would store only its own part of the log", "审计日志需要 `questdb`：否则每个副本只保存自己的那部分日志"),
+                choose("add `questdb: { host: … }`, or set `kuboard: { audit: disabled }`", "请添加 `questdb: { host: … }`，或者写 `kuboard: { audit: disabled }`"),
             );
         }
         return;
@@ -35,7 +35,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             "questdb.unused",
             choose("`questdb` is not needed: the audit log is disabled", "审计日志已关闭，不需要 `questdb`"),
             choose(
-                "remove `questdb`, or write `kuboard: { audit: enabled }`",
+                "remove `questdb`, or set `kuboard: { audit: enabled }`",
                 "请删除 `questdb`，或者写 `kuboard: { audit: enabled }`",
             ),
         );
@@ -50,7 +50,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
                 questdb.host
             ),
             choose(
-                "give the host an IPv4 address, or write `kuboard: { audit: disabled }` and remove `questdb`",
+                "give the host an IPv4 address, or set `kuboard: { audit: disabled }` and remove `questdb`",
                 "请为这台主机填写 IPv4 地址；或者写 `kuboard: { audit: disabled }` 并删除 `questdb`",
             ),
         );
@@ -59,7 +59,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         report.problem(
             "questdb/heap",
             choose("questdb.heap is too small", "questdb.heap 太小"),
-            choose("write `256MiB` or more; the default is `1GiB`", "至少 `256MiB`，默认值是 `1GiB`"),
+            choose("use `256MiB` or more; the default is `1GiB`", "至少 `256MiB`，默认值是 `1GiB`"),
         );
     }
 
@@ -70,14 +70,14 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         report.problem(
             "questdb/version",
             tr!("`{}` is not a QuestDB release", "`{}` 不是 QuestDB 的版本号", questdb.version),
-            choose("write a version number such as `6.6.1`", "请填写版本号，例如 `6.6.1`"),
+            choose("use a version number such as `6.6.1`", "请填写版本号，例如 `6.6.1`"),
         );
     } else if questdb.version != "6.6.1" {
         report.advise(
             "questdb/version",
             "questdb.version-untested",
             tr!("QuestDB {} has not been tested; Kuboard's manual uses 6.6.1", "QuestDB {} 没有经过测试；Kuboard 手册使用的是 6.6.1", questdb.version),
-            choose("write `version: 6.6.1`. Current releases need Java 25 and different options, use a different name for the `rt` archive, and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
+            choose("set `version: 6.6.1`. Current releases need Java 25 and different options, use a different name for the `rt` archive, and document `BACKUP` only for the Enterprise edition", "请写 `version: 6.6.1`。当前的发行版需要 Java 25 和不同的选项，`rt` 安装包的命名不同，而且文档中只有企业版支持 `BACKUP`"),
         );
     }
 

@@ -47,7 +47,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             report.problem(
                 "kuboard",
                 choose(
-                    "`kuboard` is missing: without it, nothing uses `etcd.external`",
+                    "`kuboard` is missing, so nothing uses `etcd.external`",
                     "缺少 `kuboard`：没有它，`etcd.external` 就用不上",
                 ),
                 hint,
@@ -65,7 +65,7 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
             report.problem(
                 "etcd",
                 choose(
-                    "`etcd` is missing: Kuboard stores its data there",
+                    "`etcd` is missing: Kuboard needs etcd to store its data",
                     "缺少 `etcd`：Kuboard 的数据保存在其中",
                 ),
                 hint,
@@ -82,8 +82,7 @@ fn check_without_kuboard(inventory: &Inventory, report: &Report) {
     let forwards = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.forward.is_empty());
     if !etcd && !forwards {
         let hint = choose(
-            "list the replica hosts, as in `kuboard: { hosts: [kuboard-1, kuboard-2] }`. For a balancer in front of other \
-                    machines, write `load_balancer.forward`",
+            "list the replica hosts, as in `kuboard: { hosts: [kuboard-1, kuboard-2] }`. For a balancer in front of other machines, use `load_balancer.forward`",
             "请列出副本主机，例如 `kuboard: { hosts: [kuboard-1, kuboard-2] }`。如果只为其他机器做负载均衡，请写 `load_balancer.forward`",
         );
         report.problem("kuboard", choose("`kuboard` is missing", "缺少 `kuboard`"), hint);
@@ -103,7 +102,7 @@ fn check_without_kuboard(inventory: &Inventory, report: &Report) {
                 choose("no Kuboard uses this etcd", "没有 Kuboard 使用这个 etcd")
             },
             choose(
-                "never use it for a production Kubernetes cluster: anyone who can connect to this etcd controls the cluster",
+                "never use this etcd for a production Kubernetes cluster: anyone who can connect to it controls the cluster",
                 "切勿把它用于生产环境的 Kubernetes：能连接这个 etcd 的人就能控制集群",
             ),
         );

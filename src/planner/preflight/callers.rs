@@ -72,7 +72,7 @@ fn through_host(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Fi
         let hint = service.map_or_else(
             || {
                 tr!(
-                    "if it needs the metrics, add it to monitoring.from",
+                    "if that client needs the metrics, add its address to monitoring.from",
                     "如果它需要这些指标，把它加入 monitoring.from"
                 )
             },
@@ -95,7 +95,7 @@ fn hint(service: Service, ip: IpAddr) -> String {
     let (title, section) = (service.title(), service.section());
     let ip = if ip.is_loopback() { "127.0.0.0/8".to_owned() } else { ip.to_string() };
     tr!(
-        "if it needs {title}, add it to the inventory before you run `kuboard-ha up`:\n  {section}: {{ clients: [{ip}] }}",
+        "if that client needs {title}, add its address to the inventory before you run `kuboard-ha up`:\n  {section}: {{ clients: [{ip}] }}",
         "如果它需要 {title}，请在执行 `kuboard-ha up` 之前把它加入清单：\n  {section}: {{ clients: [{ip}] }}"
     )
 }

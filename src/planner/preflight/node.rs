@@ -25,7 +25,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
         && inventory.etcd.hosts.iter().all(|host| collision(inventory, facts, host).is_none())
     {
         let message = choose(
-            "Kuboard would take port 80 on Kubernetes nodes. An ingress that you add later would compete for it.",
+            "Kuboard would take port 80 on Kubernetes nodes. An ingress that you add later would compete for that port.",
             "Kuboard 会占用 Kubernetes 节点的 80 端口，以后部署的 Ingress 会与它争用这个端口。",
         );
         let finding = Finding::cluster(Severity::Warning, "kubernetes.ingress-port", message);
@@ -41,11 +41,11 @@ fn kubespray(host: &HostName, observed: &HostFacts) -> Option<Finding> {
         return None;
     }
     let message = choose(
-        "`up` will install Docker on this node, which kubespray manages. The next kubespray run will then drain the node, stop its kubelet and remove Docker.",
+        "`up` will install Docker on this kubespray-managed node. The next kubespray run will then drain the node, stop its kubelet and remove Docker.",
         "`up` 会在这个 kubespray 节点上安装 Docker。kubespray 下次运行时会因此驱逐该节点的 Pod、停止 kubelet 并删除 Docker。",
     );
     let hint = choose(
-        "choose hosts for kuboard.hosts that kubespray does not manage",
+        "in kuboard.hosts, list only hosts that kubespray does not manage",
         "请为 kuboard.hosts 选择不由 kubespray 管理的主机",
     );
     Some(Finding::on(host, Severity::Warning, "kubernetes.kubespray", message).hint(hint))

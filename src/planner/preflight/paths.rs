@@ -56,8 +56,7 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
                 "{path} 是指向 {target} 的链接，但后者不存在。"
             ),
             tr!(
-                "if the target is on another disk, mount it on the host:\n  mount -a\notherwise create \
-                 it:\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
+                "if the target is on another disk, mount that disk on the host:\n  mount -a\notherwise create the target:\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
                 "如果它在另一块磁盘上，在主机上挂载：\n  mount -a\n否则请创建它：\n  mkdir -p -m 0755 \"$(readlink -m {})\"",
                 quote(path)
             ),
@@ -77,7 +76,7 @@ fn unusable(host: &HostName, observed: &HostFacts, path: &str) -> Option<Finding
 
         None if route.passes(&TEMPORARY) && path != observed.docker_root() => (
             tr!(
-                "{path} leads through a temporary directory to {}. The services cannot see it there.",
+                "{path} leads through a temporary directory to {}. The services cannot access that location.",
                 "{path} 经由临时目录指向 {}。服务无法访问该位置。",
                 route.real
             ),

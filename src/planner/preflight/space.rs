@@ -150,7 +150,7 @@ fn unsuitable(host: &HostName, title: &str, folder: &Folder, mount: &Mount) -> O
     }
     if folder.synced && ["nfs", "nfs4", "cifs", "fuse.sshfs", "9p"].contains(&kind) {
         let message = tr!(
-            "{path} is on a network file system ({kind}), on which {title} can lose data.",
+            "{path} is on a network file system ({kind}), where {title} can lose data.",
             "{path} 位于网络文件系统（{kind}）上，{title} 在那里可能丢失数据。"
         );
         let hint = tr!("mount a local disk there", "请在那里挂载本地磁盘");

@@ -121,7 +121,7 @@ fn tools(system: &System, host: &HostName, findings: &mut Vec<Finding>) {
     let packages = Vec::from_iter(packages).join(" ");
     let install = system.install_command(&packages);
     let message = tr!(
-        "Programs that every step needs are missing: {}.",
+        "Every step needs these programs, but they are missing: {}.",
         "缺少每个步骤都需要的程序：{}。",
         names.join(", ")
     );
@@ -155,12 +155,12 @@ fn address(inventory: &Inventory, host: &HostName, observed: &HostFacts, finding
     }
 
     let message = tr!(
-        "No interface on this host has the address {wanted}, which its services must listen on. The host has {}.",
+        "This host's services must listen on {wanted}, but no interface has that address. The host has {}.",
         "这台主机的网卡上没有服务要监听的地址 {wanted}。现有地址：{}。",
         found.join(", ")
     );
     let hint = tr!(
-        "set hosts.{host}.address to one of these; if SSH uses a different address, put that in hosts.{host}.ssh.host",
+        "set hosts.{host}.address to one of these addresses. If SSH uses a different address, put the SSH address in hosts.{host}.ssh.host",
         "请把 hosts.{host}.address 设为其中之一；SSH 用的地址写在 hosts.{host}.ssh.host"
     );
     findings.push(Finding::on(host, Severity::Blocked, "host.address-missing", message).hint(hint));

@@ -32,13 +32,12 @@ pub(super) fn systemd(host: &HostName, services: &[Placed], observed: &HostFacts
         if is_set_up && version >= SYSTEMD_WITH_IDS { Severity::Warning } else { Severity::Blocked };
     let names: Vec<&str> = services.iter().map(|placed| placed.profile.title).collect();
     let message = tr!(
-        "This host has systemd {version}. The units of {} need {SYSTEMD} or later.",
+        "This host has systemd {version}. The systemd units for {} need {SYSTEMD} or later.",
         "这台主机的 systemd 版本是 {version}。{} 的单元需要 {SYSTEMD} 或更高版本。",
         names.join(", ")
     );
     let hint = tr!(
-        "move its roles to a newer host, such as RHEL 8 or Ubuntu 20.04. If it runs your existing Kuboard, \
-         keep it under `hosts` and migrate from it:\n  kuboard-ha up --restore {host}",
+        "move this host's roles to a newer host, such as RHEL 8 or Ubuntu 20.04. If the old host runs your existing Kuboard, keep it under `hosts` and migrate from it:\n  kuboard-ha up --restore {host}",
         "把它的角色交给较新的主机，例如 RHEL 8 或 Ubuntu 20.04。如果现有的 Kuboard 运行在这台主机上，把它保留在 `hosts` 中，再从它迁移：\n  kuboard-ha up --restore {host}"
     );
     Some(Finding::on(host, severity, "host.systemd-too-old", message).hint(hint))
@@ -59,7 +58,7 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         None => Some((
             "etcd.tls: all",
             choose(
-                "set `tls: peers` and `accept: [etcd.no-tls]` instead, which leaves etcd open to all users on the hosts",
+                "set `tls: peers` and `accept: [etcd.no-tls]` instead. This leaves etcd open to all users on the hosts",
                 "改写为 `tls: peers` 并加上 `accept: [etcd.no-tls]`（主机上的用户将能访问 etcd）",
             ),
         )),

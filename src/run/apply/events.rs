@@ -133,9 +133,7 @@ pub(super) fn step_failed(
 
 /// The hint for an archive that this machine could read but a host did not receive.
 const TRANSFER_HINT: Text = Text(
-    "run the same command again. If it fails again, change `transfer` in the inventory: with `push` this \
-                             machine sends the archive, with `pull` the host downloads it from `download.url`. \
-                             In mainland China, set `mirror: cn` to avoid GitHub",
+    "run the same command again. If it fails again, change `transfer` in the inventory: with `push` this machine sends the archive, and with `pull` the host downloads it from `download.url`. In mainland China, set `mirror: cn` to avoid GitHub",
     "再次执行同一条命令。如果仍然失败，请修改清单中的 `transfer`：`push` 由本机发送安装包，`pull` 由主机从 `download.url` 下载。在中国大陆可以用 `mirror: cn` 代替 GitHub",
 );
 

@@ -119,7 +119,7 @@ async fn locked_out(
             "本次运行修改了软件包、路由或包过滤规则之后，这台主机不再接受新的登录。",
         ),
         choose(
-            "do not close your open connections to it, and do not reboot it. In one of them, or on its console:\n  sshd -t; journalctl -t sshd -n 20; ip route",
+            "do not close your open connections to this host, and do not reboot it. Run this in an open session or on the console:\n  sshd -t; journalctl -t sshd -n 20; ip route",
             "不要关闭已打开的连接，也不要重启主机。在已打开的连接或控制台中执行：\n  sshd -t; journalctl -t sshd -n 20; ip route",
         ),
     );

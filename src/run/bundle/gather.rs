@@ -195,7 +195,7 @@ impl PackageHost {
                     )),
                 Some(Offer::Version(_)) => continue,
                 _ if OPTIONAL.contains(&name) => left_out.push(tr!(
-                    "the package sources of {system} cannot provide {name}",
+                    "{name} is not available from the {system} package sources",
                     "{system} 的软件源无法提供 {name}"
                 )),
                 _ => {
@@ -245,7 +245,7 @@ fn failed(name: &str, why: String, hint: &str) -> BundleError {
 
 fn lost(name: &str, error: HostError) -> BundleError {
     let usual = choose(
-        "check the host name and the inventory's `ssh` section. To use this machine, pass `--packages-from local`",
+        "check the host name and the inventory's `ssh` section. To use this machine, specify `--packages-from local`",
         "请检查主机名和清单中的 `ssh` 一节。要使用本机，请写 `--packages-from local`",
     );
     BundleError {

@@ -182,7 +182,7 @@ impl BundleFile {
         if !is_replaceable(path) {
             let message = tr!("{} exists and is not a bundle", "{} 已存在，并且不是离线包", path.display());
             let hint = choose(
-                "pass a new file name to --to, for example kuboard-bundle.tar",
+                "specify a new file name with --to, for example kuboard-bundle.tar",
                 "请为 --to 指定一个新的文件名，例如 kuboard-bundle.tar",
             );
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
@@ -207,7 +207,7 @@ impl BundleFile {
                 part.display()
             );
             let hint = choose(
-                "wait until that run ends, or pass a different file name to --to",
+                "wait until that run ends, or specify a different file name with --to",
                 "请等那次运行结束，或者为 --to 换一个文件名",
             );
             return Err(BundleError::new(BundleErrorKind::Usage, message, hint));
@@ -253,7 +253,7 @@ impl BundleFile {
 
 fn unwritable(path: &Path, error: &io::Error) -> BundleError {
     let hint = choose(
-        "pass --to a file in an existing directory that you can write to",
+        "use --to with a file in an existing, writable directory",
         "请为 --to 指定一个文件，它所在的目录必须存在并且可写",
     );
     let message = tr!("cannot write {}", "无法写入 {}", path.display());

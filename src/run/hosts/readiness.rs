@@ -232,7 +232,7 @@ fn obstacle(word: &str) -> Option<HostError> {
         _ => return None,
     };
     let hint = tr!(
-        "give `--wait` more time, or check on the host:\n  {command}",
+        "increase the `--wait` time, or check on the host:\n  {command}",
         "请加长 `--wait` 的时间，或在主机上查看：\n  {command}"
     );
     Some(HostError::new(HostErrorKind::Login, message).hint(hint))

@@ -112,7 +112,7 @@ fn not_found(name: &str) -> OperationError {
         "能连接的主机上都没有备份 {AUDIT_LOG}{name}"
     );
     OperationError::new(RefusalKind::Blocked, message).hint(choose(
-        "to list the backups:\n  kuboard-ha backup --list\nto restore an off-site copy, pass its file and --identity",
+        "to list the backups:\n  kuboard-ha backup --list\nto restore an off-site copy, give the path to the file and add --identity",
         "列出备份：\n  kuboard-ha backup --list\n要恢复异地备份，请指定它的文件和 --identity",
     ))
 }

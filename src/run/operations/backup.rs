@@ -99,8 +99,7 @@ fn recipient(inventory: &Inventory) -> Result<Box<dyn age::Recipient + Send>, Op
     inventory.backup.recipient().ok_or_else(|| {
         let error = choose("the inventory has no public key to encrypt the backup with", "清单中没有可用于加密备份的公钥");
         OperationError::new(RefusalKind::Blocked, error).hint(
-            choose("create one with `age-keygen -o key.txt`, keep that file in a safe place, and add the public key to the inventory:\n  \
-             backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，并把公钥写入清单：\n  backup: { encrypt_to: age1… }\n如果使用 --plain，能读取备份文件的人就能控制所有已导入的集群"),
+            choose("create a key with `age-keygen -o key.txt`, keep that file in a safe place, and add the public key to the inventory:\n  backup: { encrypt_to: age1… }\nWith --plain, anyone who can read the file controls all imported clusters", "用 `age-keygen -o key.txt` 生成密钥，妥善保管该文件，并把公钥写入清单：\n  backup: { encrypt_to: age1… }\n如果使用 --plain，能读取备份文件的人就能控制所有已导入的集群"),
         )
     })
 }

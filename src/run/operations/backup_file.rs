@@ -167,7 +167,7 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
     let Some(identity) = identity else {
         let message = tr!("the backup {} is encrypted", "备份 {} 已加密", path.display());
         let hint =
-            choose("pass the file with your private key: --identity FILE", "请指定私钥文件：--identity FILE");
+            choose("specify your private key file: --identity FILE", "请指定私钥文件：--identity FILE");
         return Err(OperationError::new(RefusalKind::Usage, message).hint(hint));
     };
     let identities = identities(identity)?;

@@ -82,8 +82,7 @@ pub(crate) fn require_managed_etcd(inventory: &Inventory) -> Result<(), Operatio
         "这需要由 kuboard-ha 管理的 etcd，但清单中有 `etcd.external`",
     );
     Err(OperationError::new(RefusalKind::Blocked, error).hint(
-        choose("with an external etcd, `up --restore` accepts `newest`, the name of a backup, or its file. To list the backups:\n  \
-         kuboard-ha backup --list", "使用外部 etcd 时，`up --restore` 接受 `newest`、备份名或备份文件。列出备份：\n  kuboard-ha backup --list"),
+        choose("with an external etcd, `up --restore` accepts `newest`, the name of a backup, or a backup file. To list the backups:\n  kuboard-ha backup --list", "使用外部 etcd 时，`up --restore` 接受 `newest`、备份名或备份文件。列出备份：\n  kuboard-ha backup --list"),
     ))
 }
 
@@ -160,7 +159,7 @@ fn require_same_format(inventory: &Inventory, file: &BackupFile, path: &Path) ->
         _ => return Ok(()),
     };
     let path = path.display();
-    Err(OperationError::new(RefusalKind::Blocked, tr!("{path} contains {content}", "{path} 中{content}")).hint(tr!("restore it with an inventory like the one stored in the backup. To print that inventory:\n  kuboard-ha backup --inventory {path}", "恢复所用的清单应与备份中保存的清单一致或相近。查看该清单：\n  kuboard-ha backup --inventory {path}"
+    Err(OperationError::new(RefusalKind::Blocked, tr!("{path} contains {content}", "{path} 中{content}")).hint(tr!("restore the backup with an inventory like the one stored in it. To print that inventory:\n  kuboard-ha backup --inventory {path}", "恢复所用的清单应与备份中保存的清单一致或相近。查看该清单：\n  kuboard-ha backup --inventory {path}"
     )))
 }
 
@@ -186,7 +185,7 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
         let hint = match source {
             Source::File(_) => {
                 tr!(
-                    "if you mean the file, write ./{text}. Otherwise, run the command in a different directory",
+                    "if you mean the file, use ./{text}. Otherwise, run the command in a different directory",
                     "如果指文件，请写 ./{text}。否则请在其他目录中执行"
                 )
             }
@@ -199,7 +198,7 @@ fn find<'a>(inventory: &Inventory, text: &'a str) -> Result<Source<'a>, Operatio
     if fitting.is_empty() && means_newest(text) {
         let error = tr!("there is no backup named {text}", "没有名为 {text} 的备份");
         return Err(OperationError::new(RefusalKind::Usage, error).hint(tr!(
-            "for the newest backup:\n  kuboard-ha up --restore {NEWEST}\nfor a host with this name, write USER@{text}",
+            "for the newest backup:\n  kuboard-ha up --restore {NEWEST}\nfor a host with this name, use USER@{text}",
             "恢复最新的备份：\n  kuboard-ha up --restore {NEWEST}\n如果指的是叫这个名字的主机，请写 USER@{text}"
         )));
     }

@@ -296,8 +296,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
 
 fn report_other_cluster(job: &mut JobBuilder<'_, '_>) {
     let message = choose(
-        "Containers on this host can reach etcd or QuestDB, because the rules that should block them belong to a \
-         different cluster on the same host.",
+        "Containers on this host can reach etcd or QuestDB, because the firewall rules that should block this access belong to a different cluster on the same host.",
         "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
     );
     let hint = tr!(
@@ -367,7 +366,7 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: boo
         job.packages(
             &[package],
             choose(
-                "for the rules that block others from etcd and QuestDB",
+                "for the rules that keep other clients out of etcd and QuestDB",
                 "用于阻止他人访问 etcd 和 QuestDB 的规则",
             ),
         );

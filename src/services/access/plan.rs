@@ -58,7 +58,7 @@ pub(crate) fn admit_new_members(builder: &mut PlanBuilder<'_>) -> Vec<JobId> {
         job.after(&closed);
         write(&mut job, service, &list);
         let reason = Reason::Needed(tr!(
-            "until this member leaves, it may have to send data to the new ones",
+            "until this member leaves, it may have to send data to the new members",
             "这个成员离开之前，可能需要向新成员发送数据"
         ));
         job.unit(&service.unit(), UnitChange::DaemonReload, &[], reason.clone(), Risk::None, limits::QUICK);

@@ -76,8 +76,7 @@ fn unknown_authority(system: &System) -> Cause {
             "主机不信任为存储服务签发证书的 CA。",
         ),
         tr!(
-            "copy that CA's certificate to each host that keeps backups, as storage-ca.crt. Run this on those hosts, \
-             then run `kuboard-ha backup`:\n  cp storage-ca.crt {folder}/ && {update}",
+            "save that CA's certificate as storage-ca.crt on each host that keeps backups. Run this on those hosts, then run `kuboard-ha backup`:\n  cp storage-ca.crt {folder}/ && {update}",
             "把该 CA 的证书以 storage-ca.crt 为名复制到每台保存备份的主机。在那里执行下面的命令，再执行 `kuboard-ha backup`：\n  cp storage-ca.crt {folder}/ && {update}"
         ),
     )
@@ -91,8 +90,7 @@ fn wrong_certificate() -> Cause {
             "存储服务的证书已过期，或者是为其他名称签发的。",
         ),
         choose(
-            "renew the certificate, or set `endpoint` in the rclone configuration to a name that it covers. Then run \
-             `kuboard-ha up` and `kuboard-ha backup`",
+            "renew the certificate, or set `endpoint` in the rclone configuration to a name that the certificate covers. Then run `kuboard-ha up` and `kuboard-ha backup`",
             "请更新证书，或者在 rclone 的配置中把 `endpoint` 改为证书中的名称。然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
         ),
     )
@@ -102,7 +100,7 @@ fn wrong_clock() -> Cause {
     Cause::new(
         "backup.storage-denied",
         choose(
-            "The storage server rejects the host's requests, because their clocks differ.",
+            "The storage server rejects the host's requests, because the two clocks differ.",
             "主机与存储服务的时钟不一致，所以请求被拒绝。",
         ),
         choose(
@@ -145,12 +143,11 @@ fn denied() -> Cause {
     Cause::new(
         "backup.storage-denied",
         choose(
-            "The storage server rejects the credentials, or they lack permission to list, read and write the directory.",
+            "Either the storage server rejects the credentials, or the account does not have permission to list, read and write the directory.",
             "存储服务拒绝了凭据，或者凭据无权列出、读取和写入该目录。",
         ),
         choose(
-            "correct the credentials in backup.copy_to.config, or grant them these permissions. Then run `kuboard-ha \
-             up` and `kuboard-ha backup`",
+            "correct the credentials in backup.copy_to.config, or grant the account these permissions. Then run `kuboard-ha up` and `kuboard-ha backup`",
             "请在 backup.copy_to.config 中更正凭据，或者授予这些权限。然后执行 `kuboard-ha up` 和 `kuboard-ha backup`",
         ),
     )

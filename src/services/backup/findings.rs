@@ -73,8 +73,7 @@ fn future_date(inventory: &Inventory, names: &[(&HostName, &str)]) -> Option<Fin
     let commands: String =
         names.iter().map(|(_, name)| format!("\n  {}", delete_command(inventory, name))).collect();
     let hint = tr!(
-        "check the clock on {host}. If it is right, run `kuboard-ha backup`, then these commands on {host}, then `kuboard-ha backup` \
-         again:{commands}",
+        "check the clock on {host}. If the time is correct, run `kuboard-ha backup`. Then run these commands on {host}, and run `kuboard-ha backup` again:{commands}",
         "检查 {host} 的时钟。如果它是准的，先执行 `kuboard-ha backup`，再在 {host} 上执行下面的命令，最后再次执行 `kuboard-ha backup`：{commands}"
     );
     Some(Finding::on(host, Severity::Warning, "backup.future-date", message).hint(hint))

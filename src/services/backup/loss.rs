@@ -69,7 +69,7 @@ fn other_store(builder: &PlanBuilder<'_>) -> Option<String> {
 pub(crate) fn refuse_other_store(builder: &mut PlanBuilder<'_>) -> bool {
     let Some(used) = other_store(builder) else { return false };
     let message = tr!(
-        "The inventory points to a different etcd from the one that holds Kuboard's data ({used}).",
+        "The inventory points to an etcd other than the one that holds Kuboard's data ({used}).",
         "清单指定的 etcd 不是存有 Kuboard 数据的那一个（{used}）。"
     );
     builder.find(
@@ -131,8 +131,7 @@ fn lost(history: &DataHistory<'_>, is_emptied: bool) -> Finding {
         Finding::cluster(Severity::Blocked, ETCD_EMPTIED, message)
     } else {
         let message = choose(
-            "Kuboard has lost its data: none of the earlier users are in etcd any more. Kuboard starts empty after such a loss, so \
-                       it may still look healthy.",
+            "Kuboard has lost its data: none of the earlier users are in etcd any more. Kuboard starts empty after such a loss, so it may still appear healthy.",
             "Kuboard 的数据已丢失：etcd 中没有之前的任何用户。丢失后 Kuboard 会从空数据开始，所以看起来可能正常。",
         );
         Finding::cluster(Severity::Warning, DATA_LOST, message)
@@ -151,7 +150,7 @@ fn exchanged(used: &str) -> Finding {
         "副本将改用另一个 etcd（此前是 {used}）。kuboard-ha 不会复制用户和集群，所以除非新的 etcd 中已有这些数据，Kuboard 会从空数据开始。"
     );
     let hint = tr!(
-        "to keep the users and clusters, {}, or copy them first:\n  kuboard-ha explain etcd.exchanged",
+        "to keep the users and clusters, {}, or copy that data first:\n  kuboard-ha explain etcd.exchanged",
         "要保留用户和集群，{}，或者先复制数据：\n  kuboard-ha explain etcd.exchanged",
         WayOut::PutBack("etcd")
     );

@@ -53,7 +53,7 @@ pub(super) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
 /// The finding for a decision that depends on the data, if no host could read it.
 pub(super) fn unread() -> Finding {
     let message = choose(
-        "etcd did not report which data it holds, so `up` cannot tell whether any was lost.",
+        "etcd did not report which data it holds, so `up` cannot tell whether any data was lost.",
         "etcd 没有返回它存有哪些数据，所以 `up` 无法判断数据是否丢失。",
     );
     Finding::cluster(Severity::Unknown, "etcd.unseen", message).hint(choose(

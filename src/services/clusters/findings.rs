@@ -124,7 +124,7 @@ pub(super) fn lacks_rights(builder: &PlanBuilder<'_>, name: &str) -> bool {
 
 fn no_rights(name: &str) -> Finding {
     let message = tr!(
-        "The user in the kubeconfig of {name} is not allowed to create ClusterRoleBindings, so the cluster cannot be imported.",
+        "The kubeconfig user for {name} is not allowed to create ClusterRoleBindings, so the cluster cannot be imported.",
         "{name} 的 kubeconfig 中的用户无权创建 ClusterRoleBinding，所以无法导入该集群。"
     );
     let hint = new_credentials(name, false, "kubernetes.credentials");
@@ -213,7 +213,7 @@ fn problem(
         ApiserverAnswer::Unauthorized => (
             "kubernetes.credentials",
             tr!(
-                "The apiserver {url} of {name} does not accept the credentials in the kubeconfig.",
+                "The apiserver {url} (cluster {name}) does not accept the credentials in the kubeconfig.",
                 "{name} 的 apiserver {url} 不接受 kubeconfig 中的凭据。"
             ),
             new_credentials(name, is_imported, "kubernetes.credentials"),
@@ -221,7 +221,7 @@ fn problem(
         ApiserverAnswer::Certificate(why) => (
             "kubernetes.certificate",
             tr!(
-                "The certificate of the apiserver {url} of {name} is not valid for {hosts}: {why}.",
+                "The apiserver {url} (cluster {name}) has a certificate that is not valid for {hosts}: {why}.",
                 "{name} 的 apiserver {url} 的证书对 {hosts} 无效：{why}。"
             ),
             tr!(
@@ -233,7 +233,7 @@ fn problem(
         ApiserverAnswer::Failure(why) => (
             "kubernetes.unreachable",
             tr!(
-                "The apiserver {url} of {name} does not answer requests from {hosts}: {why}.",
+                "The apiserver {url} (cluster {name}) is not answering requests from {hosts}: {why}.",
                 "{name} 的 apiserver {url} 不响应来自 {hosts} 的请求：{why}。"
             ),
             tr!(
@@ -320,7 +320,7 @@ fn expiring_login(inventory: &Inventory, facts: &Facts, name: &str, now: Duratio
     let verb = if end >= now { "expires" } else { "expired" };
 
     let message = tr!(
-        "The client certificate in the kubeconfig of {name} {verb} on {date}. Kuboard cannot use the cluster after that date.",
+        "The client certificate in the kubeconfig for {name} {verb} on {date}. Kuboard cannot use the cluster after that date.",
         "{name} 的 kubeconfig 中的客户端证书于 {date} 到期。到期后 Kuboard 无法使用该集群。"
     );
     let hint = new_credentials(name, stored(facts, name).is_some(), KUBERNETES_CLIENT_CERTIFICATE);

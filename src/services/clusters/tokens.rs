@@ -36,8 +36,7 @@ fn importers<'i>(inventory: &'i Inventory, facts: &Facts, name: &str) -> Vec<&'i
 pub(super) fn report(builder: &mut PlanBuilder<'_>) {
     for name in with_decoded_tokens(builder.inventory, builder.observed) {
         let message = tr!(
-            "An earlier release of kuboard-ha imported {name} with decoded tokens. Kuboard's own installer stores them \
-             in Base64, so Kuboard probably cannot open this cluster.",
+            "An earlier release of kuboard-ha imported {name} with decoded tokens. Kuboard's own installer stores the tokens in Base64, so Kuboard probably cannot open this cluster.",
             "较早版本的 kuboard-ha 导入 {name} 时解码了 token。Kuboard 自己的安装程序以 Base64 保存它们，所以 Kuboard 很可能打不开这个集群。"
         );
         let hint = import_again(builder.inventory, builder.observed, name);

@@ -67,7 +67,7 @@ impl DataDirectory<'_> {
             (
                 Severity::Warning,
                 tr!(
-                    "{title} uses the whole directory, and its owner and mode stay as they are",
+                    "{title} uses the whole directory, and the directory's owner and mode stay unchanged",
                     "{title} 使用整个目录，目录的属主和权限保持不变"
                 ),
             )

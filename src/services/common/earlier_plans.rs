@@ -169,7 +169,7 @@ pub(crate) fn use_format_3_defaults(inventory: &mut Inventory) {
 pub(crate) fn warning(revision: usize, is_format_3: bool, hint: Text) -> Option<Finding> {
     let message = if is_format_3 {
         choose(
-            "An earlier version of kuboard-ha saved this plan. The plan does not include this version's updates, and does not record the state that it starts from.",
+            "An earlier version of kuboard-ha saved this plan. The plan does not include this version's updates, and does not record its starting state.",
             "这份计划由较早版本的 kuboard-ha 保存。它不含当前版本的更新，也没有记录起始状态。",
         )
     } else {

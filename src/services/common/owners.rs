@@ -296,7 +296,7 @@ pub(crate) fn release(job: &mut JobBuilder<'_, '_>, path: &str) -> bool {
     }
 
     let message = tr!(
-        "{path} was changed after its service was removed from this host, so another installer may own it now. The file will be kept, and kuboard-ha will no longer manage it.",
+        "{path} was changed after its service was removed from this host, so another installer may own the file now. The file will be kept, and kuboard-ha will no longer manage it.",
         "{path} 在服务从这台主机移除之后被修改过，现在可能属于其他安装程序。它会保留，kuboard-ha 不再管理它。"
     );
     let hint = choose(

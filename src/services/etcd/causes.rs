@@ -51,7 +51,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
                 "成员在 {dir} 为空或较旧的情况下重启，丢失了 Raft 日志。"
             ),
             choose(
-                "`kuboard-ha up` will replace the member if the others have quorum",
+                "`kuboard-ha up` will replace the member if the other members have quorum",
                 "如果其他成员有 quorum，`kuboard-ha up` 会替换这个成员",
             ),
         ));
@@ -76,7 +76,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "etcd.member-count-unequal",
             choose(
-                "This member cannot join, because the members in its configuration do not match those of the cluster.",
+                "This member cannot join, because the members in its configuration do not match the cluster's member list.",
                 "集群的成员与这个成员配置中列出的不同，所以它无法加入。",
             ),
             tr!(
@@ -96,7 +96,7 @@ fn membership(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
                 "这个成员不在它自己的初始成员列表中，或者该列表无效。",
             ),
             choose(
-                "check ETCD_NAME and ETCD_INITIAL_CLUSTER in /etc/etcd.env; `kuboard-ha up` writes them from the inventory",
+                "check ETCD_NAME and ETCD_INITIAL_CLUSTER in /etc/etcd.env; `kuboard-ha up` sets both variables from the inventory",
                 "检查 /etc/etcd.env 中的 ETCD_NAME 和 ETCD_INITIAL_CLUSTER；`kuboard-ha up` 会按清单写入它们",
             ),
         ));
@@ -178,7 +178,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             ETCD_FOREIGN_DATA,
             tr!(
-                "{dir} contains old data from an etcd proxy, and etcd refuses to start with it.",
+                "{dir} contains old data from an etcd proxy, and etcd refuses to start with this data.",
                 "{dir} 中有 etcd proxy 的旧数据，etcd 因此拒绝启动。"
             ),
             tr!(
@@ -236,8 +236,7 @@ pub(super) fn corrupt(inventory: &Inventory, kind: &str) -> Cause {
             "各 etcd 成员的数据不一致（告警 {kind}），etcd 已停止服务。"
         ),
         tr!(
-            "find the member whose hash differs from the others:\n  {} endpoint hashkv -w table\nthen replace it: \
-             `kuboard-ha explain etcd.alarm`",
+            "find the member whose hash differs from the other members' hashes:\n  {} endpoint hashkv -w table\nthen replace that member: `kuboard-ha explain etcd.alarm`",
             "找出哈希值不同的成员：\n  {} endpoint hashkv -w table\n再替换它：`kuboard-ha explain etcd.alarm`",
             super::tls::etcdctl(&endpoints.join(","))
         ),
@@ -260,8 +259,7 @@ fn settings(evidence: &Evidence) -> Option<Cause> {
                 "这个成员有 etcd v2 API 的键，etcd 3.6 因此无法启动。Kuboard 不使用这些键。",
             ),
             choose(
-                "set etcd.version back to 3.5 and run `up`. Then get rid of these keys by taking and restoring a backup, \
-                 which leaves them out:\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
+                "set etcd.version back to 3.5 and run `up`. Then take a backup and restore it. This removes the v2 keys:\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
                 "把 etcd.version 改回 3.5 并执行 `up`。备份中不含这些键，可以借此去掉它们：\n  kuboard-ha backup\n  kuboard-ha up --restore newest",
             ),
         ));
@@ -318,17 +316,14 @@ fn stalled_learner(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> 
         evidence.lines(&["i/o timeout", "no route to host"]).filter_map(dialled).collect();
     let silent: Vec<String> = silent.iter().map(SocketAddr::to_string).collect();
     let mut message = tr!(
-        "The new member is not receiving data from etcd's leader, so it stays a learner.",
+        "The new member is not receiving data from etcd's leader, so the member remains a learner.",
         "新成员没有从 etcd 的 leader 收到数据，所以它仍是 learner。"
     );
     if !silent.is_empty() {
         message += &tr!(" Its log shows no answer from {}.", "它的日志显示 {} 没有响应。", silent.join(", "));
     }
     let hint = tr!(
-        "on another member, look up the leader's ID and address:\n  \
-         etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  \
-         etcdctl --endpoints=127.0.0.1:{0} member list -w fields\ncheck that no firewall drops TCP port {1} from the \
-         leader to this host, then run `kuboard-ha up`",
+        "on another member, look up the leader's ID and address:\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\ncheck that no firewall is dropping TCP port {1} from the leader to this host, then run `kuboard-ha up`",
         "在其他成员上查找 leader 的 ID 和地址：\n  etcdctl --endpoints=127.0.0.1:{0} endpoint status -w fields | grep Leader\n  etcdctl --endpoints=127.0.0.1:{0} member list -w fields\n\
          确认没有防火墙丢弃从 leader 到这台主机 TCP 端口 {1} 的数据包，再执行 `kuboard-ha up`",
         inventory.etcd.client_port,
@@ -363,7 +358,7 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
                 }
                 Reach::NoRoute => choose("cannot be reached (no route)", "不可达（没有路由）"),
                 Reach::Silent | Reach::Open => choose(
-                    "does not answer (the host is down, or a firewall drops the packets)",
+                    "does not answer (the host is down, or a firewall is dropping the packets)",
                     "没有响应（主机宕机，或者防火墙丢弃了数据包）",
                 ),
             };
@@ -375,13 +370,12 @@ fn peers(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         evidence.reach.len() > 1 && evidence.reach.iter().all(|reached| reached.how == Reach::Silent);
     let hint = if is_cut_off {
         tr!(
-            "no other member answers, so check the firewall of this host first. It must allow TCP port {port} in both directions",
+            "no other member answers, so check this host's firewall first. It must allow TCP port {port} in both directions",
             "其他成员都没有响应，请先检查这台主机的防火墙。它必须双向放行 TCP 端口 {port}"
         )
     } else {
         tr!(
-            "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nalso check that no firewall blocks TCP \
-             port {port} between the hosts",
+            "check on {}:\n  systemctl status etcd; ss -ltn 'sport = :{port}'\nalso check that no firewall is blocking TCP port {port} between the hosts",
             "在 {} 上检查：\n  systemctl status etcd; ss -ltn 'sport = :{port}'\n并确认主机之间没有防火墙丢弃 TCP 端口 {port} 的数据包",
             first.host
         )

@@ -22,8 +22,7 @@ pub(super) fn finding(inventory: &Inventory, view: &MemberView<'_>) -> Option<Fi
 
     if process.environment.get(FORCE).is_some_and(|value| value != "false") {
         let message = tr!(
-            "The member on {host} runs with {FORCE}. With this setting, it forms a new cluster without the other \
-             members every time it starts.",
+            "The member on {host} runs with {FORCE}. With this setting, the member forms a new cluster without the other members every time it starts.",
             "{host} 上的成员以 {FORCE} 运行。有这项设置时，每次启动都会抛开其他成员组建新集群。"
         );
         let files: String = files.iter().map(|path| format!("{path} ")).collect();
@@ -78,8 +77,7 @@ pub(super) fn hint_for_setting(evidence: &Evidence, line: &str) -> String {
 
     match origin {
         Some((file, _)) => tr!(
-            "the setting comes from {file}, which kuboard-ha did not write. Remove it from that file, and use \
-             etcd.settings instead. Before the next `kuboard-ha up`, run this on the host:\n  systemctl daemon-reload",
+            "the setting comes from {file}, which kuboard-ha did not write. Remove the setting from that file, and use etcd.settings instead. Before the next `kuboard-ha up`, run this on the host:\n  systemctl daemon-reload",
             "这项设置来自 {file}，该文件不是 kuboard-ha 写入的。请从中删除它，改用 etcd.settings。再次执行 `kuboard-ha up` 之前，请在主机上执行：\n  systemctl daemon-reload"
         ),
         None => {

@@ -104,15 +104,14 @@ impl<'a> FindingContext<'a> {
             return None;
         }
         let message = tr!(
-            "Without {}, this run can observe only {} of {} etcd members, but a quorum needs {quorum}. Changes could cost the \
-             cluster its quorum.",
+            "Without {}, this run can observe only {} of {} etcd members, but a quorum needs {quorum}. Any change could make the cluster lose quorum.",
             "排除 {0} 后，本次运行只能读取 {2} 个 etcd 成员中的 {1} 个，而 quorum 需要 {quorum} 个。此时变更可能使集群失去 quorum。",
             without.join(", "),
             members.len() - without.len(),
             members.len()
         );
         let hint = tr!(
-            "leave out only members that are down, {} at most. If more are lost, replace or remove them in the inventory",
+            "skip only members that are down, and no more than {}. If more members are lost, replace or remove them in the inventory",
             "只排除已宕机的成员，最多 {} 个。如果丢失的更多，请在清单中替换或删除它们",
             members.len() - quorum
         );
@@ -224,8 +223,7 @@ impl<'a> FindingContext<'a> {
 
     fn emptied(&self) -> Finding {
         let message = tr!(
-            "etcd no longer contains any Kuboard users, although Kuboard used to work on {}. The data was deleted while \
-             the cluster was running, so no member still has it and all logins fail.",
+            "etcd no longer contains any Kuboard users, although Kuboard used to work on {}. The data was deleted while the cluster was running, so no member still has a copy, and all logins fail.",
             "Kuboard 曾在 {} 上正常运行，但 etcd 中已没有任何 Kuboard 用户。数据是在集群运行时被删除的，所有成员上都已不存在，登录全部失败。",
             join(&self.replicas)
         );
@@ -248,8 +246,7 @@ impl<'a> FindingContext<'a> {
         );
         let (severity, hint) = if unobserved.iter().all(|host| self.left_out.contains(*host)) {
             let hint = tr!(
-                "run `up` without --without: etcd needs {names} to reach quorum or to start for the first time. Replace \
-                 each lost host with an empty one",
+                "run `up` without --without: etcd needs {names} to reach quorum or to start for the first time. Replace each lost host with an empty host",
                 "不带 --without 执行 `up`：形成 quorum 或首次启动需要 {names}。每台已丢失的主机，请用空主机代替"
             );
             (Severity::Blocked, hint)
@@ -299,7 +296,7 @@ impl<'a> FindingContext<'a> {
             return None;
         }
         let message = tr!(
-            "etcd on {} was first started with a different set of members, which its data still lists: {}.",
+            "etcd on {} was first started with a different set of members, and its data still lists them: {}.",
             "{} 首次启动时用的是另一组成员，它的数据中记录着：{}。",
             view.host,
             view.bootstrap().unwrap_or_default()

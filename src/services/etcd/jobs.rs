@@ -299,7 +299,7 @@ impl EtcdPlanner<'_, '_> {
                 tr!("the members with data answer on their peer port", "有数据的成员在 peer 端口上都有响应"),
             );
             let reason = Reason::Needed(tr!(
-                "the members with data know whether this one has ever served",
+                "the members with data know whether this member has ever served",
                 "有数据的成员知道这个成员是否服务过"
             ));
             wait.wait(ResourceId::new("etcd", "peers"), probe, reason, limits::START);
@@ -313,7 +313,10 @@ impl EtcdPlanner<'_, '_> {
             let unpublished = ask("etcd.unpublished", include_str!("sh/guard_unpublished.sh"));
             let unpublished = unpublished.read_by(preconditions::UNPUBLISHED);
             job.guard(
-                choose("no member lists this one as having served before", "没有成员记录这个成员曾经服务过"),
+                choose(
+                    "no member has a record of this member ever serving",
+                    "没有成员记录这个成员曾经服务过",
+                ),
                 unpublished,
             );
         }

@@ -19,8 +19,7 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
     let dir = &inventory.etcd.data_dir;
     let cluster = view.live_cluster().map_or(String::new(), |id| tr!(" (cluster {id})", "（集群 {id}）"));
     let message = tr!(
-        "etcd on {host}{cluster} was installed by hand, following Kuboard's manual. `up` leaves it alone, because its \
-         data may be the only copy. Otherwise `up` would change: {}.",
+        "etcd on {host}{cluster} was installed by hand, following Kuboard's manual. `up` will not touch this etcd, because its data may be the only copy. Otherwise `up` would change: {}.",
         "{host} 上的 etcd{cluster} 是按 Kuboard 手册手工安装的。它的数据可能是唯一的一份，所以 `up` 不会改动它。`up` 本会改动：{}。",
         differences.join("; ")
     );
@@ -31,16 +30,13 @@ pub(super) fn finding(context: &FindingContext<'_>, view: &MemberView<'_>) -> Op
         STOP_FIRST.to_string()
     } else {
         tr!(
-            "to start with an empty etcd instead, move the existing one aside on this host:\n  \
-             # this member will stop and no longer count towards the quorum\n  \
-             systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl \
-             daemon-reload\nthen run `up` again",
+            "to start with an empty etcd instead, move aside the existing etcd on this host:\n  # this member will stop and no longer count towards the quorum\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\nthen run `up` again",
             "如果要从空的 etcd 开始，在这台主机上把它移开：\n  # 这个成员会停止，不再计入 quorum\n  systemctl disable --now etcd; mkdir -p /root/etcd-by-hand && mv -t /root/etcd-by-hand {}; systemctl daemon-reload\n然后再次执行 `up`",
             moved.join(" ")
         )
     };
     let hint = tr!(
-        "to take it over with its data:\n  kuboard-ha up --adopt\n{other}",
+        "to adopt this etcd with its data:\n  kuboard-ha up --adopt\n{other}",
         "连同数据一起接管它：\n  kuboard-ha up --adopt\n{other}"
     );
     Some(Finding::on(host, Severity::Blocked, "etcd.by-hand", message).hint(hint))

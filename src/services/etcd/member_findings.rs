@@ -46,7 +46,7 @@ impl FindingContext<'_> {
                 blocked(
                     "etcd.disk-changed",
                     tr!(
-                        "The data of the member on {host} is now on {}, but the records say that it was on {}. It may be an old copy.",
+                        "The data of the member on {host} is now on {}, but the records say that it was on {}. The data may be an old copy.",
                         "{host} 上成员的数据现在位于{}，而记录中是{}。它可能是一份旧数据。",
                         disk(view.disk_id().as_deref()),
                         disk(view.entry(DISK))
@@ -131,7 +131,7 @@ impl FindingContext<'_> {
         }
 
         let message = tr!(
-            "{host} has etcd data that kuboard-ha did not create: {}. `up` does not touch it, because it may be the only copy.",
+            "{host} has etcd data that kuboard-ha did not create: {}. `up` will not touch this data, because it may be the only copy.",
             "{host} 上有不是 kuboard-ha 创建的 etcd 数据：{}。它可能是唯一的一份，所以 `up` 不会改动它。",
             observed.join(", ")
         );

@@ -46,8 +46,7 @@ impl EtcdPlanner<'_, '_> {
                 display_name(member)
             );
             let hint = tr!(
-                "on that host, delete {}, which contains its backups and secrets, and the etcd data in {}. If you \
-                 cannot:\n  kuboard-ha explain etcd.ca-left",
+                "on that host, delete {} (its backups and secrets) and the etcd data in {}. If you cannot:\n  kuboard-ha explain etcd.ca-left",
                 "请在那台主机上删除 {}（备份和敏感信息）以及 {} 中的数据。如果做不到：\n  kuboard-ha explain etcd.ca-left",
                 manual::state(self.builder.inventory),
                 self.builder.inventory.etcd.data_dir
@@ -166,7 +165,8 @@ impl EtcdPlanner<'_, '_> {
                 job.record(CLUSTER_ID, &id);
             }
             job.enabled(UNIT);
-            let reason = Reason::Needed(tr!("to copy the data from the others", "以便从其他成员复制数据"));
+            let reason =
+                Reason::Needed(tr!("to copy the data from the other members", "以便从其他成员复制数据"));
             job.unit(UNIT, UnitChange::StartNoBlock, &STAMP, reason, Risk::None, limits::QUICK);
         }
 

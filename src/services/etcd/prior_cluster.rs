@@ -30,8 +30,7 @@ pub(super) fn report_outdated_data(builder: &mut PlanBuilder<'_>) -> bool {
     }
 
     let message = tr!(
-        "The etcd data is on {}, which `etcd.hosts` no longer lists. The new members have only outdated data from when \
-         they were last in the cluster.",
+        "The etcd data is on {}, which `etcd.hosts` no longer lists. The new members have only outdated data from their earlier time in the cluster.",
         "etcd 的数据在 {} 上，而它们已不在 `etcd.hosts` 中。新成员只有以前担任成员时留下的旧数据。",
         join(&leaving)
     );
@@ -69,7 +68,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
     let now: Vec<&HostName> = inventory.etcd.hosts.iter().collect();
     let has = if now.len() == 1 { "has" } else { "have" };
     let message = tr!(
-        "{}, but {} {has} neither etcd data nor any record of it. Forming a new cluster would hide Kuboard's existing data.",
+        "{}, but {} {has} no etcd data and no record of that cluster. Forming a new cluster would hide Kuboard's existing data.",
         "{}，但 {} 上既没有 etcd 数据，也没有相关记录。如果组建新集群，Kuboard 将看不到已有的数据。",
         known.join("; "),
         join(&now)
@@ -93,7 +92,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>, assessment: &Assessment) -> 
 
 fn keep_one_of(members: &[&HostName]) -> String {
     tr!(
-        "{}. If you keep at least one of {} in that list, `up` will replace the others one by one",
+        "{}. If you keep at least one of {} in that list, `up` will replace the other members one by one",
         "{}。只要保留 {} 中的至少一台，`up` 就会逐个替换其余的",
         WayOut::PutBack("etcd.hosts"),
         join(members)

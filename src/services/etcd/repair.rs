@@ -246,8 +246,7 @@ impl VotingMembers {
         let (_, url) = self.urls.iter().find(|(name, _)| name == host)?;
 
         let message = tr!(
-            "etcd lists the member on {host} with the peer URL {}, but the URL must be {url}. Until it is corrected, no \
-             other member can join.",
+            "etcd lists the member on {host} with the peer URL {}, but the URL must be {url}. Until the URL is corrected, no other member can join.",
             "etcd 记录的 {host} 上成员的 peer URL 是 {}，但应为 {url}。更正之前，其他成员无法加入。",
             member.peer_urls.join(" ")
         );
@@ -293,7 +292,7 @@ impl VotingMembers {
             } else {
                 (
                     tr!(
-                        "The member on {host} cannot join now: etcd rejects new members while another one is down ({}).",
+                        "The member on {host} cannot join now: etcd rejects new members while another member is down ({}).",
                         "{host} 上的成员现在不能加入：有成员宕机时（{}），etcd 拒绝新成员。",
                         down.join(", ")
                     ),
@@ -310,8 +309,7 @@ impl VotingMembers {
 
         for member in &assessment.extras {
             let message = tr!(
-                "etcd has a member that is not in the inventory: {} ({}, ID {}). It cannot be removed now, because the cluster \
-                 would lose quorum.",
+                "etcd has a member that is not in the inventory: {} ({}, ID {}). That member cannot be removed now, because the cluster would lose quorum.",
                 "etcd 有一个不在清单中的成员：{}（{}，ID {}）。现在不能移除它，否则集群会失去 quorum。",
                 display_name(member),
                 member.peer_urls.join(" "),

@@ -107,7 +107,7 @@ pub fn restore(
     );
     let healthy = Procedure::new(HEALTHY, text, args);
     let reason = Reason::Needed(tr!(
-        "the other members will copy the data from this one",
+        "the other members will copy the data from this member",
         "其他成员从这个成员复制数据"
     ));
     job.wait(ResourceId::new("etcd", "member"), healthy, reason, limits::START);

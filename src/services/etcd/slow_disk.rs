@@ -102,8 +102,7 @@ pub(super) fn findings(builder: &PlanBuilder<'_>, assessment: &Assessment) -> Ve
 
         if has_disk && let Some(evidence) = evidence {
             let message = tr!(
-                "The disk that holds {data_dir} is slow: {evidence}. etcd needs 99 % of its syncs to finish within \
-                 {LIMIT_MS} ms, or requests can time out.",
+                "The disk that holds {data_dir} is slow: {evidence}. etcd needs 99 % of disk syncs to finish within {LIMIT_MS} ms, or requests can time out.",
                 "{data_dir} 所在的磁盘较慢：{evidence}。etcd 要求 99% 的同步在 {LIMIT_MS} ms 内完成，否则请求可能超时。"
             );
             let hint = tr!(

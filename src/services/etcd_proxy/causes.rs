@@ -24,7 +24,7 @@ pub fn cause(evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new("etcd.external-tls", message, hint));
     }
     let hint = choose(
-        "check the members, and the firewalls between them and this host. kuboard-ha does not repair this etcd",
+        "check the members, and the firewalls between the members and this host. kuboard-ha does not repair this etcd",
         "检查各成员，以及它们与这台主机之间的防火墙。kuboard-ha 不会修复这个 etcd",
     );
     Some(Cause::new("etcd.external-unhealthy", message, hint).temporary())
@@ -61,7 +61,7 @@ pub(crate) fn managed_cause(evidence: &Evidence) -> Option<Cause> {
         )
     } else {
         choose(
-            "`kuboard-ha status` shows whether the members are healthy. If they are, check the firewalls between them and this host",
+            "`kuboard-ha status` shows whether the members are healthy. If they are, check the firewalls between the members and this host",
             "`kuboard-ha status` 会显示成员是否健康。如果健康，请检查它们与这台主机之间的防火墙",
         )
     };

@@ -264,8 +264,7 @@ fn keys(
 fn sharing(etcd: &ExternalEtcd) -> Finding {
     let members: Vec<String> = etcd.endpoints.iter().map(ToString::to_string).collect();
     let message = tr!(
-        "Kuboard stores its data in an etcd that kuboard-ha does not manage ({}). If Kubernetes uses it too, anyone who controls Kuboard \
-         also controls that Kubernetes cluster, and the two share etcd's size limit, outages and backups.",
+        "Kuboard stores its data in an etcd that kuboard-ha does not manage ({}). If Kubernetes uses the same etcd, anyone who controls Kuboard also controls that Kubernetes cluster, and both share etcd's size limit, outages and backups.",
         "Kuboard 把数据存在不由 kuboard-ha 管理的 etcd（{}）中。如果 Kubernetes 也使用它，控制了 Kuboard 的人就能控制该 Kubernetes 集群，而且两者共用它的容量上限、故障和备份。",
         members.join(", ")
     );

@@ -33,7 +33,7 @@ fn fault(replica: HostName, balancers: &str) -> Fault {
                 "`up` 或 `exec --rolling` 摘除了这个副本的流量：{balancers} 不再把新请求发给它。"
             ),
             choose(
-                "if that run has ended, `kuboard-ha up` will put the replica back into service. It will not repeat the `exec` command",
+                "if that run has ended, `kuboard-ha up` will put the replica back into service. `up` will not repeat the `exec` command",
                 "如果那次运行已结束，`kuboard-ha up` 会恢复流量。它不会重复执行 `exec` 的命令",
             ),
         ),

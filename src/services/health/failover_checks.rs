@@ -44,7 +44,7 @@ fn balancer(host: &HostName, observed: &HostFacts, holder: &str) -> Option<Fault
         BalancerVerdict::Unanswered => return None,
         BalancerVerdict::Deaf => (
             tr!(
-                "the balancer on {host} receives no VRRP adverts from {holder}",
+                "the balancer on {host} is receiving no VRRP adverts from {holder}",
                 "{host} 上的负载均衡收不到 {holder} 的 VRRP 通告"
             ),
             load_balancer::no_adverts(holder),
@@ -70,7 +70,7 @@ fn watch(host: &HostName, observed: &HostFacts) -> Option<Fault> {
     }
 
     let effect = choose(
-        "If an etcd member fails, the replica will keep using it, and some logins will fail.",
+        "If an etcd member fails, the replica will keep using that member, and some logins will fail.",
         "某个 etcd 成员故障时，副本仍会使用它，部分登录会因此失败。",
     );
     let (message, hint) = if observed.runs(ETCD_WATCH.name) {

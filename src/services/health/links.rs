@@ -134,7 +134,7 @@ fn cut_off(host: &HostName, port: u16) -> Fault {
         cause: Cause::new(
             ETCD_PEERS_UNREACHABLE,
             choose(
-                "This member is running, but is cut off from the others, which have quorum without it.",
+                "This member is running, but is cut off from the other members. They have quorum without it.",
                 "这个成员在运行，但与其他成员不通；其他成员没有它也有 quorum。",
             ),
             tr!(

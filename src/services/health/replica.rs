@@ -135,8 +135,7 @@ fn no_forwarding(host: &HostName) -> Fault {
             "net.ipv4.ip_forward 的值为 0，副本与其他所有机器都不通。",
         ),
         choose(
-            "`kuboard-ha up` sets it to 1, as Docker does when it starts. Remove the setting that turns it off:\n  \
-             grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
+            "`kuboard-ha up` sets this value to 1, as Docker does when it starts. Remove the setting that turns forwarding off:\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
             "`kuboard-ha up` 会把它设为 1，与 Docker 启动时一样。请删除关闭它的那项设置：\n  grep -rs ip_forward /etc/sysctl.conf /etc/sysctl.d",
         ),
     );
@@ -240,7 +239,7 @@ fn unused_by(inventory: &Inventory, facts: &Facts, replica: &HostName, balancer:
     let cause = Cause::new(
         BALANCER_REPLICA_UNUSED,
         tr!(
-            "HAProxy sends no requests to the replica on {replica} ({why}), although the replica answers on its own host.",
+            "HAProxy is not sending requests to the replica on {replica} ({why}), although the replica answers on its own host.",
             "HAProxy 不把请求发给 {replica} 上的副本（{why}），而该副本在自己的主机上有响应。"
         ),
         tr!(
@@ -249,7 +248,7 @@ fn unused_by(inventory: &Inventory, facts: &Facts, replica: &HostName, balancer:
         ),
     );
     let reason =
-        tr!("HAProxy on {balancer} does not use it ({why})", "{balancer} 上的 HAProxy 没有使用它（{why}）");
+        tr!("HAProxy on {balancer} is not using it ({why})", "{balancer} 上的 HAProxy 没有使用它（{why}）");
     let remedy = Remedy::Confirm(load_balancer::uses_replica(STEP, inventory, replica));
     Some(Fault { host: balancer.clone(), ..broken(replica, reason, cause, remedy) })
 }

@@ -20,8 +20,7 @@ pub(super) fn report(builder: &mut PlanBuilder<'_>) {
                 "{unit} 正在运行，但已被 systemd 重启了 {count} 次。"
             );
             let hint = tr!(
-                "check its log on the host to see why it exited, then reset the count:\n  \
-                 journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}",
+                "check the log on the host to see why the service exited, then reset the count:\n  journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}",
                 "请在主机上查看它退出的原因，再把计数清零：\n  journalctl -u {unit} -n 100 --no-pager\n  systemctl reset-failed {unit}"
             );
             builder.find(Finding::on(host, Severity::Warning, "unit.crash-loop", message).hint(hint));

@@ -38,7 +38,7 @@ pub fn lost_agents(builder: &mut PlanBuilder<'_>, before: &BTreeSet<String>) {
         return;
     }
     let message = tr!(
-        "Kuboard's addresses differ from those in the backup, so agents cannot connect to it. Imported clusters: {clusters}.",
+        "Kuboard's addresses differ from those in the backup, so agents cannot connect. Imported clusters: {clusters}.",
         "Kuboard 的地址与备份中的不同，agent 无法连接它。已导入的集群：{clusters}。"
     );
     let hint = commands(builder);
@@ -56,8 +56,7 @@ pub fn changed_addresses(builder: &mut PlanBuilder<'_>) {
     let clusters = Vec::from_iter(clusters_with_agents(builder)).join(", ");
     if (url.is_some() || endpoints.is_some()) && !clusters.is_empty() {
         let message = tr!(
-            "The addresses that the agents of imported clusters connect to will change. Agents keep using \
-             the old addresses until you reapply their YAML. Clusters that may have agents: {clusters}.",
+            "Agents of imported clusters will have to connect to new addresses. Agents keep using the old addresses until you reapply their YAML. Clusters that may have agents: {clusters}.",
             "已导入集群的 agent 所连接的地址将改变。重新应用 agent 的 YAML 之前，它们仍使用旧地址。可能有 agent 的集群：{clusters}。"
         );
         let hint = commands(builder);

@@ -50,7 +50,7 @@ pub(crate) fn suspect_hardening(
         [NOT_SERVING, CRASH_LOOP, CONTAINER_EXITED, CONTAINER_CRASH_LOOP].contains(&cause.code.as_str());
     if is_uncertain && !has_worked && inventory.hardens_replicas() {
         cause.hint += choose(
-            "\nthe image may need more privileges. To run it with the same privileges as in Kuboard's manual, set `kuboard.hardening: off`",
+            "\nthe image may need more privileges. To run the container with the same privileges as in Kuboard's manual, set `kuboard.hardening: off`",
             "\n镜像可能需要更多权限。要按 Kuboard 手册的权限运行，请设置 `kuboard.hardening: off`",
         );
     }
@@ -211,7 +211,7 @@ fn import_file(evidence: &Evidence) -> Option<Cause> {
     Some(Cause::new(
         "kubernetes.import-crash",
         choose(
-            "The replica fails to start with the file that imports the new clusters. Its container will be recreated without that file.",
+            "The replica fails to start with the file that imports the new clusters. The replica's container will be recreated without that file.",
             "使用新集群的导入文件时，副本无法启动。将重新创建不带该文件的容器。",
         ),
         choose(
@@ -246,9 +246,9 @@ fn crash_loop(evidence: &Evidence) -> Option<Cause> {
 fn no_etcd(evidence: &Evidence) -> Option<Cause> {
     let mut last_start = log(evidence).iter().rev().take_while(|line| !line.contains(SERVER_ENDED));
     let line = last_start.find(|line| line.contains("failed to initialize server"))?;
-    let message = tr!("etcd does not answer Kuboard: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
+    let message = tr!("etcd is not answering Kuboard: {}.", "Kuboard 得不到 etcd 的响应：{}。", plain(line));
     let hint = choose(
-        "check whether etcd is healthy and whether the container can reach it:\n  kuboard-ha status",
+        "check whether etcd is healthy and whether the container can reach etcd:\n  kuboard-ha status",
         "查看 etcd 是否健康，以及容器能否连接它：\n  kuboard-ha status",
     );
     Some(Cause::new(NO_ETCD, message, hint).temporary())
@@ -263,10 +263,7 @@ pub(super) fn not_serving() -> Cause {
             "副本没有为用户提供服务，主机上也没有发现已知的原因。",
         ),
         tr!(
-            "it may still be starting, and the next `kuboard-ha up` will wait for it again. Read its \
-             log:\n  docker logs --tail 100 {CONTAINER}\nif the log shows no progress, remove the container \
-             before you run `up` again:\n  # users of this container are disconnected\n  docker rm -f \
-             {CONTAINER}",
+            "the replica may still be starting, and the next `kuboard-ha up` will wait for it again. Read its log:\n  docker logs --tail 100 {CONTAINER}\nif the log shows no progress, remove the container before you run `up` again:\n  # users of this container are disconnected\n  docker rm -f {CONTAINER}",
             "它可能仍在启动，下一次 `kuboard-ha up` 会继续等待。查看它的日志：\n  docker logs --tail 100 {CONTAINER}\n\
              如果日志没有进展，请先删除容器：\n  # 这个容器的用户会被断开\n  docker rm -f {CONTAINER}"
         ),
@@ -287,7 +284,7 @@ fn unreachable_services(evidence: &Evidence) -> Option<Cause> {
         .collect();
 
     let mut hint = tr!(
-        "on {}, check that the service runs and no firewall blocks TCP port {}",
+        "on {}, check that the service is running and that no firewall is blocking TCP port {}",
         "在 {} 上确认服务在运行，且没有防火墙阻止 TCP 端口 {}",
         first.host,
         first.port

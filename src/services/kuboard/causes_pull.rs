@@ -98,7 +98,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
             "docker.image-missing",
             tr!("The image {image} does not exist: {}.", "镜像 {image} 不存在：{}。", plain(line)),
             tr!(
-                "correct kuboard.image in the inventory. To test it on the host:\n  docker pull {image}{mirror}\n{saved}",
+                "correct kuboard.image in the inventory. To test the image name on the host:\n  docker pull {image}{mirror}\n{saved}",
                 "请更正清单中的 kuboard.image。在主机上测试：\n  docker pull {image}{mirror}\n{saved}"
             ),
         ));
@@ -124,7 +124,7 @@ pub(crate) fn pull_cause(inventory: &Inventory, output: &[String]) -> Option<Cau
         return Some(Cause::new(
             "docker.registry-tls",
             tr!(
-                "Docker does not trust the certificate of {registry}: {}.",
+                "Docker does not trust the certificate from {registry}: {}.",
                 "Docker 不信任 {registry} 的证书：{}。",
                 plain(line)
             ),
@@ -188,7 +188,7 @@ fn tls_cause(registry: &str, output: &[String]) -> Option<Cause> {
             "docker.registry-name",
             tr!("The certificate of {registry} was issued for a different name: {}.", "{registry} 的证书是为其他名称签发的：{}。", plain(line)),
             tr!(
-                "use a name from that certificate in kuboard.image, or give the registry a certificate with this name as a SAN",
+                "in kuboard.image, use a name that the certificate covers, or give the registry a certificate with this name as a SAN",
                 "请在 kuboard.image 中使用证书里的名称，或者为镜像仓库签发 SAN 中包含该名称的证书"
             ),
         )

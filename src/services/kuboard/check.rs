@@ -90,8 +90,7 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
             places.join(choose("; ", "；"))
         );
         let hint = tr!(
-            "pin one of them in the inventory (kuboard.image: NAME:TAG@sha256:DIGEST). To see the digest on \
-             a host:\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}",
+            "pin one of these images in the inventory (kuboard.image: NAME:TAG@sha256:DIGEST). To see the digest on a host:\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}",
             "在清单中固定其中一个（kuboard.image: NAME:TAG@sha256:DIGEST）。查看主机上的摘要：\n  docker image inspect -f '{{{{.Created}}}} {{{{.RepoDigests}}}}' {image}"
         );
         builder.find(Finding::cluster(Severity::Warning, "kuboard.image-differs", message).hint(hint));
@@ -159,7 +158,7 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
     let secrets = format!("{}/secrets", manual::state(builder.inventory));
     let id = SecretId::AGENT_KEY;
     let message = tr!(
-        "{path} contains a key that kuboard-ha did not create. Agents of imported clusters may use it.",
+        "{path} contains a key that kuboard-ha did not create. Agents of imported clusters may be using this key.",
         "{path} 中的密钥不是 kuboard-ha 创建的。已导入集群的 agent 可能在使用它。"
     );
     let hint = if observed.secrets.contains_key(&SecretId::new(id)) {
@@ -169,8 +168,7 @@ pub fn agent_key(builder: &mut PlanBuilder<'_>, host: &HostName) {
         )
     } else {
         tr!(
-            "to use it for all replicas, run this on the host, then `kuboard-ha up`:\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < \
-         {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}",
+            "to use this key for all replicas, run this on the host, then `kuboard-ha up`:\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}",
             "要让所有副本都使用它，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  mkdir -p -m 0700 {secrets} && tr -d '\\n' < {path} > {secrets}/{id} && chmod 0600 {secrets}/{id} && rm {path}"
         )
     };

@@ -147,9 +147,7 @@ fn without_service(host: &HostName, observed: &HostFacts) -> Finding {
 
 fn outdated(host: &HostName, system: &System, version: &str) -> Option<Finding> {
     let hint = tr!(
-        "upgrade Docker on the host (docs.docker.com/engine/install). If it comes from a package and no \
-         other container needs it, you can remove it instead, and `kuboard-ha up` will install a newer \
-         version:\n  # its containers stop, and their volumes may be deleted\n  {}",
+        "upgrade Docker on the host (docs.docker.com/engine/install). If Docker comes from a package and no other container needs it, you can uninstall it instead, and `kuboard-ha up` will install a newer version:\n  # its containers stop, and their volumes may be deleted\n  {}",
         "升级主机上的 Docker（docs.docker.com/engine/install）。如果它来自软件包，且没有其他容器需要它，也可以删除它，由 `kuboard-ha up` 安装新版本：\n  # 它的容器会停止，数据卷可能被删除\n  {}",
         system.remove_command("docker")
     );

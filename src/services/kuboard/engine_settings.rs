@@ -171,8 +171,7 @@ impl DockerSetup<'_> {
             self.source(key)
         );
         let hint = tr!(
-            "add such a rule, or choose another host. If you let Docker write the rules instead, its \
-             published ports bypass ufw, and it may drop pod traffic. To accept that, {}",
+            "add such a rule, or choose another host. If you let Docker write the rules instead, published ports will bypass ufw, and Docker may drop pod traffic. To accept that, {}",
             "请添加这样的规则，或另选主机。如果改由 Docker 写规则，它发布的端口会绕过 ufw，还可能丢弃 Pod 的数据包。如果可以接受，请{}",
             self.reset(key, "true")
         );

@@ -76,15 +76,13 @@ pub fn report(builder: &mut PlanBuilder<'_>) {
     }
     message += &partly;
     message += choose(
-        " A replica cannot reach a cluster unless one of that cluster's agents is connected to it.",
+        " A replica can reach a cluster only through a connection from one of that cluster's agents.",
         "如果某个集群没有 agent 连接到副本，该副本就无法访问这个集群。",
     );
 
     let tests: String = affected.iter().map(|endpoint| format!("\n  curl http://{endpoint}")).collect();
     let hint = tr!(
-        "run this on a node of each cluster with agents. If it does not end with \"Empty reply from \
-         server\", open the port for the cluster:{tests}\nif the port is open, run this in the cluster. You \
-         can find the TOKEN on the cluster's page in Kuboard:{}",
+        "run this on a node of each cluster with agents. If the output does not end with \"Empty reply from server\", open the port for the cluster:{tests}\nif the port is open, run this in the cluster. You can find the TOKEN on the cluster's page in Kuboard:{}",
         "在每个有 agent 的集群的一个节点上执行下面的命令。如果结果不是 \"Empty reply from server\"，请对该集群开放端口：{tests}\n如果端口是开放的，请在集群中执行下面的命令。TOKEN 见 Kuboard 的集群页面：{}",
         install_commands(builder)
     );

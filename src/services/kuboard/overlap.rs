@@ -37,7 +37,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
 
     let hint = if Some(bridge) == own {
         tr!(
-            "the replica needs this network. Use an address outside it",
+            "the replica needs this network. Use an address outside this network",
             "副本需要这个网段。请使用该网段之外的地址"
         )
     } else {

@@ -136,7 +136,7 @@ impl Unusable {
             }
             Self::Unknown => tr!("the replica cannot resolve {name}", "副本无法解析 {name}"),
             Self::NotPassed => tr!(
-                "the replica cannot resolve {name} until `kuboard-ha up` copies it from /etc/hosts",
+                "the replica cannot resolve {name} until `kuboard-ha up` copies that entry from /etc/hosts",
                 "副本无法解析 {name}，`kuboard-ha up` 会从 /etc/hosts 传入该名称"
             ),
             Self::OldServers => tr!(

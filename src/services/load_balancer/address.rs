@@ -175,8 +175,7 @@ fn proxy_arp(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
         return None;
     }
     let message = tr!(
-        "The network answers ARP requests for {} itself, as cloud networks do. kuboard-ha cannot tell \
-         whether the address is free, and the network may not deliver its traffic to the balancers.",
+        "The network answers ARP requests for {} itself, as cloud networks do. kuboard-ha cannot tell whether the address is free, and the network may not deliver traffic for that address to the balancers.",
         "网络自己应答了对 {} 的 ARP 请求，云平台通常如此。无法确定该地址是否空闲，网络也可能不把它的流量送到负载均衡。",
         balancer.address
     );
@@ -201,8 +200,7 @@ fn two_holders(facts: &Facts, balancer: &LoadBalancer) -> Option<Finding> {
     }
     let names: Vec<&str> = holders.iter().map(HostName::as_str).collect();
     let message = tr!(
-        "{} hold {}, so connections reach one or the other at random. Keepalived's adverts (IP protocol \
-         112) are not getting through between these hosts, or one of the hosts was paused a moment ago.",
+        "{} hold {}, so connections reach either host at random. Keepalived's adverts (IP protocol 112) are not getting through between these hosts, or one of the hosts was paused a moment ago.",
         "{} 都持有 {}，连接会随机到达其中一台。Keepalived 的通告（IP 协议 112）在它们之间不通，或者其中一台刚才暂停过。",
         names.join(choose(" and ", "、")),
         balancer.address

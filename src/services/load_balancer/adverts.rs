@@ -78,8 +78,7 @@ fn conflict(
 
 fn not_checked(balancer: &LoadBalancer, host: &HostName) -> Finding {
     let message = tr!(
-        "Cannot check whether another Keepalived on this network uses virtual router id {}. The check needs \
-         an IPv4 address and either perl or python3, and it must finish within its time limit.",
+        "Cannot check whether another Keepalived on this network uses virtual router id {}. The check needs an IPv4 address and either perl or python3, and must finish within its time limit.",
         "无法检查这个网络中是否有其他 Keepalived 使用虚拟路由 ID {}。检查需要 IPv4 地址，以及能及时响应的 perl 或 python3。",
         balancer.virtual_router_id
     );

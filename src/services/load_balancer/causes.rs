@@ -15,7 +15,7 @@ pub(super) fn taken(address: IpAddr, evidence: &str, host: &str) -> Cause {
     Cause::new(
         "vip.taken",
         tr!(
-            "The floating address {address} is already in use: {evidence} answers on it (checked from {host}).",
+            "The floating address {address} is already in use: {evidence} answers at that address (checked from {host}).",
             "浮动 IP {address} 已被占用：{evidence}在该地址上有响应（从 {host} 检查）。"
         ),
         tr!(
@@ -35,10 +35,7 @@ pub(crate) fn no_answer(address: IpAddr) -> Cause {
             "并非每台负载均衡主机访问浮动 IP {address} 都有响应。"
         ),
         choose(
-            "use `kuboard-ha status` to find the host that holds the address, and check the firewall \
-             there:\n  iptables -S INPUT; nft list ruleset\nif another balancer has no such firewall, hand \
-             the address over to it:\n  # open connections to this address break\n  systemctl stop \
-             keepalived",
+            "use `kuboard-ha status` to find the host that holds the address, and check the firewall there:\n  iptables -S INPUT; nft list ruleset\nif another balancer has no such firewall, move the address to that balancer:\n  # open connections to this address break\n  systemctl stop keepalived",
             "用 `kuboard-ha status` 找到持有者，并检查那里的防火墙：\n  iptables -S INPUT; nft list ruleset\n如果另一台负载均衡没有这样的防火墙，可以把地址交给它：\n  # 到这个地址的现有连接会断开\n  systemctl stop keepalived",
         ),
     )
@@ -49,8 +46,7 @@ pub(crate) fn no_adverts(holder: &str) -> Cause {
     Cause::new(
         VIP_NO_ADVERTS,
         tr!(
-            "VRRP adverts from {holder} do not reach this balancer reliably. This balancer leaves the \
-             floating address where it is, but a failover would take a few seconds longer.",
+            "VRRP adverts from {holder} are not reaching this balancer reliably. This balancer leaves the floating address where it is, but a failover would take a few seconds longer.",
             "{holder} 的 VRRP 通告不能稳定到达这台负载均衡。它不会抢占浮动 IP，需要接管时会晚几秒。"
         ),
         tr!(
@@ -68,12 +64,11 @@ pub(crate) fn packet_loss() -> Cause {
     Cause::new(
         BALANCER_PACKET_LOSS,
         choose(
-            "Connections from this balancer to other hosts fail intermittently. It will hold the floating \
-             address only if no other balancer has a better connection.",
+            "Connections from this balancer to other hosts are failing intermittently. This balancer will hold the floating address only if no other balancer has a better connection.",
             "这台负载均衡到其他主机的连接间歇性失败。只有在其他负载均衡的连接都不比它好时，它才持有浮动 IP。",
         ),
         choose(
-            "check its cable, its switch port and its error counters:\n  ip -s link\nif this host is the etcd leader and logins fail, force a leader election:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
+            "check the host's cable, switch port and error counters:\n  ip -s link\nif this host is the etcd leader and logins fail, force a leader election:\n  # the other members must be healthy, or etcd loses its quorum\n  systemctl restart etcd",
             "请检查它的网线、交换机端口和错误计数：\n  ip -s link\n如果 etcd 的 leader 在这台主机上且登录失败，请让它交出 leader：\n  # 其他成员必须健康，否则 etcd 会失去 quorum\n  systemctl restart etcd",
         ),
     )
@@ -119,7 +114,7 @@ pub(crate) fn unguarded(verdict: BalancerVerdict, system: &System) -> Cause {
     };
 
     let message = tr!(
-        "{why} If a firewall blocks traffic or a link fails, this host may keep the floating address even though users cannot reach it.",
+        "{why} If a firewall blocks traffic or a link fails, this host may keep the floating address even though users cannot reach the host.",
         "{why}出现防火墙或链路故障时，这台主机可能在用户无法访问的情况下仍持有浮动 IP。"
     );
     Cause::new("vip.unguarded", message, hint)
@@ -204,7 +199,7 @@ fn unbound_port(evidence: &Evidence, address: IpAddr) -> Option<Cause> {
         (
             "vip.not-bindable",
             choose(
-                "HAProxy cannot bind the floating address while another host holds it",
+                "HAProxy cannot bind the floating address while another host holds that address",
                 "浮动 IP 由其他主机持有时，HAProxy 无法绑定它",
             ),
             choose(

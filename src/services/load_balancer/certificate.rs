@@ -161,8 +161,7 @@ fn wrong_key(server: &Certificate, key: &Secret<String>, file: &Path) -> Option<
         file.display()
     );
     let hint = tr!(
-        "set load_balancer.tls.key to the key of this certificate. If the file starts with a different \
-         certificate, move the server certificate to the top:\n  {}",
+        "set load_balancer.tls.key to the key for this certificate. If the file starts with a different certificate, move the server certificate to the top:\n  {}",
         "把 load_balancer.tls.key 设为这张证书的私钥。如果文件以其他证书开头，把服务器证书移到最前面：\n  {}",
         list(file)
     );
@@ -244,7 +243,7 @@ fn wrong_name(server: &Certificate, url: &str, file: &Path) -> Option<Finding> {
     }
     let named = if names.is_empty() { tr!("no name", "（没有名称）") } else { names.join(", ") };
     let message = tr!(
-        "The certificate in {} is not valid for {host}, the host of kuboard.url. It is valid for {named}. {REFUSED}",
+        "The certificate in {} is not valid for {host}, the host name in kuboard.url. It is valid for {named}. {REFUSED}",
         "{} 中的证书对 kuboard.url 的主机 {host} 无效。它适用于 {named}。{REFUSED}",
         file.display()
     );
@@ -296,16 +295,14 @@ fn missing_issuer(chain: &[Certificate], file: &Path) -> Option<Finding> {
     };
     let (index, certificate) = chain.iter().enumerate().find(lacks_issuer)?;
     let message = tr!(
-        "Certificate {} in {} is not followed by the certificate of its issuer, {}. Clients that do not \
-         know this issuer will reject the connection.",
+        "Certificate {} in {} is not followed by the certificate from its issuer, {}. Clients that do not know this issuer will reject the connection.",
         "{1} 中第 {0} 张证书之后不是其签发者 {2} 的证书。没有该签发者证书的客户端会拒绝连接。",
         index + 1,
         file.display(),
         certificate.tbs_certificate().issuer()
     );
     let hint = tr!(
-        "put the server's certificate first, followed by the certificate of each issuer. Many CAs provide \
-         this file as fullchain.pem. To see the order:\n  {}",
+        "put the server's certificate first, followed by each issuer's certificate. Many CAs provide this file as fullchain.pem. To see the order:\n  {}",
         "把服务器证书放在最前面，后面依次是各级签发者的证书。许多 CA 以 fullchain.pem 提供这个文件。查看顺序：\n  {}",
         list(file)
     );

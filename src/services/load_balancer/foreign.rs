@@ -27,7 +27,7 @@ pub(super) fn configure(
     };
     let path = file.path.clone();
     let message = tr!(
-        "Your own {unit} is running on this host and serves {served}. kuboard-ha would replace its configuration {path}, so its clients would be cut off.",
+        "Your own {unit} is running on this host and serves {served}. kuboard-ha would replace its configuration ({path}), cutting off the clients of that service.",
         "这台主机上运行着你自己的 {unit}，它提供 {served}。kuboard-ha 会替换它的配置 {path}，它的客户端将因此无法连接。"
     );
     let hint = tr!(

@@ -56,18 +56,17 @@ fn former_peer(balancer: &LoadBalancer, peer: IpAddr, answers: bool) -> Finding 
     );
     if !answers {
         let message = tr!(
-            "{history}. It does not answer. If it is still running or boots again, its Keepalived will also claim {address}.",
+            "{history}. The machine is not answering. If it is still running or boots again, its Keepalived will also claim {address}.",
             "{history}。它没有响应。如果它仍在运行或再次开机，它的 Keepalived 也会占用 {address}。"
         );
         let hint = tr!(
-            "before it joins this network again, run on {peer}:\n  systemctl disable keepalived haproxy",
+            "before that machine joins this network again, run on {peer}:\n  systemctl disable keepalived haproxy",
             "在它重新接入这个网络之前，在 {peer} 上执行：\n  systemctl disable keepalived haproxy"
         );
         return Finding::cluster(Severity::Warning, GONE, message).hint(hint);
     }
     let message = tr!(
-        "{history}, but it is still on the network. Once the other balancers stop sending it adverts, its \
-         Keepalived will also claim {address}, and two machines will answer on that address.",
+        "{history}, but it is still on the network. Once the other balancers stop sending adverts to that machine, its Keepalived will also claim {address}, and two machines will answer on that address.",
         "{history}，但仍在网络中。其他负载均衡不再向它发送通告后，它的 Keepalived 也会占用 {address}，届时会有两台机器响应。"
     );
     let hint = tr!(

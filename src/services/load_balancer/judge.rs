@@ -104,8 +104,7 @@ pub(super) fn report_lost_beacons(builder: &mut PlanBuilder<'_>, balancer: &Load
             continue;
         }
         let message = choose(
-            "This balancer receives VRRP adverts from the host that holds the floating address, but not its \
-             beacons (ARP probes). If a firewall ever blocks VRRP, two hosts will hold the floating address.",
+            "This balancer receives VRRP adverts from the host that holds the floating address, but not that host's beacons (ARP probes). If a firewall ever blocks VRRP, two hosts will hold the floating address.",
             "这台负载均衡能收到浮动 IP 持有者的 VRRP 通告，但收不到它的信标（ARP 探测包）。一旦防火墙拦截 VRRP，就会有两台主机同时持有浮动 IP。",
         );
         let hint = choose(

@@ -98,7 +98,7 @@ fn keys(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<BTreeM
     };
     if !builder.observed.supplied.contains_key(&id) && !balancer.hosts.iter().any(held) {
         let message = choose(
-            "The private key of the balancer's certificate is neither on this machine nor on any balancer host.",
+            "The private key for the balancer's certificate is neither on this machine nor on any balancer host.",
             "本机和负载均衡主机上都没有负载均衡证书的私钥。",
         );
         let hint = choose(
@@ -212,7 +212,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
 
     let repair = match live {
         Some(false) => {
-            Some((UnitChange::Restart, choose("it runs but does not answer", "它在运行，但没有响应")))
+            Some((UnitChange::Restart, choose("it is running but not responding", "它在运行，但没有响应")))
         }
         Some(true) if earlier => Some((
             UnitChange::Reload,

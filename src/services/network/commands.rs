@@ -94,7 +94,7 @@ impl Commands {
         }
         remarks.extend(self.flushes_docker.then(|| {
             tr!(
-                "each reload of this firewall deletes Docker's rules. They come back only when you restart Docker and its containers",
+                "each reload of this firewall deletes Docker's rules. The rules come back only when you restart Docker and its containers",
                 "该防火墙每次重新加载都会删除 Docker 的规则，只有重启 Docker 及其容器才能恢复"
             )
         }));

@@ -118,7 +118,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
             "{names} on this host, or a firewall in the network,",
             "这台主机上的 {names} 或网络中的防火墙"
         ),
-        (false, false) => tr!("The firewall of this host ({names})", "这台主机的防火墙（{names}）"),
+        (false, false) => tr!("This host's firewall ({names})", "这台主机的防火墙（{names}）"),
     };
 
     let mut parts: Vec<String> = Vec::new();
@@ -132,7 +132,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         (
             "firewall.clients",
             tr!(
-                "{place} blocks agents or other clients: {parts}.",
+                "{place} is blocking agents or other clients: {parts}.",
                 "{place}拦截了 agent 或其他客户端：{parts}。"
             ),
         )
@@ -140,7 +140,7 @@ fn problem(inventory: &Inventory, host: &HostName, observed: &HostFacts, blocked
         (
             BLOCKED,
             tr!(
-                "{place} seems to block required connections: {parts}. They could not be tested with a real connection.",
+                "{place} seems to be blocking required connections: {parts}. This could not be confirmed with a real connection.",
                 "{place}可能拦截了必需的连接：{parts}。无法通过实际连接验证这一点。"
             ),
         )

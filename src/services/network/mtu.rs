@@ -86,7 +86,7 @@ fn problem(inventory: &Inventory, facts: &Facts, host: &HostName, peers: &[&Host
         .unwrap_or("eth0");
 
     let message = tr!(
-        "Large packets between this host and {names} are lost, but small ones arrive. The path MTU is smaller than the hosts' MTU.",
+        "Large packets between this host and {names} are being lost, but small packets arrive. The path MTU is smaller than the hosts' MTU.",
         "这台主机与 {names} 之间的大包会丢失，小包可以到达。链路的 MTU 小于主机的 MTU。"
     );
     let mut hint = tr!(

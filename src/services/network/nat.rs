@@ -122,7 +122,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
                 )
             } else {
                 tr!(
-                    "Port {port} on {at} is taken by a rule in the chain {chain}, such as an ingress or a Kubernetes service creates. No connection would reach this cluster's service.",
+                    "Port {port} on {at} is taken by a rule in the chain {chain}. An ingress or a Kubernetes service may have created the rule. No connection would reach this cluster's service.",
                     "{at} 的端口 {port} 已被链 {chain} 中的规则占用（常见于 Ingress 或 Kubernetes Service），连接无法到达本集群的服务。"
                 )
             },
@@ -134,7 +134,7 @@ fn problem(inventory: &Inventory, host: &HostName, port: u16, taken: &Taken<'_>)
         ),
         None => (
             tr!(
-                "Another program answers on port {port} of {at} through NAT. It may be an ingress or a Kubernetes service.",
+                "Another program is answering on port {port} of {at} through NAT. It may be an ingress or a Kubernetes service.",
                 "{at} 的端口 {port} 经 NAT 转到了其他服务，可能是 Ingress 或 Kubernetes Service。"
             ),
             "kubectl get services,pods -A -o wide".to_owned(),

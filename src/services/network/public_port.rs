@@ -87,7 +87,7 @@ pub(super) fn untested<'f>(paths: &'f Paths<'f>, public_port: &Connection<'f>) -
         choose("The host's firewall rules may allow only some of them", "主机的规则可能只允许部分用户访问")
     };
     let message = tr!(
-        "No machine could test whether users can reach {socket}. {rules}, but it is unknown whether a firewall in the network blocks them.",
+        "No machine could test whether users can reach {socket}. {rules}, but it is unknown whether a firewall in the network is blocking them.",
         "没有机器能测试用户是否能访问 {socket}。{rules}，网络中的防火墙情况未知。"
     );
     let hint = tr!(

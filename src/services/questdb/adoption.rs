@@ -32,7 +32,7 @@ pub fn by_hand(builder: &mut PlanBuilder<'_>) -> Option<HostName> {
     };
     let why = if found.data_dir == questdb.data_dir {
         Some(tr!(
-            "questdb.data_dir is the directory that it already uses. Choose a different directory, because the data will be copied",
+            "questdb.data_dir is the directory that the existing QuestDB uses. Choose a different directory, because the data will be copied",
             "questdb.data_dir 正是它现在使用的目录。数据需要复制，请另选目录"
         ))
     } else {

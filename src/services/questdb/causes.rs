@@ -19,7 +19,7 @@ pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
         return Some(Cause::new(
             "questdb.password",
             tr!(
-                "The server on port {QUESTDB_PORT} rejects the stored password, because it was started with a different one.",
+                "The server on port {QUESTDB_PORT} rejects the stored password, because the server was started with a different password.",
                 "端口 {QUESTDB_PORT} 上的服务拒绝保存的密码：它是用另一个密码启动的。"
             ),
             tr!(

@@ -106,8 +106,7 @@ fn foreign(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let (dir, format) = (at.dir(), at.observed.questdb.as_ref().and_then(|facts| facts.format.as_deref()));
     let format = format.map(|format| tr!(" (format {format})", "（格式 {format}）")).unwrap_or_default();
     let message = tr!(
-        "{dir}/db contains a database owned by {}{format} that kuboard-ha did not create. QuestDB {} would modify that \
-         database, so it will not be started.",
+        "{dir}/db contains a database owned by {}{format}. kuboard-ha did not create this database, and will not start QuestDB {}, which would modify it.",
         "{dir}/db 中有属于 {} 的数据库{format}，不是 kuboard-ha 创建的。QuestDB {} 会修改它，所以不会启动。",
         at.owner(),
         at.questdb.version
@@ -186,7 +185,7 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
             )
         });
         let message = tr!(
-            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data from newer versions, and may damage it.",
+            "{dir}/db was written by {by}. QuestDB {wanted} cannot read data from newer versions, and may damage the database.",
             "{dir}/db 是 {by} 写入的。QuestDB {wanted} 无法读取较新版本的数据，还可能损坏它。"
         );
         let hint = tr!(
@@ -198,8 +197,7 @@ fn version(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
 
     let served = served.filter(|served| numbers(served) < numbers(wanted))?;
     let message = tr!(
-        "QuestDB {wanted} may convert the audit log from version {served} when it first starts. After that, version \
-         {served} will not be able to read it.",
+        "QuestDB {wanted} may convert the audit log from version {served} when it first starts. After that, version {served} will not be able to read the log.",
         "QuestDB {wanted} 首次启动时可能转换 {served} 版的审计日志。之后 {served} 版将无法读取它。"
     );
     let hint = tr!(
@@ -261,11 +259,11 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     let (message, hint) = if let Some((old, old_dir)) = previous {
         (
             tr!(
-                "{host} will start with an empty audit log. The existing one is on {old}, in {old_dir}/db.",
+                "{host} will start with an empty audit log. The existing log is on {old}, in {old_dir}/db.",
                 "{host} 将从空的审计日志开始。现有的审计日志在 {old} 的 {old_dir}/db 中。"
             ),
             tr!(
-                "to keep it there, {}\nor copy it after this run. For the steps, see `kuboard-ha explain questdb.begins-empty`",
+                "to keep the log there, {}\nor copy the log after this run. For the steps, see `kuboard-ha explain questdb.begins-empty`",
                 "要把它留在那里，{}\n或者在本次运行之后复制它。步骤见 `kuboard-ha explain questdb.begins-empty`",
                 WayOut::set("questdb.host", old)
             ),
@@ -275,7 +273,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     } else if let Some(old) = unreachable {
         (
             tr!(
-                "{host} will start with an empty audit log. The existing one may be on {old}, which is unreachable.",
+                "{host} will start with an empty audit log. The existing log may be on {old}, which is unreachable.",
                 "{host} 将从空的审计日志开始。现有的审计日志可能在 {old} 上，但它无法连接。"
             ),
             tr!(
@@ -286,8 +284,7 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     } else {
         (
             tr!(
-                "{host} will start with an empty audit log. The existing one in {dir}/db is missing: the machine or disk was \
-                 replaced, or the disk is not mounted.",
+                "{host} will start with an empty audit log. The existing log in {dir}/db is missing: the machine or disk was replaced, or the disk is not mounted.",
                 "{host} 将从空的审计日志开始。{dir}/db 中原有的审计日志不见了：机器或磁盘被更换，或者磁盘没有挂载。"
             ),
             tr!(
@@ -305,8 +302,7 @@ fn off_site_hint(inventory: &Inventory) -> &'static str {
         return "";
     }
     choose(
-        "\nto start from an off-site copy instead, restore one that has `audit-log` in its name:\n  \
-         kuboard-ha up --restore FILE --identity key.txt",
+        "\nto start from an off-site copy instead, restore a copy that has `audit-log` in its name:\n  kuboard-ha up --restore FILE --identity key.txt",
         "\n也可以恢复名称中带 `audit-log` 的异地备份：\n  kuboard-ha up --restore FILE --identity key.txt",
     )
 }

@@ -221,7 +221,7 @@ fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, sav
 
     let returned = if observed.capabilities.questdb.audit_records_returned {
         choose(
-            "Expired records that had been deleted are back in the audit log, so the daily deletion is paused. ",
+            "Previously deleted, expired records have reappeared in the audit log, so the daily deletion is paused. ",
             "审计日志中又出现了已按保留期删除的记录，所以每日删除已暂停。",
         )
     } else {

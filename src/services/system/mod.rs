@@ -160,11 +160,11 @@ fn report_pidof(job: &mut JobBuilder<'_, '_>) {
     }
 
     let message = tr!(
-        "Your own Keepalived is running on this host, and `pidof haproxy` also finds one of kuboard-ha's proxies. If Keepalived checks your HAProxy in this way, it will never notice that HAProxy has stopped.",
+        "Your own Keepalived is running on this host, and `pidof haproxy` also finds one of kuboard-ha's proxies. If Keepalived uses that command to check your HAProxy, it will never notice when your HAProxy stops.",
         "这台主机上运行着你自己的 Keepalived，而 `pidof haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这种方式检查你的 HAProxy，就发现不了 HAProxy 已停止。"
     );
     let hint = tr!(
-        "in its `vrrp_script`, use `systemctl is-active --quiet haproxy` instead",
+        "in Keepalived's `vrrp_script`, use `systemctl is-active --quiet haproxy` instead",
         "请在它的 `vrrp_script` 中改用 `systemctl is-active --quiet haproxy`"
     );
     job.find(Severity::Warning, "balancer.foreign-check", message, hint);

@@ -65,7 +65,7 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
         ClusterState::InterruptedBootstrap => (
             unusable,
             tr!(
-                "the first start of etcd was interrupted: `kuboard-ha up` continues it",
+                "the first start of etcd was interrupted: `kuboard-ha up` resumes it",
                 "etcd 的首次启动被中断：`kuboard-ha up` 会继续"
             ),
         ),
@@ -87,7 +87,7 @@ fn cluster(status: &Status, facts: &Facts, accepts_logins: bool) -> Option<(Evid
         ClusterState::DataMissing => (
             Evidence::FailedRequest,
             tr!(
-                "etcd's data is missing: its disks are not mounted, or it was deleted",
+                "etcd's data is missing: the disks are not mounted, or the data was deleted",
                 "etcd 的数据不见了：磁盘没有挂载，或者数据被删除"
             ),
         ),

@@ -101,12 +101,12 @@ fn changed_secrets(builder: &mut PlanBuilder<'_>, record: &OperationRecord, arch
         differing.map(|(id, _)| id.as_str()).partition(|id| record.secrets.contains(*id));
     if !taken.is_empty() {
         let message = tr!(
-            "The backup comes from a different installation. Its secrets will replace these secrets on the hosts: {}.",
+            "The backup comes from a different installation. These secrets on the hosts will be replaced with the values from the backup: {}.",
             "这个备份来自另一套安装。其中的敏感信息会替换主机上的以下各项：{}。",
             taken.join(", ")
         );
         let hint = choose(
-            "if they have leaked, rotate them after the restore:\n  kuboard-ha up --rotate-secrets=agent-key",
+            "if those secrets have leaked, rotate them after the restore:\n  kuboard-ha up --rotate-secrets=agent-key",
             "如果它们已泄露，请在恢复后轮换：\n  kuboard-ha up --rotate-secrets=agent-key",
         );
         builder.find(Finding::cluster(Severity::Warning, BACKUP_SECRETS, message).hint(hint));
@@ -207,7 +207,7 @@ pub(super) fn cannot_continue(
         })
         .unwrap_or_default();
     finding.hint(tr!(
-        "{put_back}restore a different backup, which ends the unfinished restore. To {LIST}\n{ABANDON}",
+        "{put_back}restore a different backup; this ends the unfinished restore. To {LIST}\n{ABANDON}",
         "{put_back}恢复另一个备份，以结束这次未完成的恢复。{LIST}\n{ABANDON}"
     ))
 }
@@ -243,7 +243,7 @@ pub(super) fn empty_member(host: &HostName) -> Finding {
 
 pub(super) fn outdated_member(host: &HostName) -> Finding {
     unusable(tr!(
-        "The member on {host} holds outdated data, which an earlier restore replaced.",
+        "The member on {host} holds outdated data from before an earlier restore.",
         "{host} 上成员的数据已被之前的一次恢复替换。"
     ))
 }

@@ -183,7 +183,7 @@ impl EtcdPlanner<'_, '_> {
             inventory.etcd.version
         );
         let hint = choose(
-            "start the missing members, or replace each lost host with an empty one. Then run `up` without --without",
+            "start the missing members, or replace each lost host with an empty host. Then run `up` without --without",
             "启动缺少的成员，或者用空主机代替已丢失的主机。然后不带 --without 执行 `up`",
         );
         Some(Finding::cluster(Severity::Blocked, "etcd.version-waits", message).hint(hint))
@@ -269,8 +269,7 @@ impl EtcdPlanner<'_, '_> {
 fn explain_stop(versions: &Versions<'_>, intermediate: &Artifact) -> Finding {
     let oldest = versions.members.iter().map(|(_, version)| *version).min().unwrap_or(versions.wanted);
     let message = tr!(
-        "etcd {oldest} will be upgraded to {} first, and then to {}. Releases before {} store the member list in a way \
-         that 3.6 may misread, so that removed members reappear or members stop voting.",
+        "etcd {oldest} will be upgraded to {} first, and then to {}. Releases before {} store the member list in a form that 3.6 may misread: removed members could reappear, or members could stop voting.",
         "etcd {oldest} 会先升级到 {}，再升级到 {}。{} 之前的版本保存的成员列表可能被 3.6 误读：已移除的成员会重新出现，或者成员不再投票。",
         intermediate.version,
         versions.wanted,

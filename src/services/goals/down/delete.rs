@@ -76,7 +76,7 @@ fn data_directories(job: &mut JobBuilder<'_, '_>) -> Vec<DataDirectory> {
                 "这台主机曾有 etcd 成员，但 {path} 中没有它的数据。该目录保持不动。"
             );
             let hint = choose(
-                "if the data is on a disk that is not mounted, or in another directory, delete it there",
+                "if the data is on a disk that is not mounted, or in another directory, delete the data from that location yourself",
                 "如果数据在未挂载的磁盘上或其他目录中，请到那里删除",
             );
             job.find(Severity::Warning, "down.data-not-found", message, hint.to_owned());

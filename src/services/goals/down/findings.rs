@@ -64,7 +64,8 @@ impl DownPlanner<'_, '_> {
             ),
         };
         let message = tr!("This host is unreachable: {why}. {left}.", "这台主机无法连接：{why}。{left}。");
-        let again = choose("when it is back, run the same command again", "等它恢复后，再次执行同一条命令");
+        let again =
+            choose("when the host is back, run the same command again", "等它恢复后，再次执行同一条命令");
         let hint = hint.as_ref().map_or_else(|| again.to_owned(), |hint| format!("{hint}\n{again}"));
         Some(Finding::on(host, severity, HOST_UNREACHABLE, message).hint(hint))
     }
@@ -85,7 +86,7 @@ impl DownPlanner<'_, '_> {
             return None;
         };
         let message = tr!(
-            "{operation} is unfinished, and `up` could not continue it safely after `down`.",
+            "{operation} is unfinished, and `up` could not resume that operation safely after `down`.",
             "{operation}尚未完成，执行 `down` 之后 `up` 无法安全地继续它。"
         );
         let finding = Finding::cluster(Severity::Blocked, "down.unfinished-operation", message);
@@ -133,7 +134,7 @@ impl DownPlanner<'_, '_> {
         let mut findings = Vec::from_iter(hand_edits::left_secrets(host, observed));
         if self.extent >= DownExtent::Uninstall && kuboard::keeps_docker(observed) {
             let message = tr!(
-                "kuboard-ha installed Docker on this host, but will keep it because these containers use it: {}.",
+                "kuboard-ha installed Docker on this host, but will not remove it, because these containers use it: {}.",
                 "这台主机上的 Docker 是 kuboard-ha 安装的，但这些容器还在使用它，所以会保留：{}。",
                 observed.leftovers.containers.join(", ")
             );
@@ -162,7 +163,7 @@ impl DownPlanner<'_, '_> {
         let balancer = self.builder.inventory.load_balancer.as_ref()?;
         let ports: Vec<String> = balancer.forward.keys().map(ToString::to_string).collect();
         let message = tr!(
-            "{} also forwards other ports: {}. Their clients, such as the nodes of a Kubernetes cluster, will no longer be able to use this address.",
+            "{} also forwards other ports: {}. Clients of those ports, such as the nodes of a Kubernetes cluster, will no longer be able to use this address.",
             "{} 还转发其他端口：{}。它们的客户端（例如 Kubernetes 集群的节点）将无法再使用这个地址。",
             balancer.address,
             ports.join(", ")

@@ -107,14 +107,14 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
         };
         let finding = Finding::on(&log.host, Severity::Warning, "exec.audit-log-pauses", message);
         findings.push(finding.hint(choose(
-            "to leave this host for later, list the other hosts with --on",
+            "to leave this host for later, specify the other hosts with --on",
             "要稍后再处理这台主机，请用 --on 指定其他主机",
         )));
     }
 
     if let Some(own) = &request.own_host {
         let message = choose(
-            "kuboard-ha is running on this host, so this host comes last. If the command reboots the host, this run will end there, and the host's services will start again on their own.",
+            "kuboard-ha is running on this host, so it will be handled last. If the command reboots the host, this run will end there, and the host's services will start again on their own.",
             "kuboard-ha 正运行在这台主机上，所以它排在最后。如果命令重启了它，本次运行到此结束，它的服务会自行恢复。",
         );
         findings.push(Finding::on(own, Severity::Warning, "exec.own-host", message).hint(choose(
@@ -127,9 +127,7 @@ pub(crate) fn notices(inventory: &Inventory, request: &ExecRequest) -> Vec<Findi
     let has_balancers = inventory.load_balancer.as_ref().is_some_and(|balancer| !balancer.hosts.is_empty());
     if has_replica && !has_balancers && inventory.kuboard.hosts.len() > 1 {
         let message = choose(
-            "kuboard-ha does not manage this cluster's load balancer, so it cannot drain the replicas. \
-             Requests to a stopped replica will fail until your load balancer's health check notices that \
-             it is down.",
+            "kuboard-ha does not manage this cluster's load balancer, so it cannot drain the replicas. Requests to a stopped replica will fail until your load balancer's health check detects that the replica is down.",
             "这个集群的负载均衡不由 kuboard-ha 管理，所以无法摘除副本的流量。在你的负载均衡的健康检查发现之前，发往已停止副本的请求会失败。",
         );
         findings.push(Finding::cluster(Severity::Warning, "exec.not-drained", message));

@@ -50,13 +50,13 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
             tr!("it runs the only {}", "它运行着唯一的{}", only.join(choose(" and the only ", "和唯一的"))),
         );
         tr!(
-            "list the other hosts with --on. If you accept an outage, use --on {host} without --rolling",
+            "specify the other hosts with --on. If an outage is acceptable, use --on {host} without --rolling",
             "用 --on 指定其他主机。如果可以接受中断，用 --on {host} 且不带 --rolling"
         )
     };
     if !reasons.is_empty() {
         let message = tr!(
-            "The cluster cannot do without this host: {}.",
+            "The cluster still needs this host: {}.",
             "集群现在离不开这台主机：{}。",
             reasons.join(choose("; ", "；"))
         );

@@ -82,7 +82,7 @@ fn done(host: &HostName) -> MigrationDecision {
         "{host} 的数据已经迁移过。集群保留当前的数据。"
     );
     let hint = choose(
-        "to replace it with the old Kuboard's data again, run the same command with `--again --yes`",
+        "to replace the current data with the old Kuboard's data again, run the same command with `--again --yes`",
         "要再次用旧 Kuboard 的数据替换，加上 `--again --yes` 执行同一条命令",
     );
     MigrationDecision::Done(Finding::cluster(Severity::Warning, MOVING_DONE, message).hint(hint))
@@ -94,7 +94,7 @@ fn refuse_repetition(host: &HostName) -> MigrationDecision {
         "集群的数据可能已经来自一次迁移。{host} 的数据会替换此后的全部变更。"
     );
     let hint = choose(
-        "to overwrite them, run the same command with `--again --yes`. The current data will be saved as a backup first",
+        "to overwrite those changes, run the same command with `--again --yes`. The current data will be saved as a backup first",
         "要替换它们，加上 `--again --yes` 执行同一条命令。当前的数据会先保存为备份",
     );
     MigrationDecision::Refuse(Finding::cluster(Severity::Blocked, "moving.in-use", message).hint(hint))

@@ -58,7 +58,7 @@ pub(super) fn usable<'o>(
 
     if inventory.kuboard.hosts.contains(host) && inventory.kuboard.data_dir == *folder {
         let message = tr!(
-            "kuboard.data_dir is {folder}, but that is the existing Kuboard's directory, which kuboard-ha never writes to.",
+            "kuboard.data_dir is {folder}, but that is the existing Kuboard's directory. kuboard-ha never writes there.",
             "kuboard.data_dir 是 {folder}，即现有 Kuboard 的目录，而 kuboard-ha 不会写入该目录。"
         );
         let hint = tr!("set kuboard.data_dir to a different directory", "把 kuboard.data_dir 设为其他目录");
@@ -77,7 +77,7 @@ pub(super) fn usable<'o>(
     let needed = copied + 2 * found.etcd_bytes + (256 << 20);
     if found.free_bytes < needed {
         let message = tr!(
-            "A copy of the data needs {} in /var/lib/kuboard-ha, but only {} are free.",
+            "A copy of the data needs {} in /var/lib/kuboard-ha, but only {} is free.",
             "复制数据需要 /var/lib/kuboard-ha 中有 {} 空间，但只剩 {}。",
             size(needed),
             size(found.free_bytes)
@@ -115,8 +115,7 @@ fn not_found(host: &HostName) -> Finding {
         "这台主机上没有以 `docker run` 或静态 Pod 方式启动的 Kuboard 的数据。",
     );
     let hint = choose(
-        "use the host on which this command lists a container:\n  docker ps -a | grep kuboard\nif you have \
-         stopped a static pod, move its manifest to /root",
+        "use the host where this command lists a container:\n  docker ps -a | grep kuboard\nif you have stopped a static pod, move its manifest to /root",
         "请使用执行这条命令能看到容器的主机：\n  docker ps -a | grep kuboard\n如果你停止了静态 Pod，请把它的 manifest 移到 /root",
     );
     Finding::on(host, Severity::Blocked, "moving.not-found", message).hint(hint)
@@ -144,7 +143,7 @@ pub(crate) fn other_installation(host: &HostName, found: &ExistingKuboard) -> Op
         "Kuboard 运行{place}，所以 kuboard-ha 无法读取或停止它的容器。"
     );
     let hint = choose(
-        "stop the container, copy the FOLDER that it has mounted at /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard",
+        "stop the container, copy the FOLDER that is mounted at /data, then run the same command again:\n  cp -aT FOLDER /usr/share/kuboard",
         "停止容器，复制它挂载为 /data 的目录 FOLDER，再次执行同一条命令：\n  cp -aT FOLDER /usr/share/kuboard",
     );
     Some(Finding::on(host, Severity::Blocked, "moving.unsupported", message).hint(hint))
@@ -177,16 +176,14 @@ fn managed(host: &HostName, cluster: &str) -> Finding {
 fn upgrade_hint(found: &ExistingKuboard, image: &str) -> String {
     if let Some(pod) = &found.pod_settings {
         return tr!(
-            "upgrade it first: set the image to {image} in {}, wait for the pod to start, and log in once. Then run the same command again",
+            "upgrade Kuboard first: set the image to {image} in {}, wait for the pod to start, and log in once. Then run the same command again",
             "请先升级：把镜像 {image} 写入 {}，等 Pod 启动后登录一次，再次执行同一条命令",
             pod.manifest
         );
     }
     let name = found.container.as_ref().map_or("kuboard", |container| &container.name);
     tr!(
-        "upgrade it first: run these commands on the host, start the new version with your `docker run` command and the image \
-         {image}, and log in once. Then run the same command again\n  docker pull {image}\n  # users of this container are disconnected\n  docker stop {name} && docker rename \
-         {name} {name}-old",
+        "upgrade Kuboard first: run these commands on the host, start the new version with your `docker run` command and the image {image}, and log in once. Then run the same command again\n  docker pull {image}\n  # users of this container are disconnected\n  docker stop {name} && docker rename {name} {name}-old",
         "请先升级：在主机上执行下面的命令，用你的 `docker run` 命令和镜像 {image} 启动新版本，登录一次，再次执行同一条命令\n  docker pull {image}\n  # 这个容器的用户会被断开\n  docker stop {name} && docker rename {name} {name}-old"
     )
 }

@@ -122,10 +122,7 @@ impl Origin {
         let message = tr!("The migration from {host} is unfinished.", "从 {host} 的迁移尚未完成。");
         let commands = self.commands(inventory).join("\n  ");
         let hint = tr!(
-            "to continue the migration, repeat its command with `--restore`\nif the old Kuboard has been \
-             stopped, you can roll back as root on {host}. Ignore errors about new services that do not \
-             exist yet:\n  # connections to the new cluster end, its users are disconnected,\n  # and its \
-             changes are lost\n  {commands}",
+            "to continue the migration, repeat the original command with `--restore`\nif the old Kuboard has been stopped, you can roll back as root on {host}. Ignore errors about new services that do not exist yet:\n  # connections to the new cluster end, its users are disconnected,\n  # and its changes are lost\n  {commands}",
             "要继续迁移，请重复带 `--restore` 的那条命令\n如果旧的 Kuboard 已停止，可以在 {host} 上以 root 身份回滚。新服务尚不存在时的报错可以忽略：\n  # 到新集群的连接和它的用户都会被断开，其中的修改会丢失\n  {commands}"
         );
         Finding::cluster(Severity::Warning, MOVING_UNFINISHED, message).hint(hint)
