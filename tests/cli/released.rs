@@ -12,7 +12,7 @@ use kuboard_ha::facts::{Facts, HostState, history};
 use kuboard_ha::secret::SecretId;
 use serde_json::Value;
 use world::released::{
-    FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMATS, Format, assert_events_keep_fields,
+    FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8, FORMATS, Format, assert_events_keep_fields,
     assert_keeps_fields, json,
 };
 
@@ -185,7 +185,7 @@ fn events_keep_their_fields() {
 
 #[test]
 fn record_of_down_is_read() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7] {
+    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
         let status = document(format, "stopped", &["status"]);
         assert_eq!(status["stopped"]["finished"], true, "{status:#}");
 
@@ -196,7 +196,7 @@ fn record_of_down_is_read() {
 
 #[test]
 fn finished_operations_do_not_start_again() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7] {
+    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
         let manifest = format.text("stopped/node-1.manifest");
         assert!(
             manifest.contains("operation restore:") && manifest.contains("operation rotation:"),
@@ -211,7 +211,7 @@ fn finished_operations_do_not_start_again() {
 
 #[test]
 fn hosts_without_a_ca_get_that_of_the_backup() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7] {
+    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
         let without_ca = facts(format, "running").replace("\"etcd-ca\":", "\"unknown\":");
         let file = &names(format, "", ".tar.age")[0];
         let plan =
@@ -224,7 +224,7 @@ fn hosts_without_a_ca_get_that_of_the_backup() {
 
 #[test]
 fn bundle_is_verified() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7] {
+    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
         let check = ["check", "--offline", "--bundle", "bundle/bundle.tar"];
         run(format, &[&check[..], &["bundle/inventory.yaml"]].concat(), 0);
         run(format, &[&check[..], &["inventory.yaml"]].concat(), 8);
@@ -233,7 +233,7 @@ fn bundle_is_verified() {
 
 #[test]
 fn saved_plan_applies_only_to_its_changes() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7] {
+    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
         let up = ["up", "--plan", "saved-plan.json"];
         let plan = document(format, "planned", &up);
         assert_eq!(
