@@ -46,10 +46,11 @@ pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
 
     let etcd = builder.milestone(Milestone::StoreReady);
     let databases = [etcd.clone(), builder.milestone(Milestone::AuditReady)].concat();
+    let has_archive = builder.inventory.kuboard.image_archive.is_some();
     Before {
         docker: if is_first { Vec::new() } else { databases },
-        // A pull on a member would keep etcd from starting, and so the other hosts from pulling.
-        image: if builder.inventory.uses_etcd_proxy() { Vec::new() } else { etcd },
+        // A pull on a member would keep etcd from starting, and so the other hosts from pulling. An archive loads during the election.
+        image: if has_archive { builder.milestone(Milestone::StoreStarting) } else { etcd },
     }
 }
 
