@@ -78,8 +78,9 @@ fn running_systemd_learns_that_docker_starts_the_boot_unit() {
             let steps = kuboard_ha::plan::script::script(prepare, inventory.transfer).steps;
             let lines = steps.iter().flat_map(|step| step.text.lines());
             let enables: Vec<&str> =
-                lines.filter(|line| line.starts_with("systemctl enable") && line.contains("boot")).collect();
-            assert_eq!(enables, ["systemctl enable --quiet 'kuboard-boot.service'"], "{host}");
+                lines.filter(|line| line.contains("systemctl enable") && line.contains("boot")).collect();
+            let reloads = |line: &str| line.ends_with("systemctl enable --quiet 'kuboard-boot.service'");
+            assert!(matches!(enables[..], [line] if reloads(line)), "{host}: {enables:?}");
         }
     }
 }
@@ -125,15 +126,26 @@ fn first_replica_with_tls_waits_only_for_its_own_proxy() {
 }
 
 #[test]
-fn each_host_installs_its_packages_in_one_step() {
-    for mut inventory in [three_machines(), manual()] {
+fn each_host_installs_its_packages_in_one_step_unless_the_first_replica_would_wait() {
+    for (mut inventory, second_steps) in
+        [(three_machines(), &["kuboard.packages@node-1"][..]), (manual(), &[])]
+    {
         for transfer in [Transfer::Push, Transfer::Pull] {
             inventory.transfer = transfer;
             let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
             let installing =
                 planning.plan.steps().filter(|(_, step)| matches!(step.action, Action::Package { .. }));
-            let hosts: Vec<_> = installing.map(|(job, _)| &job.host).collect();
-            assert!(!hosts.is_empty() && hosts.len() == BTreeSet::from_iter(&hosts).len(), "{hosts:?}");
+            let mut hosts = BTreeSet::new();
+            let later: Vec<&str> = installing
+                .filter(|(job, _)| !hosts.insert(&job.host))
+                .map(|(job, _)| job.id.as_str())
+                .collect();
+            assert!(!hosts.is_empty());
+            assert_eq!(later, second_steps);
+
+            let first = format!("kuboard.run@{}", first_replicas(&planning)[0]);
+            let earlier = before(&planning, job(&planning, &first));
+            assert!(later.iter().all(|id| !earlier.contains(*id)), "{earlier:?}");
         }
     }
 }
@@ -346,7 +358,10 @@ fn foreign_questdb_data_blocks() {
     questdb.has_data = true;
     questdb.data_owner = Some("root:root".to_owned());
     let unproven = plan(&inventory, &facts, &Goal::Converge).findings.remove(0).hint.unwrap();
-    assert!(unproven.starts_with("set another questdb.data_dir") && !unproven.contains('\n'), "{unproven}");
+    assert!(
+        unproven.starts_with("choose a different questdb.data_dir") && !unproven.contains('\n'),
+        "{unproven}"
+    );
 
     on(&mut facts, "questdb").questdb.get_or_insert_default().format = Some("426".to_owned());
     let planning = plan(&inventory, &facts, &Goal::Converge);
