@@ -104,10 +104,11 @@ fn history_is_read() {
             .collect();
         let mut facts = HostFacts::default();
         (history::probe("").parse)(&records, &mut facts);
-        let [first, second] = &facts.history.runs[..] else { panic!("{:?}", facts.history) };
+        // In format 8, a run in between has repaired a hand edit.
+        let [first, .., last] = &facts.history.runs[..] else { panic!("{:?}", facts.history) };
         assert_eq!(first.started_by, "root on laptop");
         assert_eq!(first.result.as_ref().unwrap().exit, 0);
-        assert_eq!(second.changes[0].after.as_deref(), Some("50000"));
+        assert_eq!(last.changes[0].after.as_deref(), Some("50000"));
     }
 }
 
