@@ -93,9 +93,12 @@ fn taken_port_names_the_process() {
         let by = if port == 2379 { "nginx (8)" } else { "python3 (6858)" };
         assert_eq!(cause.code, "port.taken", "{line}");
         assert!(cause.message.contains(&format!("Port {port} on ")), "{}", cause.message);
-        let used = format!("is already used by {by}, but etcd needs it.");
+        let used = format!("is already used by {by}, but etcd needs this port.");
         assert!(cause.message.contains(&used), "{}", cause.message);
-        assert_eq!(cause.hint.split("uses the port: ").nth(1), Some(&*format!("ss -ltnp 'sport = :{port}'")));
+        assert_eq!(
+            cause.hint.split("is using the port: ").nth(1),
+            Some(&*format!("ss -ltnp 'sport = :{port}'"))
+        );
         assert!(cause.permanent);
     }
 }
@@ -136,13 +139,13 @@ fn missing_address_is_named() {
         assert_eq!(found.code, "host.address-missing", "{line}");
         assert_eq!(
             found.message,
-            "No interface of this host has the address 10.99.37.13, on which etcd listens."
+            "etcd needs to listen on 10.99.37.13, but no interface on this host has that address."
         );
         assert!(found.hint.contains("ip -o addr"), "{}", found.hint);
     }
     let line = "listen tcp [fd00::13]:2380: bind: cannot assign requested address";
     let found = cause(&ended(profile(), "exit-code", 1, line));
-    assert!(found.message.contains("has the address fd00::13, on which etcd"), "{}", found.message);
+    assert!(found.message.contains("needs to listen on fd00::13, but"), "{}", found.message);
 }
 
 #[test]
@@ -159,7 +162,7 @@ fn full_disk_missing_inodes_and_read_only_mount_are_distinguished() {
     };
     let found = cause(&at(full, 8 << 20, 5000, "rw"));
     assert_eq!(found.code, "disk.full");
-    assert_eq!(found.message, "8 MiB free on /var/lib/etcd; etcd cannot write any more.");
+    assert_eq!(found.message, "8 MiB free on /var/lib/etcd; etcd can no longer write.");
     assert_eq!(code(&at(full, 90 << 20, 0, "rw")).as_deref(), Some("disk.inodes"));
     let questdb = "io.questdb.cairo.CairoException: [28] could not write 8 bytes [path=/var/lib/etcd/_verify_379493419.d, fd=6, offset=0, value=123456789]";
     assert_eq!(code(&at(questdb, 0, 500, "rw")).as_deref(), Some("disk.full"));
@@ -191,7 +194,7 @@ fn data_of_another_user_is_named() {
     assert_eq!(found.code, "data.owner");
     assert_eq!(
         found.message,
-        "/var/lib/etcd belongs to root:root, but etcd runs as etcd and cannot access it."
+        "/var/lib/etcd belongs to root:root, but etcd runs as etcd and cannot access that path."
     );
     assert!(found.hint.ends_with("chown -R etcd:etcd /var/lib/etcd"), "{}", found.hint);
     let questdb = "Caused by: io.questdb.cairo.CairoException: [13] could not open read-write [file=/var/lib/etcd/_tab_index.d]";
@@ -217,7 +220,7 @@ fn causes_of_programs_that_cannot_run() {
     let format = "etcd.service: Failed to execute /usr/local/bin/etcd: Exec format error";
     let found = exec(format, "there", "b700", "rw");
     assert_eq!(found.code, "host.architecture");
-    assert_eq!(found.message, "/opt/p/etcd is built for aarch64, but the processor of this host is x86_64.");
+    assert_eq!(found.message, "/opt/p/etcd is built for aarch64, but this host's processor is x86_64.");
     let none = "etcd.service: Failed to execute /usr/local/bin/etcd: No such file or directory";
     assert_eq!(exec(none, "no-loader", "3e00", "rw").code, "host.glibc");
     assert_eq!(exec(none, "missing", "", "").code, "program.missing");
@@ -300,7 +303,7 @@ fn selinux_and_clocks() {
     let found = cause(&evidence);
     assert_eq!((found.code.as_str(), found.permanent), ("host.clock", false));
     assert!(
-        found.message.starts_with("The clock of this host is 3600.0 s behind the other hosts:"),
+        found.message.starts_with("This host's clock is 3600.0 s behind the other hosts:"),
         "{}",
         found.message
     );
@@ -348,7 +351,7 @@ fn unknown_failures_get_a_fallback_cause() {
     assert_eq!(found.code, "container.crash-loop");
     assert_eq!(
         found.message,
-        "The container kuboard started 6 times and exited each time, last with status 3."
+        "The container kuboard started 6 times and exited each time, most recently with status 3."
     );
 }
 

@@ -314,9 +314,9 @@ mod tests {
             (
                 "ops is not in the sudoers file.  This incident will be reported.",
                 HostErrorKind::Sudo,
-                "may not use",
+                "not allowed to use",
             ),
-            ("ops is not in the sudoers file.", HostErrorKind::Sudo, "may not use"),
+            ("ops is not in the sudoers file.", HostErrorKind::Sudo, "not allowed to use"),
             (
                 "Sorry, user ops is not allowed to execute '/bin/sh -c true' as root on far.",
                 HostErrorKind::Sudo,
@@ -327,7 +327,7 @@ mod tests {
                 HostErrorKind::Sudo,
                 "refused the password",
             ),
-            ("sudo-rs: I'm sorry ops. I'm afraid I can't do that", HostErrorKind::Sudo, "may not use"),
+            ("sudo-rs: I'm sorry ops. I'm afraid I can't do that", HostErrorKind::Sudo, "not allowed to use"),
             (
                 "sudo: maximum 1 incorrect authentication attempts",
                 HostErrorKind::Sudo,

@@ -392,7 +392,7 @@ mod tests {
         }
         assert_eq!(
             address("10.0.0.1:80").unwrap_err().hint.unwrap(),
-            "write `10.0.0.1` without the port; ports have separate keys"
+            "use `10.0.0.1` without the port; ports have separate keys"
         );
         assert_eq!(address("[fd00::1]").unwrap_err().hint.unwrap(), "write only the address: `fd00::1`");
     }

@@ -126,10 +126,10 @@ mod tests {
             changed_lines(old, "# c\nETCD_SNAPSHOT_COUNT=50000\nA=1\n"),
             "ETCD_SNAPSHOT_COUNT 10000 -> 50000"
         );
-        assert_eq!(changed_lines(old, "# d\nETCD_SNAPSHOT_COUNT=10000\nA=1\n"), "its text changed");
+        assert_eq!(changed_lines(old, "# d\nETCD_SNAPSHOT_COUNT=10000\nA=1\n"), "its content changed");
         assert_eq!(changed_lines(old, old), "a secret in it changed");
         assert_eq!(changed_lines("A=1\nA=2\nB=1", "A=1\nA=3\nB=1"), "A=3 added, A=2 removed");
-        assert_eq!(changed_lines("", "return <p id=a>"), "its text changed");
+        assert_eq!(changed_lines("", "return <p id=a>"), "its content changed");
         assert_eq!(changed_lines("", "A=1\nB=2\nC=3\nD=4\n"), "A added, B added, C added, and 1 more");
     }
 
@@ -138,10 +138,7 @@ mod tests {
         let old = include_str!("../../tests/certificates/expired-issuer.pem");
         let new = format!("***\n{}", include_str!("../../tests/certificates/chain.pem"));
 
-        assert_eq!(
-            changed_certificate(old, &new).unwrap(),
-            "the certificate expires 2026-07-01 -> 2027-01-01"
-        );
+        assert_eq!(changed_certificate(old, &new).unwrap(), "certificate expiry 2026-07-01 -> 2027-01-01");
         assert!(changed_certificate("", &new).unwrap().ends_with("expires on 2027-01-01"));
         assert_eq!(changed_certificate("A=1", "A=2"), None);
     }

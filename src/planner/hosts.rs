@@ -105,7 +105,7 @@ mod tests {
         assert!(next_step(&inventory, &two, false, None).ends_with(command));
         let mut no_quorum = crate::status::sample::well(&inventory);
         no_quorum.hosts.extend(without("etcd2").hosts);
-        assert!(next_step(&inventory, &no_quorum, false, None).contains("an empty machine with any address"));
+        assert!(next_step(&inventory, &no_quorum, false, None).contains("an empty machine (at any address)"));
         // If the host answers, its login can be repaired.
         let advice = "ssh-add ~/.ssh/KEY";
         assert_eq!(next_step(&inventory, &etcd, true, Some(advice)), advice);

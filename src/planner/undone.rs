@@ -129,7 +129,7 @@ mod tests {
         assert_eq!(
             warnings("3.5.6", BEN, &[&change]),
             [
-                "This run changes etcd.version: 3.5.33 -> 3.5.6. That undoes changes by ana on laptop (2026-12-17 14:02 UTC)."
+                "This run changes etcd.version: 3.5.33 -> 3.5.6. This will undo changes made by ana on laptop (2026-12-17 14:02 UTC)."
             ]
         );
         assert_eq!(warnings("3.5.6", ANA, &[&change]).len(), 1, "a team may share one login");

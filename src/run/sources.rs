@@ -288,7 +288,7 @@ mod tests {
         inventory.kuboard.image = "eipwork/kuboard:v3.5.2.9".to_owned();
         let finding = wrong_image(&inventory, &facts, &Plan::default()).await.unwrap();
         assert_eq!(finding.severity, Severity::Warning, "no host needs the archive now");
-        assert!(finding.message.contains("v3.5.2.9, but eipwork/kuboard:v3.5.2.10"), "{finding:?}");
+        assert!(finding.message.contains("v3.5.2.9; it contains eipwork/kuboard:v3.5.2.10"), "{finding:?}");
 
         inventory.kuboard.image = "docker.io/eipwork/kuboard:v3.5.2.10".to_owned();
         assert_eq!(wrong_image(&inventory, &facts, &Plan::default()).await, None);

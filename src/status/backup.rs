@@ -410,7 +410,7 @@ mod tests {
             add_backups(host, "wrong", 0);
             host.backups.future = vec!["wrong".to_owned(), "audit-log/wrong".to_owned()];
         });
-        assert_eq!(status.problem().unwrap(), "the backup wrong has a date in the future");
+        assert_eq!(status.problem().unwrap(), "the backup wrong is dated in the future");
         assert_eq!((status.age, status.audit_log.unwrap().age), (Some(600), Some(600)));
     }
 

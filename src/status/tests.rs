@@ -94,7 +94,7 @@ fn etcd_without_users_is_down_if_kuboard_has_worked_before() {
         (status.verdict, status.etcd.as_ref().unwrap().verdict),
         (Verdict::Down, ClusterState::Emptied)
     );
-    assert!(status.reasons[0].contains("no user of Kuboard"), "{:?}", status.reasons);
+    assert!(status.reasons[0].contains("no Kuboard users"), "{:?}", status.reasons);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn two_of_three_members_stopped_on_reachable_hosts_is_down() {
         (status.verdict, status.etcd.as_ref().unwrap().verdict),
         (Verdict::Down, ClusterState::Stopped)
     );
-    assert_eq!(status.etcd.as_ref().unwrap().members[1].why.as_deref(), Some("it does not run"));
+    assert_eq!(status.etcd.as_ref().unwrap().members[1].why.as_deref(), Some("it is not running"));
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn every_service_stopped_on_reachable_hosts_is_down() {
         facts.host_mut(&host(name)).unwrap().kuboard.as_mut().unwrap().web = Observed::Known(false);
     }
     let while_address_answers = status_of(&inventory, &facts).reasons;
-    assert!(!while_address_answers.contains(&"no Kuboard replica works".to_owned()));
+    assert!(!while_address_answers.contains(&"no Kuboard replica is working".to_owned()));
 
     for name in ["lb-1", "lb-2"] {
         facts.host_mut(&host(name)).unwrap().balancer.as_mut().unwrap().answers = Observed::Known(false);
@@ -185,7 +185,7 @@ fn every_service_stopped_on_reachable_hosts_is_down() {
     assert_eq!(status.verdict, Verdict::Down);
     assert_eq!(
         status.reasons[..2],
-        ["etcd has no quorum: 0 of 3 members healthy, 2 needed", "no Kuboard replica works"]
+        ["etcd has no quorum: 0 of 3 members healthy, 2 needed", "no Kuboard replica is working"]
     );
 }
 
@@ -352,7 +352,7 @@ fn bare_hosts_are_down() {
     }
     let status = status_of(&inventory, &facts);
     assert_eq!((status.verdict, status.etcd.as_ref().unwrap().verdict), (Verdict::Down, ClusterState::Fresh));
-    assert_eq!(status.reasons[0], "nothing is built yet: no etcd member has data");
+    assert_eq!(status.reasons[0], "nothing is deployed yet: no etcd member has data");
 }
 
 #[test]
@@ -495,7 +495,7 @@ fn services_with_pending_changes_are_not_down() {
     let balancer = inventory.load_balancer.as_mut().unwrap();
     balancer.address = "10.99.16.30".parse().unwrap();
     let status = status_of(&inventory, &facts);
-    let replica = "is unknown: it still uses other ports than those in the inventory";
+    let replica = "is unknown: its ports still differ from those in the inventory";
     assert_eq!(status.verdict, Verdict::Unknown);
     assert_eq!(
         status.reasons,

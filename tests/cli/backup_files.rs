@@ -218,7 +218,10 @@ fn source_can_be_an_etcd_host() {
     let folder = Folder::new();
     let (_, facts) = world::cases::facts(Path::new("tests/plan_cases/backup-restored/case.json"));
     let plan = plan(&folder, &facts, "etcd2");
-    assert!(plan.contains("The data of etcd2 is saved as a backup. Then this backup replaces"), "{plan}");
+    assert!(
+        plan.contains("The data on etcd2 will be saved as a backup. That backup will then replace"),
+        "{plan}"
+    );
 }
 
 #[test]
@@ -228,7 +231,7 @@ fn source_that_fits_a_file_and_a_backup_is_refused() {
     folder.write(name, b"");
     let inventory = std::path::absolute("tests/inventories/manual.yaml").unwrap();
     let (_, error) = folder.run(&["up", "--restore", name, inventory.to_str().unwrap()], 2);
-    assert!(error.contains("both a file in this folder and the name of a backup"), "{error}");
+    assert!(error.contains("both a file in this directory and the name of a backup"), "{error}");
 }
 
 #[test]
@@ -239,5 +242,5 @@ fn copies_need_a_key_or_plain() {
     let (_, error) = folder.run(&["backup", "--to", ".", inventory], 5);
     assert!(error.contains("encrypt_to") && error.contains("--plain"), "{error}");
     let (_, error) = folder.run(&["backup", "--to", "/dev/null/copies", "--plain", inventory], 2);
-    assert!(error.contains("cannot create the folder /dev/null/copies"), "{error}");
+    assert!(error.contains("cannot create the directory /dev/null/copies"), "{error}");
 }

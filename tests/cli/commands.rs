@@ -185,7 +185,7 @@ fn init_makes_an_inventory_from_an_installers_file() {
     assert!(text(&valid.stdout).contains("the inventory is valid"), "{valid:?}");
     let warning = text(&made.stderr);
     assert!(
-        warning.contains("kubekey.yaml contains a password") && warning.lines().count() == 1,
+        warning.contains("kubekey.yaml contains a plain-text password") && warning.lines().count() == 1,
         "{warning}"
     );
 
@@ -195,10 +195,7 @@ fn init_makes_an_inventory_from_an_installers_file() {
     assert!(text(&refused.stderr).contains("`CHANGE` is not an IP address"), "{refused:?}");
 
     let missing = text(&run(&["init", "./no-such-file"], 2).stderr);
-    assert!(
-        missing.contains("there is no file ./no-such-file") && missing.contains("of Ansible"),
-        "{missing}"
-    );
+    assert!(missing.contains("there is no file ./no-such-file") && missing.contains("Ansible"), "{missing}");
     let other = text(&run(&["init", "Cargo.toml"], 3).stderr);
     assert!(other.contains("line ") && other.contains("hint: "), "{other}");
 }
@@ -219,7 +216,7 @@ fn wrong_usage_exits_with_2() {
     run(&["fly"], 2);
     run(&[], 2);
     let error = text(&run(&["plan", "tests/inventories/manual.yaml", "--script", "etcd11"], 2).stderr);
-    assert!(error.contains("has no host etcd11") && error.contains("did you mean etcd1?"), "{error}");
+    assert!(error.contains("has no host named etcd11") && error.contains("did you mean etcd1?"), "{error}");
     run(&["up", "tests/inventories/manual.yaml", "--without", "no-such-host"], 2);
 }
 
@@ -343,11 +340,11 @@ fn dry_run_respects_without() {
     saved.run(&["up", "--dry-run"], 4);
     let plan = text(&saved.run(&["up", "--dry-run", "--without", "kuboard-2"], 0).stdout);
     assert!(
-        plan.contains("kuboard-2: This run leaves this host out") && plan.contains("steps on 5 of 6"),
+        plan.contains("kuboard-2: This run skips this host") && plan.contains("steps on 5 of 6"),
         "{plan}"
     );
     let quiet = text(&saved.run(&["up", "--dry-run", "--without", "kuboard-2", "-q"], 0).stdout);
-    assert!(quiet.contains("steps on 5 of 6") && !quiet.contains("leaves this host out"), "{quiet}");
+    assert!(quiet.contains("steps on 5 of 6") && !quiet.contains("skips this host"), "{quiet}");
     assert!(!quiet.lines().any(|line| line.starts_with("warning") || line.starts_with("note")), "{quiet}");
 
     let folder = with_ssh("touch \"$0.started\"; exit 255");

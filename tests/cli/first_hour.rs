@@ -152,7 +152,7 @@ fn words_of_other_tools_get_a_tip_that_overwrites_nothing() {
         ("restart", 2, "docker restart kuboard"),
         ("destroy", 2, "down --uninstall"),
         ("restore", 2, "up --restore newest"),
-        ("up -f x", 2, "without an option"),
+        ("up -f x", 2, "as a plain argument"),
         ("logs etcd", 3, "--on etcd"),
         ("backup list", 3, "--list"),
         ("backup restore", 3, "kuboard-ha up --restore newest"),

@@ -39,7 +39,7 @@ fn wrong_words_get_the_right_command() {
         ("up --restore Newest", "kuboard-ha up --restore newest"),
         ("up --restore newset", "kuboard-ha up --restore newest"),
         ("up --restore node1", "did you mean node-1?"),
-        ("up --restore yesterday", "yesterday is no backup, file or reachable host"),
+        ("up --restore yesterday", "yesterday is not a backup, a file or a reachable host"),
     ] {
         let text = printed(line, &inventory);
         assert!(text.contains(expected) && !text.contains("--yes"), "{line}: {text}");
@@ -67,12 +67,12 @@ fn wrong_files_get_the_right_value() {
             "{ address: fd00::1, ssh: { port: 22 } }",
         ),
         (CHECK, &HOST.replace("ADDRESS", "CHANGE"), "replace CHANGE with the IP address of this host"),
-        (CHECK, balancer, "replace CHANGE with a free address in the network of the hosts"),
-        ("init ./inventory.yaml", k0sctl, "this is a file of k0sctl, which `init` does not read"),
+        (CHECK, balancer, "replace CHANGE with an unused address in the hosts' network"),
+        ("init ./inventory.yaml", k0sctl, "this is a k0sctl file, which `init` cannot read"),
         (
             "init ./inventory.yaml",
             "apiVersion: apps.sealos.io/v1beta1\nspec: { hosts: [] }\n",
-            "a file of sealos",
+            "a sealos file",
         ),
     ] {
         let text = printed(line, file);

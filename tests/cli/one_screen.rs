@@ -89,6 +89,6 @@ fn status_before_the_first_up_is_one_line() {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_kuboard-ha"));
     let output = command.args(["status", INVENTORY, "--facts"]).arg(file.path()).output().expect("it starts");
 
-    let expected = format!("kuboard is not built yet. Next: kuboard-ha up {INVENTORY}\n");
+    let expected = format!("kuboard is not installed yet. Next: kuboard-ha up {INVENTORY}\n");
     assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
 }

@@ -229,7 +229,7 @@ fn other_inventory_is_refused_but_other_line_ends_are_not() {
     fs::write(pipeline.path("inventory.yaml"), text.replace("50000", "60000")).unwrap();
     let refusal = pipeline.run(&APPLY, 5);
     assert!(
-        refusal.contains("another inventory")
+        refusal.contains("a different inventory")
             && refusal.contains(&format!("etcd.settings.{SETTING}: 50000 -> 60000")),
         "{refusal}"
     );
@@ -257,7 +257,7 @@ fn other_content_under_the_name_of_the_image_is_refused() {
     let observed = pipeline.world.facts.host_mut(&HostName::new("node-2")).unwrap();
     let Observed::Known(Some(docker)) = &mut observed.docker else { panic!("node-2 has no Docker") };
     docker.images.values_mut().for_each(|id| id.push('2'));
-    assert!(pipeline.run(&APPLY, 5).contains("node-2: has got another image"));
+    assert!(pipeline.run(&APPLY, 5).contains("now refers to a different image"));
 }
 
 #[test]
@@ -382,7 +382,7 @@ fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
     fs::write(pipeline.path("plan.json"), saved.to_string()).unwrap();
 
     let printed = pipeline.run(&[&APPLY[..], &["-o", "json"]].concat(), 0);
-    assert!(printed.contains("than the plan has shown: /etc/haproxy/haproxy.cfg"), "{printed}");
+    assert!(printed.contains("from what the plan showed: /etc/haproxy/haproxy.cfg"), "{printed}");
 }
 
 #[test]

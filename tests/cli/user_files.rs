@@ -260,7 +260,7 @@ fn certificates_and_keys_lose_only_their_byte_order_marks() {
 fn unreadable_pem_names_its_cause() {
     let indented = |text: &str| format!("  {}", text.replace('\n', "\n  "));
     let joined = CHAIN.replace("-----\n-----", "----------");
-    Folder::with_tls(joined, KEY).assert_refused(&["chain.pem", "line 14 has END and BEGIN on one line"]);
+    Folder::with_tls(joined, KEY).assert_refused(&["chain.pem", "line 14 contains both END and BEGIN"]);
     Folder::with_tls(indented(CHAIN), KEY).assert_refused(&["line 1 is indented", "remove the spaces"]);
     let report = Folder::with_tls(CHAIN, indented(KEY)).secrets().unwrap_err();
     assert!(report.contains("load_balancer.tls.key") && report.contains("line 1 is indented"), "{report}");
@@ -288,8 +288,8 @@ fn kubeconfigs_that_cannot_work_name_the_cause() {
     for (server, more, user, words) in [
         ("https://127.0.0.1:6443", "", token, ["127.0.0.1", "`apiservers: ["]),
         ("https://localhost:6443", "", token, ["localhost", "`apiservers: ["]),
-        ("https://manager.example.com/k8s/clusters/c-1", "", token, ["has a path", "Rancher"]),
-        ("https://manager.example.com:8443/k8s/clusters/c-1", "", token, ["has a path", "Rancher"]),
+        ("https://manager.example.com/k8s/clusters/c-1", "", token, ["contains a path", "Rancher"]),
+        ("https://manager.example.com:8443/k8s/clusters/c-1", "", token, ["contains a path", "Rancher"]),
         (server, "tls-server-name: kubernetes", token, ["`tls-server-name`", "`apiservers: ["]),
         (server, "", "token: REDACTED", ["placeholder in `token`", "--raw"]),
         (server, "", "client-key-data: DATA+OMITTED", ["placeholder in `client-key-data`", "--raw"]),

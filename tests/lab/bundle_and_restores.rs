@@ -156,7 +156,7 @@ fn restore_without_audit_log(lab: &Lab) {
     let started = replica_start(lab, "node-2");
     lab.exec("node-1", "systemctl stop questdb");
     let refused = lab.run(&["up", "--restore", "newest", "--yes", "--without", "node-1"]).exits(5);
-    refused.says("may not start again without the audit log");
+    refused.says("might not be able to restart without the audit log");
     refused.says("blocked; nothing was changed");
     assert_eq!(replica_start(lab, "node-2"), started);
     built(lab);

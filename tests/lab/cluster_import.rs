@@ -167,8 +167,8 @@ fn expired_in_kuboard(lab: &Lab) {
     put(&stored);
 
     let status = status.exits(10);
-    status.says("prod does not accept the credentials that Kuboard has");
-    status.says("paste a new kubeconfig on Kuboard's web page");
+    status.says("prod does not accept Kuboard's credentials");
+    status.says("paste a new kubeconfig into the page for prod");
     converged(lab);
 }
 
@@ -179,7 +179,7 @@ fn without_rights(lab: &Lab) {
 
     let check = lab.run(&["check"]);
     lab.inventory.write(&before);
-    check.exits(5).says("may not create ClusterRoleBindings");
+    check.exits(5).says("is not allowed to create ClusterRoleBindings");
 }
 
 fn take_over(lab: &Lab) {
@@ -241,7 +241,7 @@ fn hosts_file(lab: &Lab) {
     set_entry(&entry);
     let status = lab.status();
     assert!(
-        status["reasons"].to_string().contains("no apiserver of named answers the replicas"),
+        status["reasons"].to_string().contains("the replicas cannot reach any apiserver of named"),
         "{status:#}"
     );
     up().exits(0);
@@ -250,7 +250,7 @@ fn hosts_file(lab: &Lab) {
     lab.inventory.edit("lb.kubesphere.local", lab.address(MASTER));
     let unchanged = up().exits(0);
     unchanged.says("nothing changed");
-    unchanged.says("clusters.named has changed since its import");
+    unchanged.says("clusters.named has changed since it was imported");
     opens(lab, "named");
 
     // Kuboard's web page deletes these keys.
@@ -275,7 +275,7 @@ fn decoded_tokens(lab: &Lab) {
     lab.exec("node-1", &format!("etcdctl put {key} '{value}'"));
     let path = lab.file("decoded.json");
     let status = lab.run(&["status", "-o", "json", "--save-facts", path.to_str().unwrap()]).document();
-    assert!(status["reasons"].to_string().contains("prod has decoded tokens"), "{status}");
+    assert!(status["reasons"].to_string().contains("prod has wrongly decoded tokens"), "{status}");
     let facts = std::fs::read_to_string(path).unwrap();
     assert!(!facts.contains("eyJ"), "{facts}");
     follow_hint(lab, &status, "kubernetes.decoded-tokens");
@@ -305,8 +305,7 @@ fn deleted_namespace(lab: &Lab) {
     );
     lab.exec(MASTER, &script);
 
-    let is_refused =
-        |status: &Value| status["reasons"].to_string().contains("prod refuses the token that Kuboard has");
+    let is_refused = |status: &Value| status["reasons"].to_string().contains("prod rejects Kuboard's token");
     let status = lab.until_status("a refused token", is_refused);
     lab.run(&["status", "--check"]).exits(10).says("refuses Kuboard's token");
 
@@ -399,7 +398,7 @@ fn crash(lab: &Lab) {
     let text = lab.inventory.text();
     lab.inventory.edit("clusters:\n", "clusters:\n  crash: { kubeconfig: { file: prod.kubeconfig } }\n");
     lab.run(&["up", "--yes", "-o", "plain"]).exits(6).says("does not start with the import file");
-    lab.run(&["up", "--yes", "-o", "plain"]).exits(0).says("Kuboard does not have the cluster crash");
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(0).says("The cluster crash is missing from Kuboard");
     for host in REPLICAS {
         login_works(lab.address(host), 80);
     }

@@ -77,7 +77,7 @@ pub fn stop(lab: &Lab) {
     partly.says("stopped on 2 of 3 hosts");
     partly.says("unreachable node-3");
     boot_alone(lab, "node-3");
-    lab.run(&["status"]).exits(0).says("is not finished on node-3");
+    lab.run(&["status"]).exits(0).says("has not finished on node-3");
     let stopped = lab.start_from("ben", &["down", "--yes", "-o", "json"]).finish().exits(0);
     assert_eq!(stopped.last_event()["result"], "converged");
     lab.run(&["down", "--yes"]).exits(0).says("nothing changed");

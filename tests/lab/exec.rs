@@ -197,7 +197,9 @@ fn new_fault(lab: &Lab) {
 }
 
 fn reboots(lab: &Lab) {
-    rolling(lab, &["exec", "--rolling", "--dry-run", "--", "reboot"]).exits(0).says("the audit log pauses");
+    rolling(lab, &["exec", "--rolling", "--dry-run", "--", "reboot"])
+        .exits(0)
+        .says("the audit log will pause");
     let (outcome, boots) = with_power(lab, "reboots", || {
         rolling(lab, &["exec", "--rolling", "--yes", "-o", "json", "--timeout", "180", "--", "reboot"])
     });

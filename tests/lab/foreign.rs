@@ -67,7 +67,7 @@ fn refused(lab: &Lab) {
         "kuboard-ha did not create the container kuboard (image eipwork/kuboard:v3.5.2.9)",
         "is already used by the container shop",
         "/var/lib/kuboard contains files that kuboard-ha did not create",
-        "contains a database of root:root (format 426.427) that kuboard-ha did not create",
+        "contains a database owned by root:root (format 426.427). kuboard-ha did not create",
         "nothing was changed",
     ] {
         refused.says(words);
@@ -117,8 +117,8 @@ fn different_secrets(lab: &Lab) {
     let value = lab.exec("kuboard-1", &format!("cat {path}"));
     lab.exec("kuboard-2", &format!("printf %032d 7 >{path}"));
     let refused = lab.run(&["up", "-o", "plain"]).exits(5);
-    refused.says("different values of the secret sso-secret");
-    refused.says("contain the value of kuboard-1. Set aside the other one on kuboard-2:");
+    refused.says("different values for the secret sso-secret");
+    refused.says("use the value from kuboard-1. Move the other value aside on kuboard-2:");
     lab.exec("kuboard-2", &format!("mv {path} /root/sso-secret.aside"));
     lab.up();
     assert_eq!(lab.exec("kuboard-2", &format!("cat {path}")), value);
@@ -136,7 +136,7 @@ fn removed_from_inventory(lab: &Lab) {
     let hosts: Vec<&str> = lab.hosts.keys().map(String::as_str).collect();
     let before = Footprint::of(lab, &hosts);
     let refused = lab.run(&["up", "-o", "plain"]).exits(5);
-    refused.says("The machine at 10.99.33.19 was a balancer");
+    refused.says("The machine at 10.99.33.19 used to be a balancer");
     before.assert_unchanged(lab);
     lab.exec("lb-2", "systemctl disable --now keepalived");
     lab.inventory.edit("\nhosts:", "\naccept: [balancer.gone]\nhosts:");
@@ -145,7 +145,7 @@ fn removed_from_inventory(lab: &Lab) {
     plan.says("[inventory.lifted-block]");
     lab.run(&["up", "-o", "plain"]).exits(5).says("--yes");
     let up = lab.run(&["up", "--yes", "-o", "plain"]).exits(0);
-    up.says("kuboard-2 (10.99.33.22) had a replica of Kuboard");
+    up.says("kuboard-2 (10.99.33.22) used to run a Kuboard replica");
     assert_eq!(holders(lab, &BALANCERS), ["lb-1"]);
     lab.try_exec("kuboard-2", "timeout 2 bash -c 'exec 3<>/dev/tcp/10.99.33.11/2379'")
         .expect_err("a removed replica can still connect to etcd");

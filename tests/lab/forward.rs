@@ -128,7 +128,7 @@ fn behind_firewalls(lab: &Lab, port: u16) {
     is_served_by_another();
     lab.exec(host, "iptables -I INPUT -p 112 -j DROP");
     lab.until_status("the standby stays out", |status| {
-        status["reasons"].to_string().contains("misses the VRRP")
+        status["reasons"].to_string().contains("is receiving no VRRP")
     });
     is_served_by_another();
 

@@ -22,7 +22,7 @@ pub fn refusal_of_all_users_is_named(lab: &Lab) {
     assert!(status["reasons"].to_string().contains("haproxy.cfg was edited by hand"), "{status:#}");
 
     let up = lab.start_confirmed(&["up", "-o", "json"]).finish().exits(0);
-    up.says("Users cannot log in until this run has finished the repair.");
+    up.says("Logins will fail until this run has finished the repair.");
     lab.exec_all(&NODES.map(str::to_owned), "rm /etc/haproxy/haproxy.cfg.edited");
     converged(lab);
 }

@@ -28,7 +28,7 @@ const CASES: &[(&str, &str, &str, Cure)] = &[
     ("user: root", "sshd PermitRootLogin no", "set `ssh.user` to a user with sudo", Login("user: ops")),
     ("user: ops", "sshd AllowUsers root", "none of these keys", Read("journalctl", "not listed in AllowUsers", "sshd")),
     ("user: ops", "chmod 777 /home/ops", "none of these keys", Read("journalctl", "bad ownership or modes", "chmod 755 /home/ops")),
-    ("user: pw", "sshd PubkeyAuthentication no", "accepts no keys", Login(PASSWORD)),
+    ("user: pw", "sshd PubkeyAuthentication no", "does not accept keys", Login(PASSWORD)),
     (PASSWORD, "sshd PasswordAuthentication no", "requires a key", Edit("cp -r ~ops/.ssh ~pw/ && chown -R pw ~pw/.ssh")),
     ("user: pw", "sshd AuthenticationMethods publickey,password", "also requires a password", Login(PASSWORD)),
     ("user: ops", "sshd ForceCommand internal-sftp", "no `ForceCommand`", Edit("sshd")),
@@ -39,12 +39,12 @@ const CASES: &[(&str, &str, &str, Cure)] = &[
     (PASSWORD, "sed -i '1i auth requisite pam_faillock.so preauth deny=1' /etc/pam.d/sshd; \
         sed -i '1i auth requisite pam_faillock.so authfail deny=1' /etc/pam.d/su; su pw -c true || true", "refused the password", Run("faillock")),
     ("user: ops", "chage -E 0 ops", "account of user ops has expired", Run("chage")),
-    ("user: ops", "chage -d 0 ops", "password of the user has expired", Run("passwd")),
+    ("user: ops", "chage -d 0 ops", "user's password has expired", Run("passwd")),
     ("user: ops", "usermod -s /usr/sbin/nologin ops", "not available", Run("usermod")),
     ("user: ops", "echo Defaults requiretty >/etc/sudoers.d/hardening", "requires a terminal", Run("echo")),
-    ("user: ops", "echo Defaults noexec >/etc/sudoers.d/hardening", "may not run programs", Run("echo")),
+    ("user: ops", "echo Defaults noexec >/etc/sudoers.d/hardening", "not allowed to run programs", Run("echo")),
     ("user: opsp", "true", "asks for a password", Run("echo")),
-    ("user: opsp, sudo_password: { env: SUDO_PASSWORD }", "rm /etc/sudoers.d/lab", "may not use sudo", Run("usermod")),
+    ("user: opsp, sudo_password: { env: SUDO_PASSWORD }", "rm /etc/sudoers.d/lab", "not allowed to use sudo", Run("usermod")),
     ("user: opsp, sudo_password: { env: SUDO_PASSWORD }", "echo opsp ALL=/bin/ls >/etc/sudoers.d/lab", "all commands", Run("echo")),
 ];
 
@@ -71,7 +71,7 @@ pub fn hints_cure(lab: &Lab) {
         let rows: usize =
             refused.stdout.lines().chain(refused.stderr.lines()).map(|line| line.len().div_ceil(80)).sum();
         // Only the advice to wait may follow the command.
-        let wait = "         if the machine is new or still boots, add `--wait 10m`\n";
+        let wait = "         if the machine is new or still booting, add `--wait 10m`\n";
         assert!(
             !(hardening.contains("PermitRootLogin") && refused.stdout.contains("--wait")),
             "waiting leads to a ban"

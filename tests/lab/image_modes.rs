@@ -17,7 +17,7 @@ const MODES: [(&str, &[&str]); 7] = [
     ("all-html", &["version.json answers with an HTML page", "healthz answers 200", "auth answers 200"]),
     ("health-fails", &["healthz answers 500"]),
     ("login-page", &["healthz answers 404", "auth answers 200"]),
-    ("other-key", &["no key below /kind/KuboardAuthUser/"]),
+    ("other-key", &["any key under /kind/KuboardAuthUser/"]),
     ("other-table", &["healthz answers 404", "found: user_actions"]),
     (
         "only-manual",

@@ -138,7 +138,7 @@ pub fn no_process_stays(lab: &Lab) {
         if readers.matches("--follow").count() == 2 { Ok(()) } else { Err(readers) }
     });
     lab.exec("kuboard-2", "systemctl stop docker.service");
-    lab.run(&["logs", "--on", "kuboard-2"]).exits(0).says("Docker does not run on kuboard-2");
+    lab.run(&["logs", "--on", "kuboard-2"]).exits(0).says("Docker is not running on kuboard-2");
     lab.exec("kuboard-2", "! systemctl is-active docker.service && systemctl start docker.service");
     built(lab);
     log_in_container(lab, "kuboard-2", "after the restart");

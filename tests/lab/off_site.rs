@@ -179,10 +179,10 @@ fn audit_log(lab: &Lab) {
     query(lab, "drop table saved").unwrap();
     query(lab, "create table later (x int)").unwrap();
 
-    lab.run(&["up", "--restore", &name]).exits(5).says("the present records are set aside");
+    lab.run(&["up", "--restore", &name]).exits(5).says("the current records are set aside");
     let mut run = lab.start(&["up", "--restore", &name, "--yes", "-o", "json"]);
     while let Some(event) = run.next_event() {
-        if event["kind"] == "step-started" && event["title"] == "give QuestDB the records of the backup" {
+        if event["kind"] == "step-started" && event["title"] == "replace the audit log with the backup" {
             run.kill();
         }
     }
@@ -234,7 +234,7 @@ fn audit_log_without_space(lab: &Lab) {
     let unpacked = lab.exec("store", "find /var/lib/questdb -name large");
     swap("umount questdb");
 
-    refused.exits(5).says("The restore of the audit log needs");
+    refused.exits(5).says("Restoring the audit log needs");
     assert_eq!(unpacked, "");
     converged(lab);
 }

@@ -37,7 +37,7 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
         add(lab, days, 1, "'old'");
     }
     lab.inventory.edit("\nquestdb:\n", "\nquestdb:\n  retention: 300d\n");
-    lab.run(&["up"]).exits(5).says("delete audit records after 300 days (now the 1 before");
+    lab.run(&["up"]).exits(5).says("delete audit records older than 300 days (now the 1 from before");
     assert_eq!(old_records(lab), 5);
     kill_at(lab, &["up", "--yes"], "questdb.retention");
     lab.run(&["up", "--yes"]).exits(0);
@@ -45,7 +45,7 @@ pub fn is_confirmed_and_applied(lab: &Lab) {
     assert_eq!(old_records(lab), 4);
 
     lab.inventory.edit("300d", "100d");
-    lab.run(&["up"]).exits(5).says("now the 2 before");
+    lab.run(&["up"]).exits(5).says("now the 2 from before");
     lab.hosts_do("kill", &["node-3"]);
     lab.run(&["up", "--yes", "--without", "node-3"]).exits(0);
     lab.revive();
@@ -69,7 +69,7 @@ pub fn keeps_restored_records(lab: &Lab) {
     add(lab, 160, 1, "'old'");
     run_timer(lab);
     assert_eq!(old_records(lab), 4);
-    lab.run(&["status"]).says("the daily deletion pauses");
+    lab.run(&["status"]).says("the daily deletion is paused");
 
     let file = lab.inventory.path().with_file_name("retention.json").display().to_string();
     let text = lab.inventory.text();
@@ -123,7 +123,7 @@ pub fn frees_full_disk(lab: &Lab) {
 
     lab.hosts_do("fill", &[HOST]);
     let check = lab.run(&["check", "-v", "-v"]);
-    check.says("the largest are /var/lib/questdb");
+    check.says("largest service directories are /var/lib/questdb");
     check.says("questdb.retention");
 
     lab.inventory.edit("150d", "60d");

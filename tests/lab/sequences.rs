@@ -99,7 +99,7 @@ pub fn lost_restored_and_undone(lab: &Lab, store: &Store) {
     let undo = again.stdout.split_once("--restore ").unwrap().1.lines().next().unwrap();
     lab.run(&["up", "--restore", undo, "--yes"]).exits(0);
     assert_eq!(store.users(lab), later);
-    lab.run(&["up", "--restore", &source, "--yes"]).exits(0).says("was restored before");
+    lab.run(&["up", "--restore", &source, "--yes"]).exits(0).says("was already restored");
     assert_eq!(store.users(lab), later);
     converged(lab);
 }
@@ -149,7 +149,7 @@ pub fn host_returns(lab: &Lab) {
     assert_eq!(changed(&old, &rotated), [true; 3]);
     let restore =
         ["up", "--restore", copy["file"].as_str().unwrap(), "--again", "--yes", "--without", "node-3"];
-    lab.run(&restore).exits(0).says("another agent key");
+    lab.run(&restore).exits(0).says("agent key in the backup differs");
     lab.revive();
     lab.run(&["up"]).exits(5).says("did not take part in a restore");
     lab.run(&["up", "--yes"]).exits(0);

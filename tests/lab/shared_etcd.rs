@@ -76,7 +76,9 @@ fn kubernetes(lab: &Lab) -> Value {
 }
 
 fn build(lab: &Lab) {
-    lab.run(&["plan", "-o", "plain"]).exits(0).says("anyone who controls Kuboard controls that Kubernetes");
+    lab.run(&["plan", "-o", "plain"])
+        .exits(0)
+        .says("anyone who controls Kuboard also controls that Kubernetes");
     built(lab);
     login_works(&lab.floating(), 80);
     let keys = lab.exec(STORE, "/srv/shared-etcd/ctl get --prefix /kind/KuboardAuthUser/ --keys-only");

@@ -21,7 +21,7 @@ pub fn up_warns_once(lab: &Lab, host: &str) {
     }
     assert_eq!(lab.exec(host, "cat /run/synced"), "", "a read-only command has tested the disk");
     let up = lab.up();
-    up.says("The disk of /var/lib/etcd is slow");
+    up.says("The disk that holds /var/lib/etcd is slow");
     assert_eq!(up.stderr.matches(CODE).count(), 1, "{}", up.transcript());
     assert_eq!(
         lab.exec(host, "sort -u /run/synced; : >/run/synced"),

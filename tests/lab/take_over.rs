@@ -48,7 +48,7 @@ pub fn from_the_hosts(lab: &Lab, keys: &[&str], secret: &str) -> Colleague {
 
     let plan = colleague.run("plan --check kuboard-files/inventory.yaml").exits(0);
     assert!(!plan.has_said("entry-changed"), "{}", plan.transcript());
-    colleague.run(&format!("init {command}")).exits(2).says("exists already");
+    colleague.run(&format!("init {command}")).exits(2).says("already exists");
     colleague
 }
 

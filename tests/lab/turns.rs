@@ -83,7 +83,7 @@ pub fn bad_images(lab: &Lab) {
     for _ in 0..2 {
         let failed = up_while_users_log_in(lab).exits(6);
         eprintln!("{}", failed.transcript());
-        failed.says("Kuboard still serves users on node-2, node-3");
+        failed.says("Kuboard is still serving users on node-2, node-3");
         failed.says("image: eipwork/kuboard:v3.5.2.9");
         assert!(!lab.status()["reasons"].to_string().contains("drained"));
     }

@@ -40,7 +40,7 @@ fn last_replica(lab: &Lab) {
     lab.inventory.write(&before);
 
     one_stays.exits(0);
-    none_stays.exits(5).says("cannot leave");
+    none_stays.exits(5).says("cannot be removed");
     converged(lab);
 }
 
@@ -119,7 +119,7 @@ fn overtaken_plan(lab: &Lab) {
     set("newer");
     lab.up();
     set("older");
-    lab.run(&["up", "--plan", &file]).exits(5).says("another state of the hosts");
+    lab.run(&["up", "--plan", &file]).exits(5).says("have changed since the plan was saved");
 }
 
 fn deleted_files_of_docker(lab: &Lab) {

@@ -71,7 +71,7 @@ fn late_members_are_unknown() {
         assert!(status.reasons.contains(&reason.to_owned()), "{:?}", status.reasons);
         let screen = Canvas { width: 200, colour: false, terminal: false };
         let question = question(&inventory, &Goal::Converge, &facts, &planning, &screen);
-        assert!(!question.contains("cannot log in"), "{question}");
+        assert!(!question.contains("Logins will fail"), "{question}");
     }
 }
 

@@ -226,7 +226,7 @@ impl Edit {
     }
 
     fn denies_logins(&self, facts: &Facts, planning: &Planning) -> bool {
-        question(&self.wanted, &Goal::Converge, facts, planning, &SCREEN).contains("cannot log in now")
+        question(&self.wanted, &Goal::Converge, facts, planning, &SCREEN).contains("has finished the repair")
     }
 
     fn misjudged_services(&self, status: &Status) -> Vec<String> {
@@ -288,12 +288,12 @@ fn no_edit_makes_a_running_service_broken() {
 #[test]
 fn tls_and_other_balancer_hosts_are_only_drift() {
     let edits = [
-        (json!({ "etcd": { "tls": "none" } }), "Users can log in meanwhile."),
-        (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Users cannot log in while balancer restarts."),
-        (json!({ "kuboard": { "hosts": [SPARE[0]] } }), "Users can log in meanwhile."),
+        (json!({ "etcd": { "tls": "none" } }), "Users can still log in during this run."),
+        (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Logins will fail while balancer restarts."),
+        (json!({ "kuboard": { "hosts": [SPARE[0]] } }), "Users can still log in during this run."),
         (
             json!({ "kuboard": { "hosts": [SPARE[0]] }, "etcd": { "tls": "none" } }),
-            "until this run has ended.",
+            "until this run has finished.",
         ),
     ];
     for (patch, logins) in edits {
@@ -337,7 +337,7 @@ fn replicas_move_while_the_audit_log_stops_being_strict() {
 
         assert_eq!(kuboard_ha::planner::lint::lint(&wanted, &facts, &planning), [""; 0]);
         let question = question(&wanted, &Goal::Converge, &facts, &planning, &SCREEN);
-        assert!(question.contains("until this run has ended."), "{replicas}: {question}");
+        assert!(question.contains("until this run has finished."), "{replicas}: {question}");
     }
 }
 

@@ -306,7 +306,7 @@ mod tests {
         let hint = format!("on etcd1:{}", "\n  ufw allow 80/tcp".repeat(9));
         let find = |severity| [Finding::cluster(severity, "a.b", "It is so.").hint(&*hint)];
         let shown = findings_view(&find(Severity::Note), &Canvas::PLAIN);
-        assert!(shown.contains("`kuboard-ha plan` prints it") && !shown.contains("ufw"), "{shown}");
+        assert!(shown.contains("the output of `kuboard-ha plan`") && !shown.contains("ufw"), "{shown}");
         assert!(long_hints(&find(Severity::Note), &Canvas::PLAIN).contains("ufw"));
         let shown = findings_view(&find(Severity::Blocked), &Canvas::PLAIN);
         assert_eq!(shown.matches("  ufw allow 80/tcp\n").count(), 9, "{shown}");
@@ -368,7 +368,7 @@ mod tests {
         };
         let new = notices(&facts, &planning, Detail::Normal);
         assert!(
-            new.starts_with("warning  ") && new.ends_with("\n`kuboard-ha explain CODE` tells more\n"),
+            new.starts_with("warning  ") && new.ends_with("\nFor details, run `kuboard-ha explain CODE`\n"),
             "{new}"
         );
 

@@ -40,7 +40,7 @@ fn ssh_errors_are_classified() {
         (
             "Connection timed out during banner exchange\nConnection to 10.0.0.1 port 22 timed out",
             Silent,
-            "connection timed out: the host accepted it, but sshd did not answer",
+            "connection timed out: the host accepted the connection, but sshd did not answer",
         ),
         ("Timeout, server 10.0.0.1 not responding.", Silent, "connection timed out"),
         ("ssh: connect to host 10.0.0.1 port 22: No route to host", Unreachable, "no route to host"),
@@ -84,13 +84,13 @@ fn ssh_errors_are_classified() {
             "debug1: kex_exchange_identification: banner line 0: Exceeded MaxStartups\n\
              kex_exchange_identification: Connection closed by remote host\nConnection closed by 10.0.0.1 port 22",
             ConnectionClosed,
-            "sshd refused the connection: too many connections, or too many failed logins before",
+            "sshd refused the connection: too many connections, or too many recent failed logins",
         ),
         (
             "debug1: kex_exchange_identification: banner line 0: Not allowed at this time\n\
              Connection closed by 10.0.0.1 port 22",
             ConnectionClosed,
-            "sshd refused the connection: too many connections, or too many failed logins before",
+            "sshd refused the connection: too many connections, or too many recent failed logins",
         ),
         (
             "No ED25519 host key is known for 10.0.0.1 and you have requested strict checking.\r\n\
@@ -147,7 +147,7 @@ fn host_key_errors_show_the_key_and_its_file() {
     assert_eq!(changed.kind, HostKeyChanged);
     assert_eq!(changed.what, "the host key changed to ssh-ed25519 SHA256:abc");
     expect_test::expect![[r#"
-        another machine may be answering in its place. Only if the host was reinstalled, remove its old key and accept the new one:
+        a different machine may be answering at this address. Remove the old key and accept the new one only if the host was reinstalled:
           ssh-keygen -f /root/.ssh/known_hosts -R '[10.0.0.1]:2222'
           ssh -o StrictHostKeyChecking=ask -i '/home/a b/key' -p 2222 ops@10.0.0.1 true"#]]
     .assert_eq(&changed.hint.unwrap());
@@ -178,7 +178,7 @@ fn refused_logins_are_explained() {
         (
             "debug1: Offering public key: /k/id ED25519 SHA256:x explicit\n\
              debug1: Server accepts key: /k/id ED25519 SHA256:x explicit\n",
-            "the host accepts the key /k/id, but it has a passphrase and is not in the SSH agent",
+            "the host accepts the key /k/id, but the key has a passphrase and is not in the SSH agent",
             "ssh-add /k/id",
         ),
         (

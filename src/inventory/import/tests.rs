@@ -138,11 +138,11 @@ fn mistakes_in_ini_files_have_a_line_and_a_hint() {
         1: the file lists no Kubernetes control plane host
             `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane hosts in a group such as `kube_control_plane` or `master`
         2: this is not a valid section header
-            write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces
+            use `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]` without spaces
         1: `[a:host]` is not a known kind of section
-            write `children` or `vars` after the colon
+            use `children` or `vars` after the colon
         2: a word after the host name has no `=`
-            write `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; put a value with spaces in quotes
+            use `NAME KEY=VALUE KEY=VALUE`, without spaces around `=`; quote values that contain spaces
         2: a quote is not closed
             add the closing quote, or put the whole value in quotes
         2: `[` has no closing `]`
@@ -196,7 +196,7 @@ fn mistakes_in_yaml_files_have_a_line_and_a_hint() {
         1: the file lists no Kubernetes control plane host
             `init` reads the inventory of Ansible (KubeSphere 2.1, kubespray, kubeasz), KubeKey, RKE or Rainbond. List the control plane hosts in a group such as `kube_control_plane` or `master`
         1: `hosts` is not a list
-            write `- { name: NAME, address: ADDRESS }` for each host
+            use `- { name: NAME, address: ADDRESS }` for each host
         1: this host has no name
             write `name: NAME`
         3: two hosts are named `a`
@@ -214,9 +214,9 @@ fn mistakes_in_yaml_files_have_a_line_and_a_hint() {
         1: this is already a kuboard-ha inventory
             check it with `kuboard-ha check FILE`
         3: a key must be a single value
-            write `key: value`; put a value that starts with `{{` in quotes
+            use `key: value`; quote the value if it starts with `{{`
         2: this alias (`*`) has no anchor (`&`) above it
-            correct its name; put a value that starts with `*` in quotes
+            correct the alias name, or quote the value if it starts with a literal `*`
         2: this alias refers to the value that contains it
             remove the alias
         2: the line is indented with a tab; YAML allows only spaces
@@ -226,7 +226,7 @@ fn mistakes_in_yaml_files_have_a_line_and_a_hint() {
         2: RKE has no role `master`
             write `controlplane`, `etcd` or `worker`
         2: `10.0.0.1` has no role
-            write `role: [controlplane, etcd, worker]`, or only some of these roles
+            use `role: [controlplane, etcd, worker]`, or only some of these roles
         3: this node has no address
             write `address: ADDRESS`
         2: address of `10.0.0.300`: `10.0.0.300` is not an IP address

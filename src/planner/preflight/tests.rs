@@ -308,7 +308,7 @@ fn opening(inventory: &Inventory, host: &str, firewall: Option<&str>, failed: &[
     let found = serious(inventory, &facts);
     let hint = found.into_iter().find(|finding| finding.code == "firewall.ports").unwrap().hint.unwrap();
     assert!(wrappable(&hint).is_empty(), "{hint}");
-    hint.strip_suffix("\nto go on in spite of it, write `firewall: off` in the inventory").unwrap().to_owned()
+    hint.strip_suffix("\nto continue anyway, add `firewall: off` to the inventory").unwrap().to_owned()
 }
 
 #[test]

@@ -103,7 +103,7 @@ async fn log_driver_that_cannot_be_read_is_reported() {
     let docker = format!("{DOCKER}; echo 'logging driver does not support reading' >&2; exit 1");
     assert_eq!(
         all(&[&host(&[("docker", &docker)])]).await,
-        ["the log of Kuboard's container: logging driver does not support reading"]
+        ["the Kuboard container's log: logging driver does not support reading"]
     );
 }
 

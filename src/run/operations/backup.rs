@@ -51,7 +51,7 @@ pub async fn fetch(
     if facts.has_unreachable_host() && members(inventory).iter().all(|host| facts.host(host).is_none()) {
         let error = OperationError::new(
             RefusalKind::Unreachable,
-            choose("none of the hosts that store backups answers", "保存备份的主机都没有响应"),
+            choose("none of the backup hosts is responding", "保存备份的主机都没有响应"),
         );
         return Err(error.hint(choose("to see why:\n  kuboard-ha check", "查看原因：\n  kuboard-ha check")));
     }

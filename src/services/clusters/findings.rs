@@ -364,8 +364,8 @@ mod tests {
         inventory.clusters.insert("prod".to_owned(), cluster);
         let found = |now| expired_certificates(&inventory, now).pop().map(|finding| finding.message);
         assert_eq!(found(end.saturating_sub(2 * NOTICE)), None);
-        assert!(found(end.saturating_sub(NOTICE / 2)).unwrap().contains(" of prod expires on "));
-        assert!(found(end + NOTICE).unwrap().contains(" of prod expired on "));
+        assert!(found(end.saturating_sub(NOTICE / 2)).unwrap().contains(" for prod expires on "));
+        assert!(found(end + NOTICE).unwrap().contains(" for prod expired on "));
     }
 
     #[test]

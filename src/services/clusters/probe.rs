@@ -176,7 +176,7 @@ mod tests {
                     "SSL: no alternative certificate subject name matches target host name 'c'".to_owned()
                 ),
                 ApiserverAnswer::Unauthorized,
-                ApiserverAnswer::Failure("it is not an apiserver of Kubernetes".to_owned()),
+                ApiserverAnswer::Failure("it is not a Kubernetes apiserver".to_owned()),
             ]
         );
     }

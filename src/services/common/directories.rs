@@ -67,8 +67,8 @@ impl DataDirectory<'_> {
             (
                 Severity::Warning,
                 tr!(
-                    "{title} uses the whole directory, and the directory's owner and mode stay unchanged",
-                    "{title} 使用整个目录，目录的属主和权限保持不变"
+                    "{title} already uses this directory, so `up` does not change its owner or mode",
+                    "{title} 已在使用该目录，因此 `up` 不会修改它的属主和权限"
                 ),
             )
         } else {

@@ -328,7 +328,10 @@ fn data_on_a_minority_is_a_lost_quorum() {
     assert_eq!(cluster(&fixture), ClusterState::LostQuorum);
     assert_eq!(codes(&fixture), [all("etcd.lost-quorum")]);
     let message = &fixture.plan().1[0].message;
-    assert!(message.contains("left on etcd3") && message.contains("none on etcd1 and etcd2"), "{message}");
+    assert!(
+        message.contains("still data on etcd3") && message.contains("none on etcd1 and etcd2"),
+        "{message}"
+    );
     fixture.unreachable(2);
     assert_eq!(cluster(&fixture), ClusterState::Unknown, "etcd2 may have data");
 }

@@ -126,8 +126,7 @@ fn alarms_are_recognised() {
 }
 
 fn reach(how: [Reach; 2]) -> Evidence {
-    let mut evidence =
-        printed(profile(&manual(), &host()), "members that have not taken part yet: etcd1 etcd2");
+    let mut evidence = printed(profile(&manual(), &host()), "members that have not joined yet: etcd1 etcd2");
     evidence.reach =
         vec![reached("etcd1", "10.99.16.11", 2380, how[0]), reached("etcd2", "10.99.16.12", 2380, how[1])];
     evidence

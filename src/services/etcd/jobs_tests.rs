@@ -55,7 +55,7 @@ etcd.start@etcd1 <- etcd.configure@etcd1
   ? no data in /var/lib/etcd
   unit:etcd.service: to form the cluster
 etcd.form@etcd1 <- etcd.start@etcd1
-  etcd:member: all members must take part before the next change
+  etcd:member: all members must have joined before the next change
 etcd.settle@etcd1 <- etcd.admit@etcd1 etcd.form@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
   ? the cluster has quorum
   file:/var/lib/kuboard-ha/kuboard/etcd-first-start: the member must not start without its data
@@ -256,7 +256,7 @@ fn stopped_members_start_with_their_data() {
             ))
             .chain((1..=3).map(|number| format!(
                 "etcd.form@etcd{number} <- etcd.start@etcd1 etcd.start@etcd2 etcd.start@etcd3\n  etcd:member: all members \
-                 must take part before the next change\n"
+                 must have joined before the next change\n"
             )))
             .collect::<String>()
     );
@@ -309,8 +309,8 @@ fn first_start_continues_after_members_with_data_answered() {
     assert!(!text.contains("etcd.start@etcd1"), "it runs: {text}");
     assert!(
         text.contains(
-            "etcd.start@etcd2 <- etcd.peers@etcd2\n  ? no data in /var/lib/etcd\n  ? no member lists this one as \
-             having served\n"
+            "etcd.start@etcd2 <- etcd.peers@etcd2\n  ? no data in /var/lib/etcd\n  ? no member has a record of this \
+             member ever serving\n"
         ),
         "{text}"
     );

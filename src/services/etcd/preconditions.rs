@@ -279,7 +279,7 @@ mod tests {
             assert_eq!(formed("etcd1", good), Condition::Holds);
             assert_eq!(
                 formed("etcd1 etcd2", good),
-                Condition::Differs("members that have not taken part yet: etcd2".to_owned())
+                Condition::Differs("members that have not joined yet: etcd2".to_owned())
             );
             let bad =
                 "HTTP/1.0 503 Service Unavailable\n\n{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}";

@@ -26,11 +26,11 @@ fn single_slow_writes_are_no_evidence() {
     }
     assert_eq!(
         evidence(&test(&[(97, 1), (2, 11), (1, 48)], false)).unwrap(),
-        "3 of 100 test writes took longer than 10 ms, the slowest 48 ms"
+        "3 of 100 test writes took longer than 10 ms, and the slowest took 48 ms"
     );
     assert!(evidence(&test(&[(3, 450)], true)).unwrap().starts_with("3 of 3 test writes"));
     for stalled in [test(&[], true), test(&[(2, 700)], true)] {
-        assert_eq!(evidence(&stalled).unwrap(), "3 test writes did not end within 1.5 s");
+        assert_eq!(evidence(&stalled).unwrap(), "3 test writes did not finish within 1.5 s");
     }
 }
 

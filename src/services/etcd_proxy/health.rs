@@ -162,7 +162,7 @@ mod tests {
                 ("10.0.0.1:2379", None),
                 ("10.0.0.2:2379", Some("connection refused")),
                 ("10.0.0.3:2379", Some("TLS fails: SSL handshake failure")),
-                ("10.0.0.4:2379", Some("it reports that it is not healthy (status 503)")),
+                ("10.0.0.4:2379", Some("it reports that it is unhealthy (status 503)")),
                 ("10.0.0.5:2379", Some("TLS fails: SSL fatal error")),
             ]
         );

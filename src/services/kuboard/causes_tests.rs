@@ -247,9 +247,9 @@ fn failed_pulls_of_docker_29_have_causes() {
 fn failed_pull_names_the_mirror() {
     let evidence = printed(profile(), "failed to do request: Head \"https://192.0.2.1/v2/k\": EOF");
     let mut inventory = manual();
-    assert!(cause(&inventory, &evidence).unwrap().hint.starts_with("in mainland China, `mirror: cn`"));
+    assert!(cause(&inventory, &evidence).unwrap().hint.starts_with("in mainland China, add `mirror: cn`"));
     inventory.mirror = Some(crate::inventory::model::Mirror::Cn);
     let found = cause(&inventory, &evidence).unwrap();
     assert!(found.message.starts_with("Docker cannot connect to swr.cn-east-2.myhuaweicloud.com: "));
-    assert!(found.hint.starts_with("this source is that of `mirror: cn`"), "{}", found.hint);
+    assert!(found.hint.starts_with("this source comes from `mirror: cn`"), "{}", found.hint);
 }

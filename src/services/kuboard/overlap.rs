@@ -31,7 +31,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, host: &HostName) -> Opt
         (choose("would use", "将使用"), choose("could no longer", "将无法"))
     };
     let message = tr!(
-        "Docker's bridge {has} the network {bridge}, which contains {name} ({hidden}). This host {cannot} reach that address.",
+        "Docker's bridge {has} the subnet {bridge}, which contains {name} ({hidden}). This host {cannot} reach that address.",
         "Docker 的网桥{has}网段 {bridge}，其中包含 {name}（{hidden}）。这台主机{cannot}访问该地址。"
     );
 

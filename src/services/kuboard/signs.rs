@@ -136,7 +136,7 @@ fn loss_of_table(facts: &Facts) -> String {
 pub(super) fn cause(evidence: &Evidence) -> Option<Cause> {
     let (path, _) = evidence.output.last()?.split_once(LOST)?;
     let message = tr!(
-        "The replica serves its page, but {path} no longer gives the same response as before in this cluster.",
+        "The replica serves its page, but {path} no longer responds the way it used to in this cluster.",
         "副本能提供页面，但 {path} 的响应与本集群之前的不同。"
     );
     let hint = tr!(

@@ -64,7 +64,7 @@ fn certificate_is_reported_30_days_before_it_expires() {
     };
     let fresh = Facts::default();
     assert_eq!(at(END - 31 * DAY, CHAIN_PEM, &fresh), []);
-    let ends = "The certificate in chain.pem expires on 2027-01-01; days left: 29. After that, browsers warn about it.";
+    let ends = "The certificate in chain.pem expires on 2027-01-01; days left: 29. After that, browsers will warn about it.";
     assert_eq!(at(END - 29 * DAY, CHAIN_PEM, &fresh), [(Severity::Warning, ends.to_owned())]);
     let expired = format!("The certificate in chain.pem expired on 2027-01-01. {REFUSED}");
     assert_eq!(at(END + 1, CHAIN_PEM, &fresh), [(Severity::Blocked, expired.clone())]);
@@ -104,7 +104,7 @@ fn certificate_must_contain_the_host_of_the_url() {
     assert_eq!(
         findings("other.example.com")[0].message,
         format!(
-            "The certificate in chain.pem is not valid for other.example.com, the host of kuboard.url. It is valid for \
+            "The certificate in chain.pem is not valid for other.example.com, the host name in kuboard.url. It is valid for \
              kuboard.example.com, *.lab.example.com, 10.99.16.20, fd00::20. {REFUSED}"
         )
     );
@@ -123,7 +123,7 @@ fn certificate_must_be_followed_by_its_issuer() {
     for places in [&[0][..], &[0, 2], &[0, 2, 1]] {
         let findings = checked(&chain(places), SERVER_KEY, URL);
         assert_eq!(codes(&findings), [(Severity::Warning, CHAIN)], "{places:?}");
-        let message = "Certificate 1 in chain.pem is not followed by the certificate of its issuer, CN=Issuing CA,O=Example.";
+        let message = "Certificate 1 in chain.pem is not followed by the certificate from its issuer, CN=Issuing CA,O=Example.";
         assert!(findings[0].message.starts_with(message), "{findings:?}");
     }
 }

@@ -149,17 +149,17 @@ fn first_plan_has_these_steps() {
     assert_eq!(
         of_first,
         [
-            "package:haproxy+keepalived they distribute requests and move the address",
+            "package:haproxy+keepalived they distribute requests and move the floating address",
             "sysctl:/etc/sysctl.d/90-kuboard-ha-balancer.conf net.ipv4.ip_nonlocal_bind unset -> 1",
             "file:/etc/haproxy/haproxy.cfg missing",
             "unit:haproxy.service so that it starts at boot",
-            "unit:haproxy.service does not run",
+            "unit:haproxy.service not running",
             "unit:haproxy.service only a balancer that answers can hold the address",
             "directory:/usr/libexec/keepalived missing",
             "file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers missing",
             "file:/etc/keepalived/keepalived.conf missing",
             "unit:keepalived.service so that it starts at boot",
-            "unit:keepalived.service does not run",
+            "unit:keepalived.service not running",
             "vip:10.99.16.20 browsers and agents use this address",
         ]
     );
@@ -181,16 +181,16 @@ fn new_balancers_are_set_up_in_parallel_and_serving_ones_one_by_one() {
     assert_eq!(
         steps(&rolling.plan),
         [
-            "balancer.haproxy@lb-2: file:/etc/haproxy/haproxy.cfg its text changed",
-            "balancer.haproxy@lb-2: unit:haproxy.service so that it uses its new configuration",
+            "balancer.haproxy@lb-2: file:/etc/haproxy/haproxy.cfg its content changed",
+            "balancer.haproxy@lb-2: unit:haproxy.service to apply its new configuration",
             "balancer.haproxy@lb-2: unit:haproxy.service only a balancer that answers can hold the address",
             "balancer.keepalived@lb-2: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
-            "balancer.keepalived@lb-2: unit:keepalived.service so that it uses its new configuration",
-            "balancer.haproxy@lb-1: file:/etc/haproxy/haproxy.cfg its text changed",
-            "balancer.haproxy@lb-1: unit:haproxy.service so that it uses its new configuration",
+            "balancer.keepalived@lb-2: unit:keepalived.service to apply its new configuration",
+            "balancer.haproxy@lb-1: file:/etc/haproxy/haproxy.cfg its content changed",
+            "balancer.haproxy@lb-1: unit:haproxy.service to apply its new configuration",
             "balancer.haproxy@lb-1: unit:haproxy.service only a balancer that answers can hold the address",
             "balancer.keepalived@lb-1: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
-            "balancer.keepalived@lb-1: unit:keepalived.service so that it uses its new configuration",
+            "balancer.keepalived@lb-1: unit:keepalived.service to apply its new configuration",
             "balancer.address@lb-2: vip:10.99.16.20 browsers and agents use this address",
             "balancer.address@lb-1: vip:10.99.16.20 browsers and agents use this address",
         ]
@@ -224,9 +224,9 @@ fn certificate_key_is_masked_and_a_new_key_is_applied() {
     assert_eq!(
         renewed.iter().filter(|step| step.contains("@lb-2")).map(String::as_str).collect::<Vec<_>>(),
         [
-            "secret.tls-key@lb-2: secret:tls-key it has another value",
+            "secret.tls-key@lb-2: secret:tls-key it has a different value",
             "balancer.haproxy@lb-2: file:/etc/haproxy/kuboard-ha.pem a secret in it changed",
-            "balancer.haproxy@lb-2: unit:haproxy.service so that it uses its new configuration",
+            "balancer.haproxy@lb-2: unit:haproxy.service to apply its new configuration",
             "balancer.haproxy@lb-2: unit:haproxy.service only a balancer that answers can hold the address",
             "balancer.address@lb-2: vip:10.99.16.20 browsers and agents use this address",
         ]
@@ -246,7 +246,7 @@ fn haproxy_reloads_if_it_runs_an_old_configuration() {
     let planning = planned(&inventory, &facts);
     assert_eq!(
         steps(&planning.plan)[0],
-        "balancer.haproxy@lb-1: unit:haproxy.service so that it uses its new configuration"
+        "balancer.haproxy@lb-1: unit:haproxy.service to apply its new configuration"
     );
     let after = carried_out(&inventory, &facts, &planning.plan);
     assert!(planned(&inventory, &after).plan.is_empty());
@@ -258,8 +258,8 @@ fn stopped_or_hanging_haproxy_is_restarted() {
     let unit = |active| UnitState { active, result: "exit-code".to_owned(), ..UnitState::default() };
     for (state, expected) in [
         (Some(unit(Active::Failed)), "failed (exit-code)"),
-        (Some(unit(Active::Inactive)), "does not run"),
-        (None, "it runs but does not answer"),
+        (Some(unit(Active::Inactive)), "not running"),
+        (None, "it is running but not responding"),
     ] {
         let mut facts = built(&inventory);
         balancer_mut(&mut facts, "lb-2").healthy = Observed::Known(false);

@@ -58,12 +58,12 @@ fn single_host_that_forwards_nothing_is_down_once_a_request_has_failed() {
           nft insert rule inet filter forward ip daddr 172.17.0.0/16 tcp dport 80 accept
           nft insert rule inet filter forward ip daddr 172.17.0.0/16 tcp dport 10081 accept
           nft insert rule inet filter forward ip saddr 172.17.0.0/16 ct state established,related accept
-        to keep that after a reload or a boot, add these lines as the first rules of the chain forward of the table inet filter, in /etc/nftables.conf:
+        to keep these rules after a reload or reboot, add these lines as the first rules of the chain forward in the table inet filter, in /etc/nftables.conf:
           ip daddr 172.17.0.0/16 tcp dport 80 accept
           ip daddr 172.17.0.0/16 tcp dport 10081 accept
           ip saddr 172.17.0.0/16 ct state established,related accept
-        each reload of this firewall deletes Docker's rules. Only a restart of Docker and its containers restores them
-        to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&only(&inventory, &facts).cause.hint);
+        each reload of this firewall deletes Docker's rules. The rules come back only when you restart Docker and its containers
+        to continue anyway, add `accept: [firewall.ports]` to the inventory"#]].assert_eq(&only(&inventory, &facts).cause.hint);
     let planning = crate::planner::plan(&inventory, &facts, &Goal::Converge);
     assert!(planning.findings.iter().any(|finding| finding.code == BLOCKED && finding.blocks()));
     assert_eq!(status(&inventory, &facts, &planning).verdict, Verdict::Down);
@@ -97,9 +97,9 @@ fn standby_with_a_closed_public_port_is_reported() {
     expect![[r#"
         on lb-2:
           iptables -I INPUT -d 10.99.16.20 -p tcp --dport 80 -j ACCEPT
-        to keep that after a reload or a boot, add these lines before the COMMIT of *filter, in /etc/sysconfig/iptables:
+        to keep these rules after a reload or reboot, add these lines before the COMMIT of *filter, in /etc/sysconfig/iptables:
           -I INPUT -d 10.99.16.20 -p tcp --dport 80 -j ACCEPT
-        to go on in spite of it, write `accept: [firewall.ports]` in the inventory"#]].assert_eq(&problem.cause.hint);
+        to continue anyway, add `accept: [firewall.ports]` to the inventory"#]].assert_eq(&problem.cause.hint);
 }
 
 #[test]

@@ -231,7 +231,7 @@ fn announce(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, which: &str, sav
         Saved::First => choose("A backup will be taken first.", "删除前会先备份。"),
         Saved::No => choose("No backup will be taken first.", "删除前不会备份。"),
         Saved::Impossible => choose(
-            "No backup can be taken first, because the disk is nearly full or the table is damaged.",
+            "A backup cannot be taken beforehand, because the disk is nearly full or the table is damaged.",
             "磁盘将满或表已损坏，所以删除前无法备份。",
         ),
     };

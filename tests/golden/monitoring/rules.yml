@@ -16,7 +16,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "kuboard: No etcd member that answers has a leader. Without quorum, users cannot log in."
+          summary: "kuboard: None of the reachable etcd members has a leader. Without quorum, users cannot log in."
           next: "kuboard-ha status"
       - alert: KuboardEtcdFillingUp
         expr: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-kuboard"} / etcd_server_quota_backend_bytes{job="etcd-kuboard"} > 0.6'
@@ -38,14 +38,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: The leader of etcd changed more than 6 times in 30 min. The network or a disk may be slow."
+          summary: "kuboard: The etcd leader changed more than 6 times in 30 min. The network or a disk may be slow."
           next: "kuboard-ha status"
       - alert: KuboardAuditLogDown
         expr: 'up{job="questdb-kuboard"} == 0'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: QuestDB on {{ $labels.host }} does not answer. Without it, Kuboard writes no audit log."
+          summary: "kuboard: QuestDB on {{ $labels.host }} does not answer. Without it, Kuboard cannot write its audit log."
           next: "kuboard-ha status"
       - alert: KuboardBalancerDown
         expr: 'up{job="haproxy-kuboard"} == 0'
@@ -73,7 +73,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "kuboard: No machine behind {{ $labels.proxy }} answers."
+          summary: "kuboard: None of the machines behind {{ $labels.proxy }} answers."
           next: "kuboard-ha status"
   # These rules need the output of `kuboard-ha status -o prometheus`, written at least every 5 min.
   - name: "kuboard-ha-kuboard-status"
@@ -83,35 +83,35 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: Prometheus has no status of this cluster, so nothing watches its backups and certificates."
+          summary: "kuboard: Prometheus has no status metrics for this cluster, so its backups and certificates are not monitored."
           next: "kuboard-ha status -o prometheus"
       - alert: KuboardStatusStale
         expr: 'time() - kuboard_ha_observation_timestamp_seconds{cluster="kuboard"} > 900'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: The status is {{ $value | humanizeDuration }} old. The job that writes it has stopped or fails."
+          summary: "kuboard: The status is {{ $value | humanizeDuration }} old. The job that writes it has stopped or is failing."
           next: "kuboard-ha status -o prometheus"
       - alert: KuboardDown
         expr: 'kuboard_ha_verdict{cluster="kuboard",verdict="down"} == 1'
         for: 6m
         labels: { severity: critical }
         annotations:
-          summary: "kuboard: The cluster does not work."
+          summary: "kuboard: The cluster is down."
           next: "kuboard-ha status"
       - alert: KuboardNotHealthy
         expr: 'kuboard_ha_verdict{cluster="kuboard",verdict="healthy"} == 0'
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: The cluster has not been healthy for 30 min."
+          summary: "kuboard: The cluster has been unhealthy for 30 min."
           next: "kuboard-ha status"
       - alert: KuboardAddressHeldTwice
         expr: 'kuboard_ha_balancer_address_holders{cluster="kuboard"} > 1'
         for: 6m
         labels: { severity: critical }
         annotations:
-          summary: "kuboard: {{ $value }} hosts hold the floating address. A firewall may drop VRRP between them."
+          summary: "kuboard: {{ $value }} hosts hold the floating address. A firewall may be dropping VRRP packets between them."
           next: "kuboard-ha status"
       - alert: KuboardBackupLate
         expr: 'kuboard_ha_backup_age_seconds{cluster="kuboard"} > 2 * kuboard_ha_backup_interval_seconds{cluster="kuboard"}'
@@ -132,26 +132,26 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: New backups ({{ $labels.kind }}) fail."
+          summary: "kuboard: New backups ({{ $labels.kind }}) are failing."
           next: "kuboard-ha status"
       - alert: KuboardDiskLow
         expr: 'kuboard_ha_disk_free_bytes{cluster="kuboard"} < 1024 ^ 3'
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: {{ $labels.mountpoint }} on {{ $labels.host }} has less than 1 GiB left."
+          summary: "kuboard: {{ $labels.mountpoint }} on {{ $labels.host }} has less than 1 GiB of free space."
           next: "kuboard-ha check"
       - alert: KuboardCertificateExpiresSoon
         expr: 'kuboard_ha_certificate_expiry_timestamp_seconds{cluster="kuboard"} - time() < 30 * 86400'
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "kuboard: The certificate of {{ $labels.certificate }} has less than 30 days left."
-          next: "renew the file, then run: kuboard-ha up"
+          summary: "kuboard: The certificate of {{ $labels.certificate }} expires in less than 30 days."
+          next: "replace the file with a renewed certificate, then run: kuboard-ha up"
       - alert: KuboardCertificateExpires
         expr: 'kuboard_ha_certificate_expiry_timestamp_seconds{cluster="kuboard"} - time() < 7 * 86400'
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "kuboard: The certificate of {{ $labels.certificate }} has expired or has less than 7 days left."
-          next: "renew the file, then run: kuboard-ha up"
+          summary: "kuboard: The certificate of {{ $labels.certificate }} has expired or expires in less than 7 days."
+          next: "replace the file with a renewed certificate, then run: kuboard-ha up"

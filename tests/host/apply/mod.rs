@@ -404,7 +404,7 @@ async fn secrets_are_generated_copied_and_supplied() {
     assert_eq!(at("b", &supplied).unwrap(), "a'b\"c $x");
     let mut errors: Vec<_> = outcome.failed.iter().map(|failed| failed.error.as_str()).collect();
     errors.sort_unstable();
-    assert_eq!(errors, ["a has no secret lost", "no value was given for the secret lost"]);
+    assert_eq!(errors, ["a does not have the secret lost", "no value was given for the secret lost"]);
 }
 
 #[tokio::test]

@@ -61,8 +61,12 @@ async fn bundle_gets_all_dependencies_and_only_a_suitable_docker() {
         offer(&bundler, &NEEDED, docker, 1);
         let said = bundler.run(MAKE, 0);
         assert_says(&said, &format!(": {packages} packages, "));
-        assert_says(&said, "cannot provide apparmor");
-        assert_eq!(said.contains("is too old, so its hosts get the static archive"), is_old, "{said}");
+        assert_says(&said, "apparmor is not available");
+        assert_eq!(
+            said.contains("is too old, so hosts with that system will use the static archive"),
+            is_old,
+            "{said}"
+        );
         assert!(!said.contains("also need these packages"), "{said}");
 
         let index = index(&bundler);
@@ -85,7 +89,7 @@ async fn failures_of_the_machine_name_their_cause() {
     let other = if cfg!(target_arch = "aarch64") { "amd64" } else { "arm64" };
     assert_says(
         &bundler.run(&format!("bundle --to k.tar --arch {other} --packages-from local"), 2),
-        "--arch lacks",
+        "--arch does not include",
     );
 
     fs::write(bundler.path("source/curl.deb"), "evil").unwrap();
@@ -112,7 +116,7 @@ async fn large_package_is_streamed() {
 async fn machine_gets_the_login_of_the_inventory() {
     let mut bundler = Bundler::new().await;
     bundler.inventory["ssh"]["port"] = 2222.into();
-    assert_says(&bundler.run("bundle --to k.tar --packages-from=-oProxyCommand=x", 2), "is not a host");
+    assert_says(&bundler.run("bundle --to k.tar --packages-from=-oProxyCommand=x", 2), "is not a valid host");
     assert_says(&bundler.run("bundle --to k.tar --packages-from builder", 3), "SUDO_PASSWORD is not set");
     assert!(!bundler.path("ssh.called").exists());
 
@@ -162,10 +166,10 @@ async fn damaged_packages_are_refused_before_any_connection() {
     assert_refused(&bundler, "new.tar", 8, "its file a_1_all.deb has the sha256");
 
     let names = ["../a.deb", "-a.deb", "a b.deb", "a\n1 b.deb", "$(id).rpm", "apt.conf", "Packages", ""];
-    let odd_names = names.map(|name| ("files/0/name", json!(name), "has an odd name"));
+    let odd_names = names.map(|name| ("files/0/name", json!(name), "is not valid"));
     for (pointer, value, words) in odd_names.into_iter().chain([
-        ("os", json!("debian; id"), "has an odd name"),
-        ("files/0/bytes", json!(8), "has a wrong size"),
+        ("os", json!("debian; id"), "is not valid"),
+        ("files/0/bytes", json!(8), "has the wrong size"),
         ("files/0/sha256", json!("a".repeat(64)), "its file a_1_all.deb is missing"),
         ("files/1/bytes", json!(u64::MAX), "larger than 4 MiB"),
         ("version", json!("1".repeat(1 << 20)), "larger than 1 MiB"),

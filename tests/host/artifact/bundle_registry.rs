@@ -67,7 +67,7 @@ async fn each_architecture_gets_its_image_from_an_index() {
     bytes[at..at + digest.len()].copy_from_slice(other.as_bytes());
     fs::write(bundler.path("k.tar"), bytes).unwrap();
     bundler.pull(&format!("{name}@{other}"));
-    assert_says(&bundler.run("up --bundle k.tar", 8), "does not have the digest in kuboard.image");
+    assert_says(&bundler.run("up --bundle k.tar", 8), "does not match the digest in kuboard.image");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -201,7 +201,7 @@ async fn interrupted_layer_continues_with_a_token_that_stays_at_the_registry() {
     assert!(
         bundler.program("sh").args(["-c", &format!("kill -INT {}", child.id())]).status().unwrap().success()
     );
-    assert_says(&printed(&child.wait_with_output().unwrap(), 130), "the same command continues");
+    assert_says(&printed(&child.wait_with_output().unwrap(), 130), "run the same command again to continue");
     assert!(bundler.has_no_bundle());
     assert_says(
         &bundler.run(make, 0),

@@ -24,7 +24,7 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
           docker         28.5.2    arm64       2 KiB
           kuboard-image  v3.5.2.9  arm64       2 KiB
 
-        The hosts also need these packages of their distribution.
+        The hosts also need these packages from their distribution.
         To include them, add --packages-from HOST:
           tar                   all hosts
           gzip                  all hosts
@@ -35,7 +35,7 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
                                 (with dnf: docker-ce)
           iptables              Kuboard hosts
 
-        Copy the file, the inventory and this program. Then run:
+        Copy the bundle, the inventory and the kuboard-ha binary. Then run:
           kuboard-ha up --bundle k.tar
     "#]]
     .assert_eq(&String::from_utf8(output.stdout).unwrap());
@@ -57,13 +57,13 @@ async fn bundle_refuses_wrong_targets_and_sources() {
     assert_says(&bundler.run("bundle --to k.tar --arch s390x", 2), "amd64, arm64");
     let other_run = fs::File::create(bundler.path("k.tar.part")).unwrap();
     other_run.lock().unwrap();
-    assert_says(&bundler.run("bundle --to k.tar", 2), "another run writes to it");
+    assert_says(&bundler.run("bundle --to k.tar", 2), "another run is writing to it");
     fs::remove_file(bundler.path("k.tar.part")).unwrap();
 
     bundler.inventory["kuboard"]["image"] = "eipwork/kuboard:v3.5.2.7".into();
     assert_says(
         &bundler.run("bundle --to k.tar", 8),
-        &format!("does not contain eipwork/kuboard:v3.5.2.7, but {IMAGE}"),
+        &format!("does not contain eipwork/kuboard:v3.5.2.7; it contains {IMAGE}"),
     );
     bundler.inventory["kuboard"]["image"] = IMAGE.into();
     bundler.inventory["kuboard"]["image_archive"]["sha256"].as_object_mut().unwrap().remove("arm64");
@@ -103,13 +103,10 @@ async fn damaged_bundles_are_refused_before_any_connection() {
         (whole[..whole.len() - 2000].to_vec(), "it is truncated"),
         (whole[..index_end].to_vec(), "its archive of etcd for amd64 is missing"),
         (whole[..600].to_vec(), "its index is invalid"),
-        ([&whole[..], b"more"].concat(), "it has data after its end"),
-        (changed(b"\"format\": 1", b"\"format\": 3"), "a newer version of kuboard-ha made it"),
-        (
-            fs::read(bundler.path("sources/etcd-amd64.tgz")).unwrap(),
-            "it is not a file of `kuboard-ha bundle`",
-        ),
-        (Vec::new(), "it is not a file of `kuboard-ha bundle`"),
+        ([&whole[..], b"more"].concat(), "it has extra data after the end"),
+        (changed(b"\"format\": 1", b"\"format\": 3"), "it was made by a newer version of kuboard-ha"),
+        (fs::read(bundler.path("sources/etcd-amd64.tgz")).unwrap(), "it was not made by `kuboard-ha bundle`"),
+        (Vec::new(), "it was not made by `kuboard-ha bundle`"),
     ] {
         fs::write(bundler.path("bad.tar"), bytes).unwrap();
         assert_refused(&bundler, "bad.tar", 8, words);
@@ -129,7 +126,7 @@ async fn mismatched_bundles_are_refused_before_any_connection() {
             json!({ "etcd": { "version": "3.5.33", "download": null } }),
             "needs etcd 3.5.33, but the bundle has 3.5.6",
         ),
-        (json!({ "etcd": { "download": { "sha256": other } } }), "a build with another digest for amd64"),
+        (json!({ "etcd": { "download": { "sha256": other } } }), "a build with a different digest for amd64"),
         (json!({ "kuboard": { "image_archive": { "sha256": other } } }), "needs kuboard-image v3.5.2.9"),
         (
             json!({ "kuboard": { "image": "eipwork/kuboard:v3.5.2.7" } }),
@@ -164,7 +161,7 @@ async fn host_of_another_architecture_blocks() {
     facts.host_mut(&HostName::new("server")).unwrap().system.arch = Some(Arch::Arm64);
     save_facts(&bundler, &facts);
     let blocked = bundler.run(check, 5);
-    assert_says(&blocked, "This host needs archives for arm64 that the bundle does not have");
+    assert_says(&blocked, "This host needs archives for arm64 that are not in the bundle");
     assert_says(&blocked, "blocked by 1 finding");
 }
 
@@ -205,9 +202,10 @@ async fn mirror_selects_the_servers_and_failures_name_it() {
     ] {
         bundler.inventory = good.clone();
         world::merge(&mut bundler.inventory, &change);
-        for (key, server, hint) in
-            [("none", upstream, "in mainland China, `mirror: cn`"), ("cn", mirror, "that of `mirror: cn`")]
-        {
+        for (key, server, hint) in [
+            ("none", upstream, "in mainland China, add `mirror: cn`"),
+            ("cn", mirror, "comes from `mirror: cn`"),
+        ] {
             bundler.inventory["mirror"] = key.into();
             assert_says(&bundler.run("bundle --to k.tar", 8), hint);
             assert_eq!(bundler.proxy.requests().last().unwrap().path, format!("{server}:443"));

@@ -79,7 +79,7 @@ async fn full_and_read_only_disks_are_reported() {
         download_to_temporary_folder().await;
     } else {
         let full = on_a_disk("size=100k");
-        assert!(full.starts_with("file: cannot write ") && full.contains("free some disk space"), "{full}");
+        assert!(full.starts_with("file: cannot write ") && full.contains("free up disk space"), "{full}");
         let shut = on_a_disk("ro");
         assert!(shut.starts_with("file: ") && shut.contains("check its owner and mode"), "{shut}");
     }

@@ -111,7 +111,10 @@ async fn hanging_host_does_not_delay_others() {
     for unreachable in clock::guarded(observe_all(&hanging, &Silent)).await.values() {
         let error = unreachable.as_ref().unwrap_err();
         assert_eq!(error.kind, HostErrorKind::Silent);
-        assert!(error.message.contains("the host accepted it, but sshd did not answer"), "{error}");
+        assert!(
+            error.message.contains("the host accepted the connection, but sshd did not answer"),
+            "{error}"
+        );
     }
 }
 

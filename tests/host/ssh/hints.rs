@@ -35,7 +35,7 @@ async fn bastion_needs_a_key_although_there_is_a_password() {
     fs::write(bastion.path("user.pub"), "").unwrap();
 
     let error = refused(&Sshd::site(settings.clone(), Some("open sesame")), None).await;
-    assert!(error.hint.as_ref().unwrap().contains("never gets `ssh.password`"), "{error:?}");
+    assert!(error.hint.as_ref().unwrap().contains("`ssh.password` is never sent to a bastion"), "{error:?}");
     assert!(!printed_test_passes(&error));
 
     fs::copy(inner.path("user.pub"), bastion.path("user.pub")).unwrap();

@@ -114,7 +114,7 @@ async fn key_and_user_errors_are_explained() {
     run(Command::new("ssh-keygen").args(["-q", "-p", "-N", "a phrase", "-f"]).arg(sshd.path("user")));
     let error = with(&sshd, |_| {}).await;
     let add = format!("ssh-add {}", sshd.path("user").display());
-    check_error(&error, HostErrorKind::Login, "it has a passphrase and is not in the SSH agent", &add);
+    check_error(&error, HostErrorKind::Login, "the key has a passphrase and is not in the SSH agent", &add);
 
     let mut config = std::fs::read_to_string(sshd.path("client")).unwrap();
     for number in 0..4 {

@@ -55,7 +55,7 @@ async fn messages_do_not_depend_on_the_language() {
     );
     session.close().await.unwrap();
     let error = refused(&sshd.as_user("lost"), Some("open sesame")).await;
-    assert!(error.message.contains("may not use sudo"), "{error}");
+    assert!(error.message.contains("not allowed to use sudo"), "{error}");
 }
 
 #[tokio::test]

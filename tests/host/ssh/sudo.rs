@@ -15,8 +15,8 @@ async fn sudo_errors_are_explained() {
         ("ops", None, HostErrorKind::Sudo, "`ssh.sudo_password` is not set", "sudo_password: { env"),
         ("ops", None, HostErrorKind::Sudo, "", "ops ALL=(ALL) NOPASSWD: ALL"),
         ("ops", Some("poison-9c1"), HostErrorKind::Sudo, "sudo refused the password", "ssh.sudo_password"),
-        ("lost", open, HostErrorKind::Sudo, "the user may not use sudo", "usermod -aG sudo lost"),
-        ("narrow", open, HostErrorKind::Sudo, "may not run all commands", "narrow ALL=(ALL) ALL"),
+        ("lost", open, HostErrorKind::Sudo, "the user is not allowed to use sudo", "usermod -aG sudo lost"),
+        ("narrow", open, HostErrorKind::Sudo, "not allowed to run all commands", "narrow ALL=(ALL) ALL"),
         ("tty", None, HostErrorKind::SudoTty, "requiretty", "Defaults:tty !requiretty"),
     ] {
         let error = refused(&sshd.as_user(user), password).await;

@@ -135,7 +135,7 @@ fn blocked(lab: &Lab) {
         &lab.run(&["check", "-o", "json"]).exits(5).document(),
         RHEL,
         "package.unavailable",
-        "no other has it: gone",
+        "these are broken: gone",
     );
     lab.exec(RHEL, "mv /root/lab.repo /etc/yum.repos.d/");
     let check = lab.run(&["check", "-o", "json"]).exits(0).document();
@@ -224,7 +224,7 @@ fn bundled_packages(lab: &Lab) {
     let bundle = file.to_str().unwrap();
     let make = ["bundle", "--to", bundle, "--arch", docker_archive::ARCH, "--packages-from", RHEL];
     lab.exec(RHEL, "mv /etc/yum.repos.d/gone.repo /usr/bin/createrepo_c /root/");
-    lab.run(&make).exits(8).says("it lacks createrepo_c");
+    lab.run(&make).exits(8).says("it does not have createrepo_c");
     lab.exec(RHEL, "mv /root/createrepo_c /usr/bin/");
     lab.run(&make).exits(8).says("curl: Error: Unable to find a match");
 
@@ -236,7 +236,7 @@ fn bundled_packages(lab: &Lab) {
     let up = ["up", "--yes", "--bundle", bundle];
     lab.exec(RHEL, "rpm -e haproxy keepalived");
     lab.exec(RHEL, "sed -i 's/^gpgkey/#&/; s|/srv/repository|/srv/gone|' /etc/yum.repos.d/lab.repo");
-    lab.run(&up).exits(5).says("no key for the signatures");
+    lab.run(&up).exits(5).says("no key to verify the signatures");
 
     lab.exec(RHEL, "sed -i 's/^#gpgkey/gpgkey/' /etc/yum.repos.d/lab.repo");
     lab.run(&["check"]).exits(5).says("package.unavailable");
@@ -287,7 +287,7 @@ fn delete(lab: &Lab) {
     let before = runtime(lab);
     let copies = lab.exec(RHEL, "ls /srv/copies/*.age");
     lab.exec(KUBERNETES, "docker create --name shop eipwork/kuboard:v3.5.2.9");
-    lab.run(&["down", "--delete-data", "kuboard"]).exits(0).says("leaves it for these containers: shop");
+    lab.run(&["down", "--delete-data", "kuboard"]).exits(0).says("these containers use it: shop");
     assert_eq!(down::traces(lab, RHEL), "");
     assert_eq!(down::traces(lab, UBUNTU), "");
     lab.exec(

@@ -88,7 +88,7 @@ pub fn there_and_back(site: &Site, edit: &Edit) {
         Expected::Refused(code) => assert!(listed_refusal(&outcome).contains(&code.to_owned())),
         Expected::Fails => {
             assert!(matches!(outcome.code, Some(5 | 6 | 8)), "up must fail\n{}", story(&outcome));
-            assert!(!outcome.has_said("Users cannot log in"), "{}", story(&outcome));
+            assert!(!outcome.has_said("Logins will fail"), "{}", story(&outcome));
         }
     }
 

@@ -90,7 +90,7 @@ impl<'l> Site<'l> {
             outcome.has_said("until this run has finished the repair") && !options.contains(&"--restore");
         assert!(!claims_outage, "users could log in\n{}", story(&outcome));
 
-        let is_promised = !outcome.has_said("Users cannot log in");
+        let is_promised = !outcome.has_said("Logins will fail");
         eprintln!(
             "  logins: {} worked, {} failed once, promised: {is_promised}",
             logins.worked, logins.failed

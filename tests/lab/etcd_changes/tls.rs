@@ -126,7 +126,7 @@ pub fn renewal(lab: &Lab) {
     age(lab, NODES[1], SystemTime::now() + 30 * DAY + DAY / 2);
     let status = lab.run(&["status"]);
     status.says("TLS for members and clients; certificates expire in 30 days");
-    status.says("for etcd expires in 30 days");
+    status.says("etcd certificate expires in 30 days");
     let key = |file: &str| {
         lab.exec(NODES[0], &format!("grep -A 2 'BEGIN PRIVATE KEY' {SECRETS}/{file} | tail -n 1"))
     };

@@ -17,7 +17,7 @@ pub fn manual_cluster(lab: &Lab) {
     }
     let writer = start_writer(&etcd(lab), "by-hand");
     let status = expect_verdict(lab, "foreign", 1);
-    assert!(status["reasons"].to_string().contains("kuboard-ha did not build it"), "{}", brief(&status));
+    assert!(status["reasons"].to_string().contains("kuboard-ha did not deploy it"), "{}", brief(&status));
     assert!(MEMBERS.contains(&status["etcd"]["leader"].as_str().unwrap()), "{}", brief(&status));
 
     let findings = expect_blocked(lab, &MEMBERS, &["--yes"]);
@@ -26,8 +26,8 @@ pub fn manual_cluster(lab: &Lab) {
     for words in [
         "the state (new -> existing",
         "the user (root -> etcd)",
-        "the programs (files in /usr/local/bin -> links into /opt/kuboard-ha/etcd)",
-        "the token (the manual's",
+        "the binaries (files in /usr/local/bin -> links into /opt/kuboard-ha/etcd)",
+        "the token (the public one from the manual",
         "the owner of its data (root:root",
     ] {
         assert!(findings[0].message.contains(words), "no `{words}`: {}", findings[0].message);

@@ -90,7 +90,7 @@ pub const FAULTS: [Fault; 32] = [
         apply: "iptables -I INPUT -p 112 -j DROP; iptables -I OUTPUT -p 112 -j DROP",
         undo: "iptables -D INPUT 1; iptables -D OUTPUT 1",
         harm: Harm::Redundancy,
-        words: &["misses the VRRP adverts"],
+        words: &["is receiving no VRRP adverts"],
         repair: Repair::Undo,
     },
     Fault {
@@ -155,7 +155,7 @@ pub const FAULTS: [Fault; 32] = [
         apply: "ln -s /bin/false /usr/local/bin/perl",
         undo: "rm /usr/local/bin/perl",
         harm: Harm::Redundancy,
-        words: &["cannot judge"],
+        words: &["cannot tell whether users"],
         repair: Repair::Undo,
     },
     Fault {
@@ -164,7 +164,7 @@ pub const FAULTS: [Fault; 32] = [
         apply: "chmod -x /usr/libexec/keepalived/kuboard-ha-haproxy-answers",
         undo: "chmod +x /usr/libexec/keepalived/kuboard-ha-haproxy-answers",
         harm: Harm::Redundancy,
-        words: &["cannot judge"],
+        words: &["cannot tell whether users"],
         repair: Repair::Up,
     },
     // Docker
@@ -354,7 +354,7 @@ pub const WITHOUT_TLS: [Fault; 3] = [
             chmod +x /usr/local/sbin/iptables; systemctl restart kuboard-etcd-watch; docker restart kuboard",
         undo: "sed -i /tcp-reset/d /usr/local/sbin/iptables",
         harm: Harm::Redundancy,
-        words: &["the watch on"],
+        words: &["the etcd watch service on"],
         repair: Repair::Undo,
     },
     Fault {
@@ -363,7 +363,7 @@ pub const WITHOUT_TLS: [Fault; 3] = [
         apply: "systemctl stop kuboard-etcd-watch",
         undo: "systemctl start kuboard-etcd-watch",
         harm: Harm::Redundancy,
-        words: &["the watch on"],
+        words: &["the etcd watch service on"],
         repair: Repair::Up,
     },
 ];

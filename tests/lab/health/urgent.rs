@@ -22,7 +22,7 @@ pub fn member_behind_a_firewall(lab: &Lab) {
     };
     lab.exec(host, &rules("-I"));
     lab.until_status("the firewall is named", |status| {
-        status["reasons"].to_string().contains("blocks connections")
+        status["reasons"].to_string().contains("required connections")
     });
     let check = lab.run(&["status", "--check"]);
 

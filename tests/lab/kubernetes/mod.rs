@@ -47,7 +47,7 @@ fn inventory(text: &str) -> String {
 fn build(lab: &Lab) {
     lab.up().says("--control-plane-endpoint=10.99.41.20:6443");
     lab.up().says("nothing changed");
-    assert_eq!(lab.status()["reasons"], json!(["no machine answers behind port 6443"]));
+    assert_eq!(lab.status()["reasons"], json!(["no backend of port 6443 answers"]));
 }
 
 fn start(lab: &Lab) {

@@ -98,7 +98,7 @@ fn down(lab: &Lab) {
 
     let all = lab.inventory.text();
     lab.inventory.write(&all.replace(", node-2, node-3", "").replace("  node-3:", "# node-3:"));
-    lab.run(&delete).exits(5).says("lacks hosts of the cluster: node-3");
+    lab.run(&delete).exits(5).says("hosts are missing from this inventory: node-3");
     lab.inventory.write(&all);
 
     // Like a network disk with many backups. This is too slow for `status`, but not for `down`.

@@ -36,5 +36,5 @@ pub fn new_login(lab: &Lab) {
 
     let outcome = lab.run(&["up"]);
     lab.exec("node-2", &format!("iptables -D {rule} && rm -r {folder} && systemctl daemon-reload"));
-    outcome.exits(6).says("accepts no new login");
+    outcome.exits(6).says("stopped accepting new logins");
 }

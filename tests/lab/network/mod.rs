@@ -97,7 +97,7 @@ fn host_port(lab: &Lab) {
 fn stranger(lab: &Lab) {
     for chain in ["PREROUTING", "OUTPUT"] {
         let check = with_nat(lab, HOSTS[1], chain, OPAQUE, || blocked(lab));
-        says(found(&check, "port.taken"), "A stranger answers on port 80");
+        says(found(&check, "port.taken"), "Another program is answering on port 80");
     }
 }
 
@@ -197,7 +197,7 @@ fn stranger_ends_wait(lab: &Lab) {
     lab.inventory.write(&before);
 
     assert!(!up.stderr.contains("timed out") && !up.stdout.contains("timed out"), "{}", up.transcript());
-    up.exits(6).says("Another server answers in place of Kuboard");
+    up.exits(6).says("Another server is answering instead of Kuboard");
     built(lab);
     login_works(&lab.floating(), 80);
 }

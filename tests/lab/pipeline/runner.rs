@@ -39,7 +39,7 @@ pub fn keys(lab: &Lab) {
 pub fn nameless_uid(lab: &Lab) {
     let printed = shell(lab, "unshare --map-user=47110 $PROGRAM up --wait 1m", 4);
     assert!(
-        printed.contains("the fault is on this machine") && !printed.contains("waiting up to"),
+        printed.contains("the problem is on this machine") && !printed.contains("waiting up to"),
         "{printed}"
     );
     assert!(

@@ -85,7 +85,7 @@ pub fn cloud_init_and_retry(lab: &Lab) {
     lab.inventory.change(&json!({ "ssh": { "user": "ci" } }));
     let mut plan = waiting(lab, &["plan", "--out", "plan.json"], HOST);
     lab.hosts_do("start", &[HOST]);
-    await_log(lab, "cloud-init still runs");
+    await_log(lab, "cloud-init is still running");
     lab.run(&["up", "--wait", "2"]).exits(4).says("cloud-init status");
     lab.exec(HOST, "touch /run/go");
     assert!(plan.wait().unwrap().success());

@@ -27,7 +27,7 @@ pub fn paused(lab: &Lab) {
     let retry = events.iter().find(|event| event["host"] == "questdb" && event["retrying"] == true).unwrap();
     assert_eq!((retry["attempt"].as_u64(), retry["attempts"].as_u64()), (Some(1), Some(2)), "{retry}");
     let error = retry["error"].as_str().unwrap();
-    assert!(error.contains("the host accepted it, but sshd did not answer"), "{retry}");
+    assert!(error.contains("the host accepted the connection, but sshd did not answer"), "{retry}");
     lab.hosts_do("unpause", &["questdb"]);
     lab.until_status("healthy after the host answers again", is_healthy);
 }

@@ -77,7 +77,7 @@ fn names(lab: &Lab, words: &str, breaks: &str) -> Value {
 
     eprintln!("  status: {}", status["reasons"]);
     let said = format!("{} {}", status["reasons"], status["findings"]);
-    assert!(!said.contains("unreachable") && !said.contains("the watch"), "{said}");
+    assert!(!said.contains("unreachable") && !said.contains("watch service"), "{said}");
     assert_eq!(status["reasons"].to_string().contains("DNS"), words.contains("DNS"), "{said}");
     status
 }
@@ -107,7 +107,7 @@ fn package_lock(lab: &Lab) {
     until("apt has the lock", || lab.try_exec(HOST, "ls -l /proc/$(pidof apt-get)/fd | grep lock-frontend"));
     lab.exec(HOST, "kill -STOP $(pidof apt-get)");
 
-    let status = names(lab, "has the lock of the package manager", "");
+    let status = names(lab, "holds the package manager's lock", "");
     lab.up().says("nothing changed");
     follow_hint(lab, &status);
     healthy(lab);
@@ -139,7 +139,7 @@ fn state(lab: &Lab) {
         brief(&status)
     );
     eprintln!("  status: {}", status["reasons"]);
-    up.exits(5).says("The login works, but reading the state of node-1 takes too long");
+    up.exits(5).says("Logging in works, but reading the state of node-1 is taking too long");
     converged(lab);
 }
 
@@ -158,7 +158,7 @@ fn resolver(lab: &Lab) {
         HOST,
         &format!("{inside} -I INPUT -p udp --sport 53 -j DROP; {inside} -I INPUT -p icmp -j DROP"),
     );
-    names(lab, "DNS does not answer the replica on node-1", "");
+    names(lab, "DNS is not answering the replica on node-1", "");
     lab.exec_all(lab.hosts.keys(), &format!("echo {} kuboard.lab.test >>/etc/hosts", lab.floating()));
     lab.run(&["up", "--yes"]).exits(0);
     converged(lab);

@@ -50,7 +50,10 @@ fn logins_take_40_seconds() {
         let finding = || {
             let status = lab.run(&["status", "-o", "json"]).exits(0).document();
             let findings = status["findings"].as_array().unwrap();
-            findings.iter().find(|finding| finding["message"].to_string().contains("A login takes")).cloned()
+            findings
+                .iter()
+                .find(|finding| finding["message"].to_string().contains("Logging in takes"))
+                .cloned()
         };
         let hint = finding().unwrap()["hint"].as_str().unwrap().to_owned();
         assert!(hint.contains("/etc/hosts"), "{hint}");

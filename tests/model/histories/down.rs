@@ -115,7 +115,7 @@ fn host_that_was_down_is_named_and_stopped_later() {
     assert_eq!(named.unwrap().host, Some(HostName::new("node-3")));
     history.boot();
     let status = history.status();
-    assert!(status.reasons[0].contains("is not finished on node-3"), "{:?}", status.reasons);
+    assert!(status.reasons[0].contains("has not finished on node-3"), "{:?}", status.reasons);
     history.succeeds(&Command::Down);
     assert!(history.status().stopped.unwrap().finished);
 }

@@ -106,8 +106,12 @@ impl Operator for Pipeline<'_> {
         let Phase { inventory, goal, .. } = self.phase;
         let screen = question(inventory, goal, facts, planning, &Canvas { width: 80, ..Canvas::PLAIN });
         let has_users = inventory.kuboard.is_present() || *goal == Goal::MoveOut;
-        assert!(screen.lines().count() <= 24 && (!has_users || screen.contains(" log in ")), "{screen}");
-        self.promises_logins.store(screen.contains("Users can log in meanwhile."), Relaxed);
+        assert!(
+            screen.lines().count() <= 24
+                && (!has_users || screen.contains(" log in") || screen.contains("Logins")),
+            "{screen}"
+        );
+        self.promises_logins.store(screen.contains("Users can still log in during this run."), Relaxed);
 
         let is_warned = planning.findings.iter().any(|finding| self.heeds.contains(&finding.code.as_str()));
         self.yes && !is_warned || planning.plan.risk() < Risk::Replace

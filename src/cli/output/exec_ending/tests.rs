@@ -84,8 +84,9 @@ fn a_host_that_is_not_back_needs_up() {
     expect![[r#"
         kuboard: stopped; done on 2 of 3 hosts
           etcd1, etcd2: done
-          etcd3: the command may have run, and the host is unreachable now: no route
-        hint: to start the services and end a drain, without repeating the command:
+          etcd3: the command may have run, but the host is now unreachable: no route
+        hint: to start the services and send traffic to them again, without repeating
+              the command:
                 kuboard-ha up prod.yaml
     "#]]
     .assert_eq(&text);

@@ -75,7 +75,7 @@ fn a_successful_run_prints_the_url_the_login_and_the_next_command() {
         (83 changes in 41 s)
 
           open     http://10.99.16.20
-          sign in  as admin. To read the first password:
+          sign in  as admin. To read the initial password:
                      ssh -t 10.99.16.21 sudo cat /var/lib/kuboard-ha/kuboard/secrets/admin-password
           next     kuboard-ha status
     "#]]
@@ -92,11 +92,11 @@ fn balancer_for_another_installer_ends_with_its_settings() {
     expect_test::expect![[r#"
         kubesphere is up: 192.168.0.253 on 2 load balancers (14 changes in 9 s)
 
-          KubeKey    write into `spec`, without `internalLoadbalancer`:
+          KubeKey    add to `spec`, without `internalLoadbalancer`:
                        controlPlaneEndpoint: { domain: lb.kubesphere.local, address: 192.168.0.253, port: 6443 }
-          kubespray  write into group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):
+          kubespray  add to group_vars/all/all.yml (KubeSphere 2.1: conf/common.yaml):
                        loadbalancer_apiserver: { address: 192.168.0.253, port: 6443 }
-          RKE        write into cluster.yml:
+          RKE        add to cluster.yml:
                        authentication: { sans: ["192.168.0.253"] }
           kubeadm    add to `kubeadm init`:
                        --control-plane-endpoint=192.168.0.253:6443
@@ -111,7 +111,7 @@ fn administrators_sign_in_as_the_inventory_says() {
     site.inventory.kuboard.env = [("KUBOARD_ROOT_USER", "ops"), ("KUBOARD_LOGIN_TYPE", "ldap")]
         .map(|(name, value)| (name.to_owned(), EnvValue::Text(value.to_owned())))
         .into();
-    assert_eq!(sign_in(&site, &BTreeSet::new()), "as ops, with the password of the ldap login");
+    assert_eq!(sign_in(&site, &BTreeSet::new()), "as ops, with that user's ldap password");
 }
 
 #[test]
@@ -121,21 +121,21 @@ fn hosts_that_were_left_out_are_not_up() {
     expect_test::expect![[r#"
         kuboard is up: 2 of 3 etcd members, 2 Kuboard replicas behind 10.99.16.20 (4
         changes in 41 s)
-        left out: etcd3 questdb. Run `kuboard-ha up` when back"#]]
+        skipped etcd3 questdb. Run `kuboard-ha up` once you can connect again"#]]
     .assert_eq(&shown(&outcome).lines().take(3).collect::<Vec<_>>().join("\n"));
     outcome.facts.without.insert(host("kuboard-1"));
     assert!(shown(&outcome).contains("ssh -t 10.99.16.22 sudo cat"), "{}", shown(&outcome));
     outcome.facts.without.remove(&host("kuboard-1"));
     outcome.result = RunResult::Unchanged;
     let unchanged = shown(&outcome);
-    assert!(unchanged.contains("all 6 hosts match") && unchanged.contains("left out: etcd3"), "{unchanged}");
+    assert!(unchanged.contains("all 6 hosts match") && unchanged.contains("skipped etcd3"), "{unchanged}");
 }
 
 #[test]
 fn an_incomplete_run_says_how_to_continue() {
     expect_test::expect![[r#"
-        kuboard: interrupted; 12 changes were made, no step is half done
-        `kuboard-ha up` continues
+        kuboard: interrupted; 12 changes were made, and no step was left half done
+        run `kuboard-ha up` to continue
     "#]]
     .assert_eq(&shown(&outcome(RunResult::Interrupted, 12, rolling())));
     expect_test::expect![[r#"
@@ -154,7 +154,7 @@ fn an_incomplete_run_says_how_to_continue() {
           etcd3: restart etcd.service (so that it takes the new setting)
           etcd1: write /etc/etcd.env (ETCD_SNAPSHOT_COUNT 10000 -> 50000)
           etcd1: restart etcd.service (so that it takes the new setting)
-        hint: check whether something else changes these hosts:
+        hint: check whether something else is changing these hosts:
                 kuboard-ha plan
     "#]]
     .assert_eq(&shown(&outcome(RunResult::NotConverged, 3, rolling())));
@@ -178,7 +178,7 @@ fn a_failed_step_has_evidence_cause_and_hint() {
             | 2379 is held by nginx (812)
             cause: Port 2379 is taken by nginx (812). [port.taken]
             hint: stop it: ss -ltnp
-        when the cause is fixed, `kuboard-ha up` continues
+        once the cause is fixed, run `kuboard-ha up` to continue
     "#]]
     .assert_eq(&shown(&outcome));
     assert_eq!(exit(&outcome), Exit::ApplyFailed);
@@ -221,7 +221,7 @@ fn a_hint_of_several_failures_is_printed_once() {
           etcd2: transfer etcd 3.5.6 to the host: it failed
           lb-1: transfer etcd 3.5.6 to the host: it failed
         hint: set https_proxy
-        when the cause is fixed, `kuboard-ha up` continues
+        once the cause is fixed, run `kuboard-ha up` to continue
     "#]]
     .assert_eq(&shown(&outcome));
     assert_eq!(exit(&outcome), Exit::Download);
@@ -237,14 +237,14 @@ fn an_unconfirmed_run_lists_what_would_be_lost() {
     expect_test::expect![[r#"
         kuboard: not confirmed; nothing was changed
           etcd2: remove the member (its disk was replaced)
-        hint: to confirm it:
+        hint: to confirm:
                 kuboard-ha up --yes
     "#]]
     .assert_eq(&shown(&declined));
     let event = event(&declined);
     assert_eq!((&event["result"], &event["exit"]), (&"blocked".into(), &5.into()));
     assert_eq!(event["error"], "not confirmed: etcd2: remove the member (its disk was replaced)");
-    assert_eq!(event["hints"], serde_json::json!(["to confirm it:\n  kuboard-ha up --yes"]));
+    assert_eq!(event["hints"], serde_json::json!(["to confirm:\n  kuboard-ha up --yes"]));
 }
 
 /// `up --yes` alone would restore nothing.
@@ -253,7 +253,7 @@ fn an_unconfirmed_restore_needs_the_same_command() {
     let (id, source) = ("5eed".to_owned(), "newest".to_owned());
     let site = Site { goal: Goal::Restore { id, source, member: None, archive: None }, ..site() };
     let hints = hints(&site, &outcome(RunResult::Declined, 0, replacing("etcd2")));
-    assert_eq!(hints, ["to confirm it, run the same command again with `--yes`"]);
+    assert_eq!(hints, ["to confirm, run the same command again with `--yes`"]);
 }
 
 #[test]
@@ -261,10 +261,10 @@ fn an_interrupted_restore_is_repeated_until_it_has_begun() {
     let (id, source) = ("5eed".to_owned(), "newest".to_owned());
     let site = Site { goal: Goal::Restore { id, source, member: None, archive: None }, ..site() };
     let mut outcome = outcome(RunResult::Interrupted, 12, rolling());
-    assert_eq!(site.continues(&outcome), "the same command continues");
+    assert_eq!(site.continues(&outcome), "run the same command again to continue");
     let Some(HostState::Reached(etcd2)) = outcome.facts.hosts.get_mut(&host("etcd2")) else { panic!() };
     etcd2.manifest.insert("backup restore".to_owned(), "5eed done 013eaae270bdc09f".to_owned());
-    assert_eq!(site.continues(&outcome), "`kuboard-ha up` continues");
+    assert_eq!(site.continues(&outcome), "run `kuboard-ha up` to continue");
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn hosts_left_out_do_not_change_the_exit_code() {
 #[test]
 fn waits_that_return_do_not_blame_another_tool() {
     let text = shown(&outcome(RunResult::NotConverged, 3, crate::plan::samples::waiting()));
-    assert!(text.contains("hint: the hosts answer late at times"), "{text}");
+    assert!(text.contains("hint: the hosts are sometimes slow to answer"), "{text}");
 }
 
 #[test]
@@ -316,7 +316,7 @@ fn lost_connections_are_named() {
                changed the hosts since they were observed";
     assert_eq!(printed["error"], why);
     outcome.replan_reasons.remove(0);
-    assert!(shown(&outcome).contains("check whether something else changes these hosts"));
+    assert!(shown(&outcome).contains("check whether something else is changing these hosts"));
     outcome.result = RunResult::Converged;
     assert_eq!(event(&outcome)["error"], serde_json::Value::Null);
 }
@@ -348,6 +348,6 @@ fn first_password_is_explained_until_a_run_has_succeeded_with_a_replica() {
 
         let converged = outcome(RunResult::Converged, 3, Planning::default());
         let text = summary(&site(), &converged, Login::before(&before), "41 s", &Canvas::PLAIN);
-        assert_eq!(text.contains("first password"), is_explained, "{text}");
+        assert_eq!(text.contains("initial password"), is_explained, "{text}");
     }
 }

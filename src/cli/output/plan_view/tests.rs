@@ -17,7 +17,7 @@ fn shown(planning: &Planning, width: usize, diff: bool) -> String {
 #[test]
 fn hosts_with_the_same_steps_share_a_group() {
     expect_test::expect![[r#"
-        kuboard: 22 steps on 5 of 8 hosts for etcd and Kuboard. Nothing that runs is
+        kuboard: 22 steps on 5 of 8 hosts for etcd and Kuboard. No running service is
         restarted.
 
         etcd: the store
@@ -48,7 +48,7 @@ fn hosts_with_the_same_steps_share_a_group() {
     "#]]
     .assert_eq(&shown(&fresh(), 80, false));
     expect_test::expect![[r#"
-        kuboard: 22 steps on 5 of 8 hosts for etcd and Kuboard. Nothing that runs is restarted.
+        kuboard: 22 steps on 5 of 8 hosts for etcd and Kuboard. No running service is restarted.
 
         etcd: the store
           etcd1 etcd2 etcd3
@@ -177,7 +177,7 @@ fn waits_take_one_line_unless_they_are_all() {
 
     let text = folded(&fresh());
     assert!(text.contains("22 steps") && text.contains("start etcd.service"), "{text}");
-    assert!(text.contains("also has 3 waits") && !text.contains("wait until"), "{text}");
+    assert!(text.contains("also has 3 waiting steps") && !text.contains("wait until"), "{text}");
     assert!(!folded(&rolling()).contains("also has"));
     assert!(folded(&waiting()).contains("wait until"));
 }

@@ -25,7 +25,7 @@ fn a_healthy_cluster() {
     expect_test::expect![[r#"
         kuboard is healthy
 
-        etcd      3 of 3 members healthy; survives 1 more failure
+        etcd      3 of 3 members healthy; can survive 1 more failure
                   etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
                   etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
                   etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
@@ -54,17 +54,17 @@ fn chinese_rows_have_the_same_columns() {
           - etcd2 无法连接（no route）
           - 有 3 台主机与清单不一致
 
-        etcd      3 个成员中 2 个健康；不能再容忍故障
-                  etcd1  健康       leader    3.5.6  数据 20 KiB  index 12
+        etcd      2/3 个成员健康；不能再容忍故障
+                  etcd1  健康       leader    3.5.6  数据 20 KiB  索引 12
                   etcd2  未知       主机无法连接
-                  etcd3  健康       follower  3.5.6  数据 20 KiB  index 12
+                  etcd3  健康       follower  3.5.6  数据 20 KiB  索引 12
         QuestDB   健康，位于 questdb  6.6.1
-        Kuboard   2 个副本中 2 个健康；http://10.99.16.20
+        Kuboard   2/2 个副本健康；http://10.99.16.20
                   kuboard-1  健康       http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
                   kuboard-2  健康       http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         负载均衡  10.99.16.20 由 lb-1 持有，有响应
         备份      能连接的主机上没有
-        主机      8 台中 7 台可以连接，缺少 etcd2；debian 12 amd64
+        主机      7/8 台可连接，无法连接：etcd2；debian 12 amd64
         差异      6 处与清单不一致；见 `kuboard-ha plan`
                   etcd2  file:/etc/etcd.env  ETCD_SNAPSHOT_COUNT 10000 -> 50000
                   etcd2  unit:etcd.service   so that it takes the new setting
@@ -109,7 +109,7 @@ fn members_of_an_external_etcd_are_listed() {
         facts.host_mut(host).unwrap().etcd_proxy.as_mut().unwrap().members = Observed::Known(members.into());
     }
     let shown = shown(&inventory, &facts, &Planning::default(), 80);
-    assert!(shown.starts_with("kuboard is down\n  - no replica reaches a healthy member"), "{shown}");
+    assert!(shown.starts_with("kuboard is down\n  - no replica can reach a healthy member"), "{shown}");
 }
 
 #[test]
@@ -128,7 +128,8 @@ fn machines_behind_forwarded_ports_are_counted() {
     balancer.machines = [machines(6443, None), machines(30880, Some("192.168.0.2:30880"))].into();
     expect_test::expect![[r#"
         kubesphere is degraded
-          - 192.168.0.2:30880 fails behind port 30880: connection refused or host down
+          - backend 192.168.0.2:30880 of port 30880 is failing: connection refused or
+            host down
 
         balancer  192.168.0.253 held by lb-1, answers
                   6443   3 of 3 machines answer
@@ -175,7 +176,7 @@ fn two_of_three_members_are_down() {
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
                   kuboard-2  healthy    http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         balancer  10.99.16.20 held by lb-1, answers
-        backups   none that the reachable hosts know
+        backups   none on the reachable hosts
         hosts     6 of 8 reachable, missing etcd2 etcd3; debian 12 amd64
         drift     none on the reachable hosts
         kuboard is degraded. Start etcd2 etcd3, or run:
@@ -191,7 +192,7 @@ fn a_changed_setting_is_drift() {
         kuboard is degraded
           - 3 hosts differ from the inventory
 
-        etcd      3 of 3 members healthy; survives 1 more failure
+        etcd      3 of 3 members healthy; can survive 1 more failure
                   etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
                   etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
                   etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
@@ -220,7 +221,7 @@ fn one_machine() {
     expect_test::expect![[r#"
         kuboard is healthy
 
-        etcd      1 of 1 member healthy; a single member survives no failure
+        etcd      1 of 1 member healthy; a single member cannot survive a failure
                   box  healthy    leader    3.5.6  20 KiB of data  index 12
         QuestDB   healthy on box  6.6.1
         Kuboard   1 of 1 replica healthy; http://10.99.16.20
@@ -243,7 +244,7 @@ fn many_differences_are_counted() {
     let text = shown(&inventory, &facts, &fresh(), 80);
     expect_test::expect![[r#"
         kuboard is down
-          - no host answers: all of them are down, or the network of this machine
+          - no host answers: either all hosts are down, or this machine's network is
             (connect to port 22: No route to host)
 
         backups   unknown: no host answers
@@ -271,7 +272,7 @@ fn a_certificate_that_expires_soon_is_printed_and_an_expired_one_is_degraded() {
         "\nwarning  The certificate in chain.pem … [balancer.certificate-ends]\n         hint: renew it\n";
     assert!(soon.contains(text), "{soon}");
     let expired = with("balancer.certificate-date");
-    let reason = "kuboard is degraded\n  - browsers warn about the certificate of `load_balancer.tls`\n";
+    let reason = "kuboard is degraded\n  - browsers warn about the certificate in `load_balancer.tls`\n";
     assert!(expired.starts_with(reason), "{expired}");
 }
 
@@ -290,7 +291,7 @@ fn agents_are_counted_for_each_replica() {
             kuboard.agents = hosts.map(|hosts| ConnectedAgents { hosts, seconds });
         }
         let text = shown(&inventory, &facts, &Planning::default(), 80);
-        assert!(text.contains("clusters  dev   imported on the web page\n          prod  imported on the web page, with an agent\n"), "{text}");
+        assert!(text.contains("clusters  dev   imported in the web UI\n          prod  imported in the web UI, with an agent\n"), "{text}");
         text.lines().find_map(|line| line.strip_prefix("agents    ")).unwrap().to_owned()
     };
     let both: &[&str] = &["10.1.0.5", "10.1.0.6"];

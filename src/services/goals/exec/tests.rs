@@ -57,7 +57,7 @@ fn one_host_is_never_spare() {
     let inventory = single();
     assert_eq!(
         refusal(&inventory, &well(&inventory), "box"),
-        "The cluster cannot spare this host: it runs the only etcd member and the only replica."
+        "The cluster still needs this host: it runs the only etcd member and the only replica."
     );
 }
 
@@ -68,7 +68,8 @@ fn the_other_members_must_have_quorum() {
     assert_eq!(refusal(&inventory, &facts, "etcd2"), "");
     stop_etcd(&mut facts, "etcd3");
     assert!(
-        refusal(&inventory, &facts, "etcd2").ends_with("2 healthy members for its quorum, and would have 1.")
+        refusal(&inventory, &facts, "etcd2")
+            .ends_with("2 healthy members for its quorum, but would have only 1.")
     );
     assert_eq!(refusal(&inventory, &facts, "etcd3"), "", "a reboot may repair it");
     assert_eq!(refusal(&inventory, &facts, "kuboard-1"), "");
@@ -84,7 +85,7 @@ fn the_other_members_must_have_quorum() {
 fn a_replica_needs_another_one_and_the_audit_log() {
     let inventory = manual();
     for (down, reason) in
-        [("kuboard-2", "no other replica works."), ("questdb", "while QuestDB on questdb is down.")]
+        [("kuboard-2", "no other replica is working."), ("questdb", "while QuestDB on questdb is down.")]
     {
         let mut facts = well(&inventory);
         cut(&mut facts, &[down]);
@@ -97,7 +98,7 @@ fn a_balancer_needs_another_one() {
     let inventory = manual();
     let mut facts = well(&inventory);
     cut(&mut facts, &["lb-2"]);
-    assert!(refusal(&inventory, &facts, "lb-1").ends_with("no other load balancer works."));
+    assert!(refusal(&inventory, &facts, "lb-1").ends_with("no other load balancer is working."));
 }
 
 #[test]
@@ -132,7 +133,7 @@ fn own_host_is_the_last_whatever_its_roles_are() {
         };
         let planning = crate::planner::plan(&inventory, &facts, &Goal::Exec(Box::new(request)));
         assert_eq!(planning.plan.stages.last().unwrap().id.0, format!("exec.{own}"));
-        assert!(message(&planning, "exec.own-host").contains("this run ends there"));
+        assert!(message(&planning, "exec.own-host").contains("this run will end there"));
     }
 }
 
@@ -143,7 +144,7 @@ fn users_learn_about_the_audit_log_and_their_own_balancer() {
     let audit =
         |inventory: &Inventory, name| message(&rolling(inventory, &facts, &[name]), "exec.audit-log-pauses");
     assert_eq!(audit(&inventory, "etcd1"), "");
-    assert!(audit(&inventory, "questdb").contains("does not record"));
+    assert!(audit(&inventory, "questdb").contains("will not record"));
     inventory.kuboard.audit = Audit::Strict;
     assert!(audit(&inventory, "questdb").contains("error 503"));
 

@@ -153,11 +153,11 @@ fn inventory_of_a_single_container_has_its_settings() {
     existing.env.extend(ldap.into_iter().chain(dns).map(|(name, value)| (name.to_owned(), value.to_owned())));
     existing.secrets = ["LDAP_BIND_PASSWORD", "KUBOARD_SSO_CLIENT_SECRET"].map(str::to_owned).into();
     expect![[r##"
-        # Three hosts that continue the Kuboard of root@old.
+        # Three hosts that replace the Kuboard on root@old.
         #
         # 1. Change every line marked CHANGE.
-        # 2. Run `kuboard-ha up --restore root@old --dry-run`: it shows what moves, and changes nothing.
-        # 3. Run `kuboard-ha up --restore root@old`: it moves all users, clusters and the audit log to these hosts.
+        # 2. Run `kuboard-ha up --restore root@old --dry-run`: it shows what would be migrated, and changes nothing.
+        # 3. Run `kuboard-ha up --restore root@old`: it migrates all users, clusters and the audit log to these hosts.
 
         cluster: kuboard
 
@@ -175,7 +175,7 @@ fn inventory_of_a_single_container_has_its_settings() {
 
         kuboard:
           hosts: [kuboard-1, kuboard-2, kuboard-3]
-          url: "https://kuboard.example.com"    # KUBOARD_ENDPOINT; let this name point to the load balancer
+          url: "https://kuboard.example.com"    # KUBOARD_ENDPOINT; point this name at the load balancer
           image: eipwork/kuboard:v3.5.2.9       # the container kuboard; its tag was v3
           env:                                  # the environment of the container kuboard on root@old
             KUBOARD_LOGIN_TYPE: ldap
@@ -213,7 +213,7 @@ fn inventory_of_a_cluster_has_all_its_hosts() {
         # The cluster that was built by hand.
         #
         # 1. Run `kuboard-ha up --adopt --dry-run`: it shows what would change, and changes nothing.
-        # 2. Run `kuboard-ha up --adopt`: it takes over one host after another, with all data.
+        # 2. Run `kuboard-ha up --adopt`: it takes over the hosts one at a time, including all data.
 
         cluster: kuboard
 
@@ -233,13 +233,13 @@ fn inventory_of_a_cluster_has_all_its_hosts() {
 
         kuboard:
           hosts: [kuboard-1, kuboard-2]         # KUBOARD_AGENT_ENDPOINT
-          url: "http://10.99.16.20:80"          # KUBOARD_ENDPOINT; agents know it, so it must not change
+          url: "http://10.99.16.20:80"          # KUBOARD_ENDPOINT; agents use it, so it must not change
           image: eipwork/kuboard:v3.5.2.9       # the container kuboard; its tag was v3
 
         etcd:
           hosts: [etcd1, etcd2, etcd3]          # etcd's member list
-          version: 3.5.6                        # the version that runs
-          # tls: all                            # set it after the adoption: it keeps other users from the kubeconfigs
+          version: 3.5.6                        # the version that is running
+          # tls: all                            # set it after the adoption: it stops other users from reading the kubeconfigs
 
         questdb:
           host: questdb                         # KUBOARD_QUEST_DB_URI

@@ -116,7 +116,7 @@ fn former_members_do_not_replace_all_present_ones() {
     former["etcd"]["hosts"] = json!(["node-1", "node-3", "node-4"]);
     write_inventory(&mut history, &former, &one);
     let finding = history.is_refused(&Command::Up, "etcd.served-before");
-    assert!(finding.message.starts_with("The data of etcd is on node-2,"), "{}", finding.message);
+    assert!(finding.message.starts_with("The etcd data is on node-2,"), "{}", finding.message);
 }
 
 #[test]
