@@ -8,8 +8,12 @@ use crate::artifact::bundle::BundleIndex;
 use crate::artifact::parcel::Parcel;
 use crate::facts::offers::read_bundled;
 
-/// Reads these bytes as a package manager's simulation, as the downloads of `--packages-from`, and as a bundle. Panics if a reader breaks
-/// a promise. The error is that of a temporary file.
+/// Reads these bytes as a package manager's simulation, as the downloads of `--packages-from`, and as a bundle. An error can only come
+/// from a temporary file.
+///
+/// # Panics
+///
+/// If a reader breaks a promise.
 pub fn read_package_lists(bytes: &[u8]) -> io::Result<()> {
     let text = String::from_utf8_lossy(bytes);
     let asked = ["docker.io", "haproxy"].into();

@@ -26,7 +26,7 @@ pub(super) fn check(builder: &mut PlanBuilder<'_>, host: &HostName) {
         match need {
             Some(Need::Only) => only.push(what),
             Some(Need::NoOtherWorks) => {
-                reasons.push(tr!("no other {what} is working", "没有其他可用的{what}"))
+                reasons.push(tr!("no other {what} is working", "没有其他可用的{what}"));
             }
             Some(Need::Quorum { needed, healthy }) => {
                 reasons.push(tr!(
