@@ -397,7 +397,7 @@ fn killed(lab: &Lab) {
 fn crash(lab: &Lab) {
     let text = lab.inventory.text();
     lab.inventory.edit("clusters:\n", "clusters:\n  crash: { kubeconfig: { file: prod.kubeconfig } }\n");
-    lab.run(&["up", "--yes", "-o", "plain"]).exits(6).says("does not start with the import file");
+    lab.run(&["up", "--yes", "-o", "plain"]).exits(6).says("fails to start with the file that imports");
     lab.run(&["up", "--yes", "-o", "plain"]).exits(0).says("The cluster crash is missing from Kuboard");
     for host in REPLICAS {
         login_works(lab.address(host), 80);

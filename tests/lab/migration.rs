@@ -187,7 +187,7 @@ fn moves(lab: &Lab) -> Vec<String> {
     moved.says("3 users and 2 clusters from node-1, the same numbers as before, and the audit log");
     moved.says("these clusters may use an agent, which still connects to the old address: prod.");
     login_works(&lab.floating(), 80);
-    let (_, commands) = moved.stderr.split_once("way back").unwrap();
+    let (_, commands) = moved.stderr.split_once("rollback").unwrap();
     commands.lines().skip(1).filter_map(|line| line.strip_prefix("    ")).map(str::to_owned).collect()
 }
 

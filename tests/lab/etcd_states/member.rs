@@ -19,7 +19,7 @@ pub fn two_stopped(lab: &Lab) {
     lab.exec_all(&two, "systemctl stop etcd");
     let status = expect_verdict(lab, "stopped", 0);
     assert_eq!(status["verdict"], "down", "{}", brief(&status));
-    expect_reason(&status, "node-2", "it does not run");
+    expect_reason(&status, "node-2", "it is not running");
     up_repairs(lab, &[], writer);
 }
 

@@ -99,7 +99,7 @@ pub const FAULTS: [Fault; 32] = [
         apply: "iptables -I OUTPUT -o eth0 -p tcp --dport 80 -m statistic --mode random --probability 0.3 -j DROP",
         undo: "iptables -D OUTPUT 1",
         harm: Harm::Redundancy,
-        words: &["the balancer on", "loses packets"],
+        words: &["the balancer on", "is losing packets"],
         repair: Repair::Undo,
     },
     // TLS
