@@ -245,7 +245,7 @@ impl World {
             return Ok(());
         }
         effects(step, host, &self.inventory, &mut self.facts);
-        if step.resource.as_str() == "package:docker.io" {
+        if matches!(&step.action, Action::Package { names } if names.iter().any(|name| name == "docker.io")) {
             // It depends on this package.
             self.host_mut(host).packages.insert("iptables".to_owned(), Some("1".to_owned()));
         }
