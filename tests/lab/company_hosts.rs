@@ -69,7 +69,7 @@ fn kubeasz(lab: &Lab) {
     lab.exec(HOST, "cd /etc/systemd/system; rm containerd.service kubelet.service; systemctl daemon-reload");
 
     plan.says("kubernetes.reset");
-    assert!(!plan.has_said("package:docker.io"), "{}", plan.transcript());
+    assert!(!plan.has_said(":docker.io") && !plan.has_said("+docker.io"), "{}", plan.transcript());
 }
 
 /// The lock stays held afterwards.

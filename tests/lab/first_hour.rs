@@ -54,7 +54,7 @@ fn starter(lab: &Lab) {
 }
 
 fn in_chinese(lab: &Lab) {
-    let english = Regex::new(r"\b(the|is|are|not|has|of|to|and|or|until|for) ").unwrap();
+    let english = Regex::new(r"(^|[^-\w])(the|is|are|not|has|of|to|and|or|until|for) ").unwrap();
     for command in ["check", "up"] {
         let outcome = lab.run(&["--lang", "zh", command]).exits(0);
         let printed = format!("{}{}", outcome.stderr, outcome.stdout);

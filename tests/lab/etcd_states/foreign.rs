@@ -77,7 +77,7 @@ pub fn second_cluster(lab: &Lab) {
     assert_eq!(status["verdict"], "down", "{}", brief(&status));
     let findings = expect_blocked(lab, &MEMBERS, &["--yes"]);
     assert_eq!((findings.len(), findings[0].code.as_str()), (1, "etcd.split"), "{findings:?}");
-    let asked = format!("if it is {}, on node-3:\n  ", super::quorum::cluster(lab).trim());
+    let asked = format!("to keep {}, run this on node-3:\n  ", super::quorum::cluster(lab).trim());
     lab.exec("node-3", findings[0].commands(&asked, "\n"));
     up_repairs(lab, &["--yes"], writer);
     assert_eq!(set_aside_by_hand(lab), 2);

@@ -72,7 +72,10 @@ pub fn restored_alone(lab: &Lab) {
     );
     let split = expect_blocked(lab, &MEMBERS, &["--yes"]);
     assert_eq!(split[0].code, "etcd.split", "{split:?}");
-    lab.exec_all(&two, split[0].commands("if it is cdf818194e3a8c32, on node-2 and node-3:\n  ", "\n"));
+    lab.exec_all(
+        &two,
+        split[0].commands("to keep cdf818194e3a8c32, run this on node-2 and node-3:\n  ", "\n"),
+    );
     lab.exec("node-1", split[0].commands("\nand on node-1:\n  ", "\n"));
     let findings = expect_blocked(lab, &MEMBERS, &["--yes"]);
     assert_eq!((findings.len(), findings[0].code.as_str()), (1, "etcd.peer-address"), "{findings:?}");
