@@ -23,8 +23,11 @@ fn each_obstacle_gets_its_own_cause() {
     course.early("a Docker without a package gets a command that works", unpackaged_docker);
     course.early("check names immutable account files", immutable_accounts);
     course.early("a node of kubeasz is recognised", kubeasz);
-    course.must("a failed useradd and a held lock keep their own errors", failed_steps);
-    course.must("--wait outlasts the lock, and a configuration file stays", installation);
+    course.must("a held lock keeps its own error", held_lock);
+    course.must(
+        "--wait outlasts the lock, a configuration file stays, and useradd keeps its error",
+        installation,
+    );
     course.step("a setting from a drop-in is blamed on its file", drop_in);
     course.end();
 }
@@ -73,19 +76,13 @@ fn kubeasz(lab: &Lab) {
 }
 
 /// The lock stays held afterwards.
-fn failed_steps(lab: &Lab) {
+fn held_lock(lab: &Lab) {
     lab.exec(
         HOST,
-        r"printf '#!/bin/sh\necho useradd: error 4711; exit 1\n' >/usr/local/sbin/useradd; chmod +x /usr/local/sbin/useradd
-        systemd-run -q -u upgrades apt-get -y -o 'DPkg::Pre-Invoke::=touch /run/locked; sleep infinity' install hello",
+        "systemd-run -q -u upgrades apt-get -y -o 'DPkg::Pre-Invoke::=touch /run/locked; sleep infinity' install hello",
     );
     until("apt holds the lock", || lab.try_exec(HOST, "test -e /run/locked"));
 
-    let up = shown(lab, &["up"], 6);
-    up.says("useradd: error 4711");
-    assert!(!up.has_said("does not exist") && !up.has_said("2379"));
-
-    lab.exec(HOST, "rm /usr/local/sbin/useradd");
     let up = shown(lab, &["up"], 6);
     up.says("locked by apt-get");
     assert!(!up.has_said("does not exist") && !up.has_said("2379"));
@@ -95,13 +92,26 @@ fn installation(lab: &Lab) {
     // The image may have inherited an answer to the question of dpkg.
     lab.exec(HOST, "grep -rl force-conf /etc/dpkg /etc/apt | xargs -r rm");
     lab.exec(HOST, &format!("mkdir -p /etc/containerd; echo '{CONFIG_TEXT}' >{CONFIG}"));
+    // The packages come first, and they need the real useradd.
+    lab.exec(
+        HOST,
+        r#"printf '#!/bin/sh\ncase "$*" in *etcd*) echo useradd: error 4711; exit 1 ;; esac\nexec /usr/sbin/useradd "$@"\n' \
+            >/usr/local/sbin/useradd; chmod +x /usr/local/sbin/useradd"#,
+    );
 
     let mut up = waiting(lab, &["up"], "apt-get");
     lab.exec(HOST, "systemctl stop upgrades");
 
-    assert!(up.wait().unwrap().success(), "{}", std::fs::read_to_string(lab.file("log")).unwrap());
+    let code = up.wait().unwrap().code();
+    let log = ["log", "out"].map(|name| std::fs::read_to_string(lab.file(name)).unwrap()).concat();
+    assert!(code == Some(6) && log.contains("useradd: error 4711"), "{log}");
+    assert!(!log.contains("does not exist") && !log.contains("2379"), "{log}");
+
     assert_eq!(lab.exec(HOST, &format!("dpkg --audit; cat {CONFIG}")).trim(), CONFIG_TEXT);
     lab.exec(HOST, &format!("test -f {CONFIG}.dpkg-dist"));
+
+    lab.exec(HOST, "rm /usr/local/sbin/useradd");
+    lab.run(&["up"]).exits(0);
     converged(lab);
 }
 
