@@ -229,7 +229,9 @@ fn hosts_file(lab: &Lab) {
     let up = || lab.run(&["up", "--yes", "-o", "plain"]);
 
     set_entry("127.0.0.1 lb.kubesphere.local");
-    lab.run(&["check"]).exits(5).says("lb.kubesphere.local in clusters.named.apiservers means loopback");
+    lab.run(&["check"])
+        .exits(5)
+        .says("lb.kubesphere.local in clusters.named.apiservers resolves to a loopback address");
     set_entry(&entry);
     up().exits(0);
     converged(lab);

@@ -58,7 +58,7 @@ fn blocked(lab: &Lab) {
     for (host, package, _) in FIREWALLS {
         let found = findings.iter().find(|found| found["host"] == host).unwrap();
         let message = found["message"].as_str().unwrap();
-        for words in [package, "port 80 from everywhere", "port 2379 from", "port 2380 from", "VRRP"] {
+        for words in [package, "port 80 from anywhere", "port 2379 from", "port 2380 from", "VRRP"] {
             assert!(message.contains(words), "{host}: {message}");
         }
         let hint = found["hint"].as_str().unwrap();

@@ -159,7 +159,7 @@ fn audit_log_replaced(lab: &Lab) {
          daemon-reload; userdel questdb",
     );
     let asked = lab.run(&["up", "-o", "plain"]).exits(5);
-    asked.says("questdb starts with an empty audit log");
+    asked.says("questdb will start with an empty audit log");
     asked.says("--yes");
     lab.exec("questdb", "test ! -e /var/lib/questdb");
     lab.run(&["up", "-o", "plain", "--yes"]).exits(0);

@@ -74,7 +74,7 @@ pub fn bad_images(lab: &Lab) {
     for _ in 0..2 {
         let refused = up_while_users_log_in(lab).exits(6);
         eprintln!("{}", refused.transcript());
-        refused.says("is built for aarch64, but the processor of this host is x86_64");
+        refused.says("is built for aarch64, but this host's processor is x86_64");
     }
     assert_eq!(NODES.map(|host| replica_start(lab, host)), started);
 

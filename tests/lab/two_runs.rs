@@ -68,7 +68,7 @@ fn history(lab: &Lab) {
     lab.inventory.edit("20000", "20500");
     up_by("ana");
     lab.inventory.write(&old);
-    up_by("ben").says("ETCD_SNAPSHOT_COUNT: 20500 -> 20000. That undoes changes by ana on ");
+    up_by("ben").says("ETCD_SNAPSHOT_COUNT: 20500 -> 20000. This will undo changes made by ana on ");
     // Without quorum.
     lab.hosts_do("kill", &["node-2", "node-3"]);
     let history = lab.run(&["status", "--history", "-o", "json"]).exits(0).document();

@@ -155,7 +155,7 @@ fn loopback(lab: &Lab) {
 
     says(
         found(&check, "kuboard.name"),
-        "dashboard.test in kuboard.url means loopback on node-1, node-2, node-3",
+        "dashboard.test in kuboard.url resolves to a loopback address on node-1, node-2, node-3",
     );
 }
 

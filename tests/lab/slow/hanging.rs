@@ -13,7 +13,7 @@ use crate::poll::{until, until_slowly};
 const HOST: &str = "node-1";
 /// Each unit, the words that name it, and the part of the status that it may make unhealthy.
 const UNITS: [(&str, &str, &str); 6] = [
-    ("docker", "Docker on node-1 does not answer", ""),
+    ("docker", "Docker on node-1 is not responding", ""),
     ("containerd", "containerd.service on node-1 is frozen", ""),
     ("dbus", "dbus.service on node-1 is frozen", ""),
     ("etcd", "etcd member node-1 is not healthy: it did not answer in time", "etcd"),
@@ -32,14 +32,14 @@ pub fn scenarios(course: &mut Course<'_>) {
     }
     course.step("Docker is frozen on all hosts", |lab| {
         lab.exec_all(lab.hosts.keys(), "systemctl kill -s STOP docker");
-        names(lab, "Docker on node-3 does not answer", "");
+        names(lab, "Docker on node-3 is not responding", "");
         lab.up();
         healthy(lab);
     });
     course.step("systemd is frozen", |lab| {
         // No process of the host can stop its first one.
         assert!(Command::new("kill").args(["-STOP", &lab.init_process(HOST)]).status().unwrap().success());
-        names(lab, "systemd on node-1 does not answer", "");
+        names(lab, "systemd on node-1 is not responding", "");
         lab.up();
         converged(lab);
     });
@@ -145,7 +145,7 @@ fn state(lab: &Lab) {
 
 fn mount(lab: &Lab, path: &str) {
     let _device = hang(lab, path);
-    names(lab, &format!("the file system {path} on node-1 hangs"), "");
+    names(lab, &format!("the file system {path} on node-1 is hanging"), "");
     lab.run(&["backup"]).exits(0).says("host.late");
     lab.run(&["up"]).exits(5).says(path);
     lab.exec(HOST, &format!("umount -c -f -l {path}"));
