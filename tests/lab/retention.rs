@@ -138,7 +138,7 @@ pub fn needs_partitions(lab: &Lab) {
     query(lab, "drop table audit_events");
     query(lab, "create table audit_events (at timestamp, event string) timestamp(at)");
     lab.inventory.edit("60d", "30d");
-    lab.run(&["up", "--yes"]).exits(5).says("lacks partitions");
+    lab.run(&["up", "--yes"]).exits(5).says("does not have partitions");
     lab.inventory.edit("  retention: 30d\n", "");
     lab.run(&["up"]).exits(0);
     lab.exec(
