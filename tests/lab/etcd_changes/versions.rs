@@ -25,7 +25,7 @@ pub fn upgrade_with_a_host_down(lab: &Lab) {
     lab.inventory.use_etcd_3_6();
     let refused = up_without_a_host(lab);
     lab.inventory.write(&before);
-    refused.exits(5).says("only when all members are healthy, but the member on node-3 is not");
+    refused.exits(5).says("only when all members are healthy, but the member on node-3 is unhealthy");
     assert_eq!(of_members(lab, "version"), ["3.5.6"; 3]);
     converged(lab);
 }
