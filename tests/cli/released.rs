@@ -104,7 +104,9 @@ fn history_is_read() {
             .collect();
         let mut facts = HostFacts::default();
         (history::probe("").parse)(&records, &mut facts);
-        // In format 8, a run in between has repaired a hand edit.
+        // Format 8 has one more run, which repaired a hand edit.
+        let runs = if format.0 == FORMAT_8.0 { 3 } else { 2 };
+        assert_eq!(facts.history.runs.len(), runs, "{:?}", facts.history);
         let [first, .., last] = &facts.history.runs[..] else { panic!("{:?}", facts.history) };
         assert_eq!(first.started_by, "root on laptop");
         assert_eq!(first.result.as_ref().unwrap().exit, 0);
