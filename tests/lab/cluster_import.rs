@@ -309,7 +309,7 @@ fn deleted_namespace(lab: &Lab) {
 
     let is_refused = |status: &Value| status["reasons"].to_string().contains("prod rejects Kuboard's token");
     let status = lab.until_status("a refused token", is_refused);
-    lab.run(&["status", "--check"]).exits(10).says("refuses Kuboard's token");
+    lab.run(&["status", "--check"]).exits(10).says("rejects Kuboard's token");
 
     lab.run(&["backup"]).exits(0);
     follow_hint(lab, &status, "kubernetes.token-refused");

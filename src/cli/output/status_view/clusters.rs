@@ -43,7 +43,7 @@ impl View<'_> {
         let facts = self.facts?;
         match (has_tested_stored(facts, name), accepts_token(facts, name)) {
             (_, Some(false)) => {
-                Some(self.canvas.paint(Tone::Warn, tr!("refuses Kuboard's token", "拒绝 Kuboard 的 token")))
+                Some(self.canvas.paint(Tone::Warn, tr!("rejects Kuboard's token", "拒绝 Kuboard 的 token")))
             }
             (true, Some(true)) => None,
             (true, None) => Some(tr!("tested without Kuboard's token", "未能测试 Kuboard 的 token")),
