@@ -289,7 +289,10 @@ fn no_edit_makes_a_running_service_broken() {
 fn tls_and_other_balancer_hosts_are_only_drift() {
     let edits = [
         (json!({ "etcd": { "tls": "none" } }), "Users can still log in during this run."),
-        (json!({ "load_balancer": { "hosts": [SPARE[0]] } }), "Logins will fail while balancer restarts."),
+        (
+            json!({ "load_balancer": { "hosts": [SPARE[0]] } }),
+            "Logins will fail while the balancer restarts.",
+        ),
         (json!({ "kuboard": { "hosts": [SPARE[0]] } }), "Users can still log in during this run."),
         (
             json!({ "kuboard": { "hosts": [SPARE[0]] }, "etcd": { "tls": "none" } }),

@@ -241,6 +241,14 @@ pub(super) fn service_title(service: Service) -> String {
     }
 }
 
+/// The balancer is the only service whose name needs an article.
+pub(super) fn service_in_sentence(service: Service) -> String {
+    match service {
+        Service::LoadBalancer if !is_chinese() => format!("the {}", service_name(service)),
+        _ => service_title(service),
+    }
+}
+
 /// Says what the plan restarts, in a sentence.
 pub(super) fn restarts(plan: &Plan) -> Option<String> {
     let mut restarts: BTreeMap<Option<Service>, BTreeSet<&HostName>> = BTreeMap::new();
@@ -250,7 +258,7 @@ pub(super) fn restarts(plan: &Plan) -> Option<String> {
     let restarts: Vec<String> = restarts
         .into_iter()
         .map(|(service, hosts)| {
-            let name = service.map_or_else(|| tr!("other services", "其他服务"), service_title);
+            let name = service.map_or_else(|| tr!("other services", "其他服务"), service_in_sentence);
             let name = spaced(&name);
             let name = name.trim_end();
             tr!("{name} on {}", "{}上的{name}", counted(hosts.len(), "host", "台主机"))

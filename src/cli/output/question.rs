@@ -2,7 +2,7 @@
 
 use crate::cli::output::down_view::consequence;
 use crate::cli::output::outcome_view::hang;
-use crate::cli::output::plan_view::{restarts, service_title};
+use crate::cli::output::plan_view::{restarts, service_in_sentence};
 use crate::cli::output::text::{Canvas, Tone, clean_line, names};
 use crate::codes::Treatment;
 use crate::facts::Facts;
@@ -67,7 +67,7 @@ fn sentence(logins: Logins, planning: &Planning) -> String {
         Logins::Pause(service) => tr!(
             "Logins will fail while {} restarts.",
             "重启{}期间用户无法登录。",
-            spaced(&service_title(service))
+            spaced(&service_in_sentence(service))
         ),
         Logins::Stop => {
             tr!("Logins will fail until this run has finished.", "本次运行结束之前用户无法登录。")
