@@ -19,7 +19,7 @@ demo() {
     binary=$cargo_target/debug/kuboard-ha
 
     preflight
-    [ -e "$file" ] || say "the first run takes about 6 min on two cores, mostly to compile"
+    [ -e "$file" ] || say "the first run takes about 5 min on two cores, mostly to compile"
     prepare --packages
     mkdir -p "$(lab_dir)"
     if [ -n "$official" ]; then touch "$(lab_dir)/official"; else rm -f "$(lab_dir)/official"; fi
