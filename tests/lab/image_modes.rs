@@ -21,7 +21,7 @@ const MODES: [(&str, &[&str]); 7] = [
     ("other-table", &["healthz answers 404", "found: user_actions"]),
     (
         "only-manual",
-        &["version.json answers 404", "healthz answers 404", "auth answers 404", "no key", "found: none"],
+        &["version.json answers 404", "healthz answers 404", "auth answers 404", "any key", "found: none"],
     ),
 ];
 
