@@ -6,7 +6,7 @@ share runs after the earlier ones of each host. So the last operation waits for 
 
 from pathlib import Path
 
-from pyinfra import host
+from pyinfra import host, inventory
 from pyinfra.facts.files import Directory
 from pyinfra.facts.server import Command
 from pyinfra.operations import files, server, systemd
@@ -48,7 +48,12 @@ if "etcd" in host.groups:
         )
         systemd.service(name="Started", service="etcd", running=True, enabled=True)
     else:
-        server.shell(name="Started, all together", commands=["systemctl start --no-block etcd", healthy])
+        server.shell(
+            name="Started, all together",
+            commands=["systemctl start --no-block etcd", healthy],
+            # By default, a batch has 20 hosts per core. A member would wait in vain for the members of the next batch.
+            _parallel=len(inventory),
+        )
         systemd.service(name="Started at boot", service="etcd", running=True, enabled=True)
         files.template(**template("etcd.env.j2", "/etc/etcd.env", "640", cluster_state="existing"))
 
