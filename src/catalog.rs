@@ -72,8 +72,8 @@ const QUESTDB_NO_JRE: &[(&str, &str)] =
 /// The version of Docker's static archive, unless the inventory names another.
 pub(crate) const DOCKER_VERSION: &str = "29.7.2";
 
-/// The default of the bundles and saved plans of format 3.
-pub(crate) const FORMAT_3_DOCKER: &str = "28.5.2";
+/// The version of an archive for which the inventory names an address or a digest, but no version.
+pub(crate) const UNNAMED_DOCKER: &str = "28.5.2";
 
 /// The digests of Docker's static archives as `(version, amd64, arm64)`.
 #[rustfmt::skip]

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The steps of `make test`, which tests/run sources. README.md says what each one proves.
 
-release_steps=(build lint quick root walks api clusters upgrades torture)
+release_steps=(build lint quick root walks clusters upgrades torture)
 
 # The same commit always gets the same cases, whatever the caller has set.
 unset "${!KUBOARD_HA_@}" KEEP_LAB
@@ -57,7 +57,6 @@ release_step() {
         walks)
             KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
                 cargo test --locked --test model any_inventory ;;
-        api) tests/released/api ;;
         clusters)
             KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") KUBOARD_HA_LAB_WALKS=0 KUBOARD_HA_LAB_ROUNDS=8 \
                 run_tests release-clusters "$(joined '|' "${release_clusters[@]}")" ;;

@@ -44,7 +44,7 @@ pub struct Capabilities {
     pub(crate) kubernetes: super::probe::node::Kubernetes,
     #[serde(flatten)]
     pub(crate) files: machine::Files,
-    /// Files that stay as they are. `earlier_plans` and `unread` decide which.
+    /// Files that stay as they are, because their source on this machine was not read.
     #[serde(skip)]
     pub(crate) postponed: BTreeSet<String>,
 }
@@ -125,7 +125,7 @@ pub(crate) fn without_epoch(version: &str) -> &str {
 }
 
 impl HostFacts {
-    /// Whether a file of ours stays as it is, although this version would write another form.
+    /// Whether a file of ours stays as it is, because its wanted content is unknown.
     pub(crate) fn keeps(&self, path: &str) -> bool {
         self.capabilities.postponed.contains(path)
     }

@@ -14,9 +14,6 @@ use crate::plan::effects::sysctl_content;
 use crate::plan::model::{Action, Check, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Artifact, Content, ResourceId, Sha256Digest};
 
-/// Stands for the steps of [`JobBuilder::existing_directory`], which the saved plan of an earlier version lacks.
-pub(crate) const EXISTING_DIRECTORIES: &str = "modes of directories";
-
 /// A file as it should be.
 #[derive(Clone, Debug)]
 pub struct FileWanted {
@@ -72,9 +69,7 @@ impl JobBuilder<'_, '_> {
 
     /// The mode of a directory of root that only kuboard-ha uses, whatever others have put into it. Its first file creates it.
     pub(crate) fn existing_directory(&mut self, path: &str, mode: u32) -> bool {
-        let is_due = self.predicted().is_some_and(|host| {
-            !host.keeps(EXISTING_DIRECTORIES) && matches!(host.directories.get(path), Some(Some(_)))
-        });
+        let is_due = self.predicted().is_some_and(|host| matches!(host.directories.get(path), Some(Some(_))));
         is_due && self.exact_directory(path, mode, "root:root")
     }
 

@@ -24,8 +24,6 @@ use crate::shell::{Procedure, TITLE};
 
 const SUFFIX: &str = ".edited";
 pub(super) const CLOSE: &str = "file.close-copy";
-/// Stands for these reloads among the changes that a saved plan of an earlier version lacks.
-pub(crate) const RELOADS: &str = "reloads after hand edits";
 
 impl HostFacts {
     /// Whether a file of ours has another content than its record.
@@ -43,7 +41,7 @@ impl HostFacts {
     /// Whether a running service may have a version of this file that kuboard-ha did not write.
     pub(crate) fn may_use_edit(&self, path: &str) -> bool {
         let is_written_back = self.capabilities.files.written_back.contains(path);
-        (is_written_back || self.is_edited(path) || self.is_deleted(path)) && !self.keeps(RELOADS)
+        is_written_back || self.is_edited(path) || self.is_deleted(path)
     }
 
     /// Whether a unit runs with the present content of these files.

@@ -278,8 +278,7 @@ impl Cluster for Hosts<'_> {
 
         let is_partial = facts.reached().any(HostFacts::is_partial);
         if self.options.test_network && !is_partial {
-            let may_use_bundle = self.reviewed.as_ref().is_none_or(SavedPlan::knows_bundled_packages);
-            offers::ask(&mut self.sessions, self.target.inventory, &mut facts, may_use_bundle).await;
+            offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
             network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
         }
 

@@ -19,10 +19,8 @@ pub(super) async fn ask(
     sessions: &mut BTreeMap<HostName, Session>,
     inventory: &Inventory,
     facts: &mut Facts,
-    may_use_bundle: bool,
 ) {
-    let refusals =
-        if may_use_bundle { bundle::offers::ask(sessions, inventory, facts).await } else { BTreeMap::new() };
+    let refusals = bundle::offers::ask(sessions, inventory, facts).await;
     ask_own_sources(sessions, inventory, facts).await;
     bundle::offers::explain(refusals, inventory, facts);
 }

@@ -337,51 +337,6 @@ fn only_the_table_of_units_spells_their_names() {
     }
 }
 
-/// The public types of a file that outside code could build or match in full.
-fn exhaustive_types(source: &str) -> Vec<String> {
-    let is_public = |visibility: &syn::Visibility| matches!(visibility, syn::Visibility::Public(_));
-    let is_open = |attrs: &[syn::Attribute]| !attrs.iter().any(|attr| attr.path().is_ident("non_exhaustive"));
-
-    let mut names = Vec::new();
-    if !source.contains("pub enum") && !source.contains("pub struct") {
-        return names;
-    }
-    for item in syn::parse_file(source).unwrap().items {
-        let (name, visibility, attrs) = match item {
-            syn::Item::Enum(item) => (item.ident, item.vis, item.attrs),
-            syn::Item::Struct(item) if item.fields.iter().all(|field| is_public(&field.vis)) => {
-                (item.ident, item.vis, item.attrs)
-            }
-            _ => continue,
-        };
-        if is_public(&visibility) && is_open(&attrs) {
-            names.push(name.to_string());
-        }
-    }
-    names
-}
-
-#[test]
-fn no_new_public_type_is_exhaustive() {
-    let sample = "pub enum A {} pub struct B { pub x: u8 } pub struct C { x: u8 } #[non_exhaustive] pub enum D {} pub(crate) enum E {}";
-    assert_eq!(exhaustive_types(sample), ["A", "B"]);
-
-    let mut released: Vec<&str> = include_str!("../released/exhaustive-types.txt").lines().collect();
-    let mut new = Vec::new();
-    for path in all_sources().into_iter().filter(|path| !is_test_only(path)) {
-        for name in exhaustive_types(&fs::read_to_string(&path).unwrap()) {
-            match released.iter().position(|known| *known == name) {
-                Some(place) => drop(released.swap_remove(place)),
-                None => new.push(format!("{name} in {}", path.display())),
-            }
-        }
-    }
-    assert!(
-        new.is_empty(),
-        "make these types pub(crate) or #[non_exhaustive], so that they can grow: {new:#?}"
-    );
-}
-
 fn is_unit(name: &str) -> bool {
     name.rsplit_once('.').is_some_and(|(_, kind)| ["service", "timer"].contains(&kind))
 }

@@ -234,27 +234,6 @@ fn bundle_is_verified() {
     }
 }
 
-#[test]
-fn saved_plan_applies_only_to_its_changes() {
-    for format in [FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8] {
-        let up = ["up", "--plan", "saved-plan.json"];
-        let plan = document(format, "planned", &up);
-        assert_eq!(
-            steps(&plan).filter(|(_, step)| step["resource"] == "file:/etc/etcd.env").count(),
-            3,
-            "{plan:#}"
-        );
-        assert!(plan["findings"].to_string().contains("plan.earlier-version"), "{plan:#}");
-        assert!(
-            !plan["jobs"].to_string().contains("haproxy.cfg"),
-            "nobody has reviewed the new files: {plan:#}"
-        );
-
-        let refusal = document_of(format, &facts(format, "stopped"), &up, 5);
-        assert_eq!(refusal["findings"][0]["code"], "plan.stale");
-    }
-}
-
 /// Runs the script for off-site copies with an rclone that lists one released name and an earlier copy of this
 /// installation, at a time when no copy is due.
 #[test]

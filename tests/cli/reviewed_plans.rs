@@ -361,28 +361,21 @@ fn plan_that_replaces_a_member_is_printed_with_yes() {
 }
 
 #[test]
-fn earlier_plan_names_the_file_that_nobody_has_reviewed() {
-    // With TLS, or with packages for several services, today's plan has steps that the earlier one lacks.
-    let mut pipeline = Pipeline::new();
-    let file = pipeline.path("inventory.yaml");
-    let change = json!({
-        "etcd": { "tls": "none" },
-        "questdb": null,
-        "kuboard": { "audit": "disabled" },
-        "load_balancer": { "packages": "present" },
-    });
-    fs::write(&file, world::changed_tree(&file, &change).to_string()).unwrap();
-    pipeline.world = World::bare(&world::inventory(&file));
+fn plan_of_another_release_is_refused_and_can_be_overwritten() {
+    let pipeline = Pipeline::new();
     pipeline.run(&SAVE, 0);
-    let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
-    saved["revision"] = 2.into();
-    let mut changes = saved["changes"].as_array_mut().unwrap().iter_mut();
-    changes.find(|change| change["title"] == "write /etc/haproxy/haproxy.cfg").unwrap()["digest"] =
-        "0".repeat(64).into();
-    fs::write(pipeline.path("plan.json"), saved.to_string()).unwrap();
+    let mut later: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
+    later["version"] = "99.0.0".into();
 
-    let printed = pipeline.run(&[&APPLY[..], &["-o", "json"]].concat(), 0);
-    assert!(printed.contains("from what the plan showed: /etc/haproxy/haproxy.cfg"), "{printed}");
+    for text in [later.to_string(), fs::read_to_string("tests/released/fixtures/plan-of-1.4.json").unwrap()] {
+        fs::write(pipeline.path("plan.json"), text).unwrap();
+        assert!(pipeline.run(&APPLY, 5).contains("[plan.earlier-version]"));
+        let printed = pipeline.run(&[&APPLY[..], &["-o", "json"]].concat(), 5);
+        assert!(printed.contains(r#""plan.earlier-version""#), "{printed}");
+
+        pipeline.run(&SAVE, 0);
+        pipeline.run(&APPLY, 0);
+    }
 }
 
 #[test]

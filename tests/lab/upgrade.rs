@@ -44,21 +44,19 @@ fn cluster_of_format_3_keeps_working() {
     continue_with_tls_and_a_bundle("f350ef61");
 }
 
-/// Format 4 adds `backup-state/`, the settings of a stopped cluster, and plans that name their start.
+/// Format 4 adds `backup-state/`, and the settings of a stopped cluster.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_4_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_0);
 }
 
-/// Format 5 adds plans of revision 2.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_5_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_1);
 }
 
-/// Format 6 adds plans with the values of the inventory.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
 fn cluster_of_format_6_keeps_working() {
@@ -149,32 +147,32 @@ fn upgraded_cluster_fails_over_on_debian_13() {
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn plan_and_stopped_cluster_of_format_4_are_continued() {
-    continue_plan_and_stopped_cluster(RELEASE_1_0);
+fn stopped_cluster_of_format_4_is_continued() {
+    continue_stopped_cluster(RELEASE_1_0);
 }
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn plan_and_stopped_cluster_of_format_5_are_continued() {
-    continue_plan_and_stopped_cluster(RELEASE_1_1);
+fn stopped_cluster_of_format_5_is_continued() {
+    continue_stopped_cluster(RELEASE_1_1);
 }
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn plan_and_stopped_cluster_of_format_6_are_continued() {
-    continue_plan_and_stopped_cluster(RELEASE_1_2);
+fn stopped_cluster_of_format_6_is_continued() {
+    continue_stopped_cluster(RELEASE_1_2);
 }
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn plan_and_stopped_cluster_of_format_7_are_continued() {
-    continue_plan_and_stopped_cluster(RELEASE_1_3);
+fn stopped_cluster_of_format_7_is_continued() {
+    continue_stopped_cluster(RELEASE_1_3);
 }
 
 #[test]
 #[ignore = "needs root, Docker and the git history"]
-fn plan_and_stopped_cluster_of_format_8_are_continued() {
-    continue_plan_and_stopped_cluster(RELEASE_1_4);
+fn stopped_cluster_of_format_8_is_continued() {
+    continue_stopped_cluster(RELEASE_1_4);
 }
 
 /// Version 1.2 gives a new member an access list without the leader that it replaces, and then waits for its data.
@@ -203,24 +201,15 @@ fn stuck_replacement_of_format_6_is_finished() {
     assert_eq!(lab.exec("node-4", "etcdctl get --prefix /kind/"), objects);
 }
 
-fn continue_plan_and_stopped_cluster(commit: &str) {
+fn continue_stopped_cluster(commit: &str) {
     let released = build_released(commit);
     let lab = boot();
     if commit == RELEASE_1_4 {
         lab.inventory.turn_tls_on();
     }
-    let file = lab.file("plan.json");
-    let plan = file.to_str().unwrap();
     lab.run_binary(&released, &["up"]).exits(0);
 
     let mut course = Course::new(&lab);
-    course.must("a plan of the released version changes the balancers and the replicas", |lab| {
-        lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
-        lab.inventory.edit("\nload_balancer:\n", "\nload_balancer:\n  virtual_router_id: 77\n");
-        lab.run_binary(&released, &["plan", "--out", plan]).exits(0);
-        lab.run(&["up", "--plan", plan]).exits(0).says("An earlier version");
-        cold::wait_for_login(&lab.floating(), 80);
-    });
     course.must("up updates the balancers while users log in", |lab| {
         up_while_users_log_in(lab).exits(0);
         converged(lab);
@@ -260,12 +249,6 @@ fn cluster_of_format_3_closes_its_ports_and_harms_no_neighbour() {
     lab.run_binary(&released, &["backup"]).exits(0);
 
     let mut course = Course::new(&lab);
-    course.must("a plan of the released version replaces the replicas", |lab| {
-        let file = lab.file("plan.json");
-        lab.inventory.edit("\nkuboard:\n", "\nkuboard:\n  memory_limit: 4GiB\n");
-        lab.run_binary(&released, &["plan", "--out", file.to_str().unwrap()]).exits(0);
-        lab.run(&["up", "--plan", file.to_str().unwrap()]).exits(0);
-    });
     pause_backups(&lab);
     files::plant(&lab, "beside");
     course.must("a rolling update closes the ports, except behind a firewall", close_ports);

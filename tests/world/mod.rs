@@ -1,7 +1,7 @@
 //! A model of hosts for tests that need none. This file predicts facts with the `effects` of steps; `hosts.rs` simulates
 //! disks, processes and clusters.
 
-#![expect(missing_docs, clippy::missing_panics_doc, reason = "only tests use it, and they fail by panicking")]
+#![expect(clippy::missing_panics_doc, reason = "only tests use it, and they fail by panicking")]
 
 pub mod backup_scripts;
 pub mod cache;

@@ -61,33 +61,19 @@ use crate::status::Contact;
 /// The commands of release 1.0. The program parses `AnyCommand`, which also has the later ones.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Check(check::CheckArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Plan(plan::PlanArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Up(up::UpArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Down(down::DownArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Status(status::StatusArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Logs(logs::LogsArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Backup(backup::BackupArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Exec(exec::ExecArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Bundle(bundle::BundleArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Explain(explain::ExplainArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Init(init::InitArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Schema(schema::SchemaArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Completions(completions::CompletionsArgs),
-    #[expect(missing_docs, reason = "the help text comes from the arguments")]
     Man(man::ManArgs),
 }
 

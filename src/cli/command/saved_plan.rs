@@ -12,29 +12,36 @@ use crate::cli::site::Site;
 use crate::language::choose;
 use crate::plan::model::Risk;
 use crate::run::files::read_text;
-use crate::run::reviewed::{SavedPlan, pulls_tag, resolve_tag};
-use crate::services::common::earlier_plans;
+use crate::run::reviewed::{SavedPlan, Unusable, pulls_tag, resolve_tag};
 use crate::shell::path_word;
 
 const LARGEST: usize = 16 << 20;
 
 pub(super) fn load(path: &Path) -> Result<SavedPlan, CliError> {
-    let saved = read_text(path, LARGEST).and_then(|text| SavedPlan::parse(&text).map_err(io::Error::other));
-    saved.map_err(|error| {
-        CliError::new(Exit::Usage, tr!("cannot read the plan {}", "无法读取计划 {}", path.display()))
-            .because(&error)
-            .hint(choose(
-                "to save a plan:\n  kuboard-ha plan --out FILE",
-                "保存计划：\n  kuboard-ha plan --out FILE",
-            ))
+    let text = read_text(path, LARGEST).map_err(|error| unreadable(path, &error))?;
+    SavedPlan::parse(&text).map_err(|unusable| match unusable {
+        Unusable::NoPlan(why) => unreadable(path, &io::Error::other(why)),
+        Unusable::OtherRelease(finding) => {
+            let message = tr!("cannot apply the plan {}", "无法执行计划 {}", path.display());
+            let mut error = CliError::new(Exit::Blocked, message);
+            error.causes.push(format!("{} [{}]", finding.message, finding.code));
+            error.hints.extend(finding.hint.clone());
+            error.findings([finding])
+        }
     })
 }
 
+fn unreadable(path: &Path, error: &io::Error) -> CliError {
+    CliError::new(Exit::Usage, tr!("cannot read the plan {}", "无法读取计划 {}", path.display()))
+        .because(error)
+        .hint(choose(
+            "to save a plan:\n  kuboard-ha plan --out FILE",
+            "保存计划：\n  kuboard-ha plan --out FILE",
+        ))
+}
+
 /// Gives a run what it needs to compare its plans with the saved one.
-pub(super) async fn prepare(saved: &mut SavedPlan, site: &mut Site) -> Result<(), CliError> {
-    if saved.is_format_3() {
-        earlier_plans::use_format_3_defaults(&mut site.inventory);
-    }
+pub(super) async fn prepare(saved: &mut SavedPlan, site: &Site) -> Result<(), CliError> {
     if saved.tag.is_some() {
         saved.tag_now = resolve_tag(&site.clone().with_secrets()?.target()).await;
     }
@@ -44,7 +51,7 @@ pub(super) async fn prepare(saved: &mut SavedPlan, site: &mut Site) -> Result<()
 /// Refuses to overwrite another kind of file, for example the inventory in `plan --out inventory.yaml`.
 pub(super) fn check_target(path: &Path) -> Result<(), CliError> {
     let has_content = path.metadata().is_ok_and(|file| file.len() > 0);
-    if has_content && load(path).is_err() {
+    if has_content && load(path).is_err_and(|error| error.kind == Exit::Usage) {
         let message =
             tr!("{} exists and is not a saved plan", "{} 已存在，而且不是保存的计划", path.display());
         return Err(CliError::new(Exit::Usage, message).hint(choose(

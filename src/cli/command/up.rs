@@ -146,9 +146,9 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     let without = args.without.iter().map(|name| site.host(name)).collect::<Result<Vec<_>, _>>()?;
 
     let mut reviewed = args.plan.as_deref().map(saved_plan::load).transpose()?;
-    let mut site = args.bundle.open(site, console)?;
+    let site = args.bundle.open(site, console)?;
     if let Some(reviewed) = &mut reviewed {
-        saved_plan::prepare(reviewed, &mut site).await?;
+        saved_plan::prepare(reviewed, &site).await?;
     }
 
     Stream::Stdout.select_language();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::{PACKAGES, download, hosts};
-use crate::catalog::{DOCKER_VERSION, FORMAT_3_DOCKER};
+use crate::catalog::{DOCKER_VERSION, UNNAMED_DOCKER};
 use crate::inventory::model::{
     Audit, DockerArchive, EnvValue, Host, Kuboard, LoadBalancer, Packages, Registry,
 };
@@ -86,13 +86,13 @@ fn url(scheme: &str, address: IpAddr, port: u16) -> String {
     }
 }
 
-/// `None` if the section is empty. An address or a digest without a version is that of the former default.
+/// `None` if the section is empty.
 fn docker_archive(reading: Reading<'_>, section: SectionReader<'_>) -> Option<DockerArchive> {
     let version = section.value("version", docker_version);
     let download = download::download(reading, section);
     let is_empty = version.is_none() && download.url.is_none() && download.sha256.is_empty();
     (!is_empty)
-        .then(|| DockerArchive { version: version.unwrap_or_else(|| FORMAT_3_DOCKER.to_owned()), download })
+        .then(|| DockerArchive { version: version.unwrap_or_else(|| UNNAMED_DOCKER.to_owned()), download })
 }
 
 fn docker_version(text: &str) -> Result<String, ValueError> {

@@ -67,7 +67,6 @@ fn direct_port(inventory: &Inventory) -> Option<Finding> {
 fn shared_bridge(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {
     let own = proxy_network();
     let (why, hint) = match why_default_bridge(inventory, observed)? {
-        Obstacle::SavedPlan => return None,
         Obstacle::Ipv6 => (
             choose("has no IPv6", "没有 IPv6"),
             tr!("move the other containers to a different network", "把其他容器放到别的网络"),

@@ -4,7 +4,6 @@ use super::{SavedChange, SavedPlan};
 use crate::plan::model::{Action, ContainerChange, Job, JobId, Risk, Step, UnitChange};
 use crate::plan::title::step_title;
 use crate::services::common::jobs::{PREPARE_JOB, RUN_JOB};
-use crate::services::common::saved_titles::saved_title;
 
 /// Each makes a unit run with its present files.
 const STARTS: [UnitChange; 5] = [
@@ -27,7 +26,7 @@ impl SavedPlan {
     /// Whether a step has the result of a saved one. It brings no new content, and replaces nothing in use.
     pub(super) fn is_continued_by(&self, job: &Job, step: &Step) -> bool {
         let has_title_of = |action: Action| {
-            let title = saved_title(&step_title(&Step { action, ..step.clone() }));
+            let title = step_title(&Step { action, ..step.clone() });
             self.changes.iter().any(|change| change.host == job.host.as_str() && change.title == title)
         };
         match &step.action {

@@ -18,8 +18,7 @@ use crate::run::Target;
 pub(super) struct Start {
     /// The name of the newest run in the history.
     run: Option<String>,
-    /// By host and path: the states in which the plan may replace a file. The plan itself can leave it in several. There is none if the plan
-    /// removes a file that it has not seen, as 1.3 did on a host that loses a role.
+    /// By host and path: the states in which the plan may replace a file. The plan itself can leave it in several.
     files: BTreeMap<HostName, BTreeMap<String, BTreeSet<String>>>,
     /// By host: the id of the image for its new container; `None` if the plan fetches it.
     images: BTreeMap<HostName, Option<String>>,

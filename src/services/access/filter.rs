@@ -17,7 +17,6 @@ use crate::plan::model::{Action, Reason, Risk, Step, UnitChange};
 use crate::plan::retire;
 use crate::render::{RenderError, render};
 use crate::resource::{HostName, ResourceId};
-use crate::services::common::earlier_plans;
 use crate::services::common::owners::FILTER_SCRIPT as SCRIPT;
 use crate::services::common::units;
 use crate::shell::{Procedure, TITLE};
@@ -60,9 +59,7 @@ pub(super) fn is_installed(observed: &HostFacts) -> bool {
 pub(crate) fn is_wanted(observed: &HostFacts) -> bool {
     let is_in_use = || Service::RESTRICTED.iter().any(|service| service.is_running(observed));
     let is_ignored = Service::RESTRICTED.iter().any(|service| !service.is_enforced(observed));
-    let is_needed = observed.system.cgroup2 == Some(false)
-        || is_installed(observed)
-        || (is_ignored && !earlier_plans::lacks_port_filter(observed));
+    let is_needed = observed.system.cgroup2 == Some(false) || is_installed(observed) || is_ignored;
     is_needed && !(observed.offer(PACKAGE) == Offer::Missing && is_in_use())
 }
 

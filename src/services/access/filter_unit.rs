@@ -42,9 +42,8 @@ impl FilterUnit {
         let runs_earlier_unit = is_rewritten && predicted.runs(name);
         // Before 1.4, the unit for the ports loaded its rules once and exited.
         let has_exited = predicted.unit(name).is_some_and(|state| state.sub == "exited");
-        let lacks_loop = has_exited && !predicted.keeps(file);
 
-        if runs_earlier_unit || may_use_edit || lacks_loop {
+        if runs_earlier_unit || may_use_edit || has_exited {
             let reason = Reason::Needed(tr!("to apply its new settings", "使新设置生效"));
             job.unit(name, UnitChange::Restart, &files, reason, Risk::None, limits::QUICK);
         }

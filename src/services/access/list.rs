@@ -13,7 +13,6 @@ use crate::inventory::Inventory;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network};
 use crate::services::Service;
-use crate::services::common::earlier_plans;
 use crate::services::common::names::PROXY_BRIDGE;
 use crate::services::common::placement::Placement;
 use crate::template;
@@ -41,8 +40,7 @@ impl AccessList {
     /// The list that the service on `host` needs: it admits the joining, the staying and the leaving clients. A leaving or unreachable
     /// client keeps its addresses from the current list.
     pub fn wanted(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> Self {
-        let admits_leaving = !facts.host(host).is_some_and(earlier_plans::is_before_1_3);
-        Self::of(service, inventory, facts, host, admits_leaving)
+        Self::of(service, inventory, facts, host, true)
     }
 
     pub(super) fn of(
@@ -208,8 +206,7 @@ fn source_addresses(observed: &HostFacts, server: IpAddr, floating: Option<IpAdd
         };
         faces_server && is_primary(own, &real) || route.is_some_and(|route| route.source == own.ip)
     };
-    let admits_all = earlier_plans::is_before_1_2(observed);
-    real.iter().filter(|own| admits_all || is_source(own)).map(|own| own.ip.into()).collect()
+    real.iter().filter(|own| is_source(own)).map(|own| own.ip.into()).collect()
 }
 
 /// Whether the kernel may choose an address by itself, as it does for the packets of containers. A floating address has no network, or

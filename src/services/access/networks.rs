@@ -7,7 +7,6 @@ use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Address, HostFacts};
 use crate::inventory::Inventory;
 use crate::resource::Network;
-use crate::services::common::earlier_plans;
 use crate::services::common::names::{CONTAINER, NETWORK, PROXY_BRIDGE, proxy_network};
 use crate::services::common::units;
 
@@ -18,8 +17,6 @@ pub(crate) const REFUSED: &str = "refused";
 /// Why a replica cannot have its own network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
-    /// The saved plan of an earlier version does not have this change.
-    SavedPlan,
     Ipv6,
     /// Docker writes no rules, and those of the user do not cover that network.
     NoMasquerading,
@@ -36,7 +33,6 @@ pub(crate) fn why_default_bridge(inventory: &Inventory, observed: &HostFacts) ->
         observed.capabilities.kuboard.replica.as_ref().is_some_and(|replica| replica.network == NETWORK);
 
     let obstacles = [
-        (Obstacle::SavedPlan, earlier_plans::lacks_outgoing_filter(observed)),
         (Obstacle::Ipv6, has_ipv6(inventory)),
         (Obstacle::NoMasquerading, lacks_rule && !has_moved && inventory.hosts.len() > 1),
         (Obstacle::Firewall, observed.manifest.get(REPLICA_NETWORK).is_some_and(|result| result == REFUSED)),

@@ -23,7 +23,6 @@ use crate::plan::goal::Goal;
 use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
 use crate::services::common::names::{CONTAINER, ETCD_USER, proxy_network};
 use crate::services::common::placement::{Placement, Presence};
@@ -88,8 +87,7 @@ pub(crate) fn foreign_clients<'f>(
     facts: &'f Facts,
     host: &HostName,
 ) -> Vec<(Service, &'f LocalClient)> {
-    let Some(observed) = facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
-    else {
+    let Some(observed) = facts.host(host) else {
         return Vec::new();
     };
     if observed.capabilities.network.local_clients.is_empty() {
@@ -220,7 +218,6 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
 fn can_close(builder: &PlanBuilder<'_>, host: &HostName, observed: &HostFacts, rules: &Rules) -> bool {
     let inventory = builder.inventory;
     let starts_nothing = matches!(builder.goal, Goal::Prepare { .. });
-    let is_postponed = starts_nothing || earlier_plans::is_before_1_5(observed);
 
     // A host without a packet filter has no NAT, so only its users must be kept out.
     let has_docker = observed.docker.known().is_some_and(Option::is_some);
@@ -231,7 +228,7 @@ fn can_close(builder: &PlanBuilder<'_>, host: &HostName, observed: &HostFacts, r
         has_filter || observed.has_written(SCRIPT) || rules.loopback_port.is_some() || has_former_server;
 
     let knows_replica = !inventory.kuboard.hosts.contains(host) || networks::has_bridge(inventory, observed);
-    !is_postponed && is_needed && knows_replica && !belongs_to_other_cluster(inventory, observed)
+    !starts_nothing && is_needed && knows_replica && !belongs_to_other_cluster(inventory, observed)
 }
 
 fn is_loaded(observed: &HostFacts) -> bool {
@@ -249,9 +246,7 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
     let still_serve: Vec<_> = still_serve.map(|(_, host)| inventory.address(host)).collect();
 
     for host in inventory.hosts.keys().filter(|host| !cannot_leave.contains(host)) {
-        let Some(observed) =
-            facts.host(host).filter(|observed| !earlier_plans::lacks_outgoing_filter(observed))
-        else {
+        let Some(observed) = facts.host(host) else {
             continue;
         };
         let rules = Rules::wanted(

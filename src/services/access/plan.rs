@@ -10,7 +10,6 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::{Action, JobId, Reason, Risk, Step, UnitChange};
 use crate::resource::{Content, HostName, ResourceId};
 use crate::services::Service;
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::admit_job;
 use crate::services::common::names::CONTAINER;
 use crate::services::common::placement::Placement;
@@ -73,7 +72,7 @@ pub(crate) fn admit_new_members(builder: &mut PlanBuilder<'_>) -> Vec<JobId> {
 /// Whether an earlier run has ended between writing the list and loading it. Without its file, a unit must not be reloaded.
 fn must_load(service: Service, observed: &HostFacts) -> bool {
     let has_unit_file = observed.own_text(&format!("/etc/systemd/system/{}", service.unit())).is_some();
-    has_unit_file && service.has_unread_list(observed) && !earlier_plans::is_before_1_3(observed)
+    has_unit_file && service.has_unread_list(observed)
 }
 
 /// The list for the clients that run now and for those that will run; `None` if the running service admits them all.
@@ -84,16 +83,13 @@ fn widened(
     observed: &HostFacts,
 ) -> Option<AccessList> {
     let (inventory, facts) = (builder.inventory, builder.observed);
-    let is_earlier_plan = earlier_plans::is_before_1_3(observed);
     let present = AccessList::present(service, observed);
     let mut needed = AccessList::wanted(service, inventory, facts, host);
 
     if service.is_running(observed) {
         return present.filter(|present| !present.admits_all_of(&needed)).map(|present| present.and(needed));
     }
-    if !is_earlier_plan {
-        needed.keep_admitting(present.unwrap_or_else(|| AccessList::of_all_hosts(service, inventory, facts)));
-    }
+    needed.keep_admitting(present.unwrap_or_else(|| AccessList::of_all_hosts(service, inventory, facts)));
     Some(needed)
 }
 

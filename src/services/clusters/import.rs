@@ -22,7 +22,7 @@ use crate::services::{Service, etcd, kuboard};
 use crate::shell::{Procedure, SUPPLIED, TITLE};
 
 pub(super) const STAGE: &str = "clusters";
-/// In a title, this comes before the addresses of the cluster. `earlier_plans` cuts titles there.
+/// In a title, this comes before the addresses of the cluster.
 const APISERVERS: &str = "; its apiservers: ";
 /// The procedure that gives the import file to a replica.
 const IMPORT: &str = "clusters.import";

@@ -1,14 +1,12 @@
 //! The lowest floor: what several services must agree on. It imports no service.
 
 pub(crate) mod directories;
-pub(crate) mod earlier_plans;
 pub(crate) mod ingress;
 pub(crate) mod installed;
 pub(crate) mod jobs;
 pub(crate) mod names;
 pub(crate) mod owners;
 pub(crate) mod placement;
-pub(crate) mod saved_titles;
 pub(crate) mod timers;
 pub(crate) mod units;
 pub(crate) mod unread;

@@ -19,7 +19,6 @@ use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::access;
-use crate::services::common::earlier_plans;
 use crate::services::common::placement::Placement;
 
 /// One change of the membership.
@@ -97,14 +96,13 @@ impl EtcdPlanner<'_, '_> {
         closed.find(|member| quorum.survives_without(member)).cloned().map_or(next, Repair::Remove)
     }
 
-    /// Whether the lists of leaving members may lack this host. A saved plan of an earlier version ignores that.
+    /// Whether the lists of leaving members may lack this host.
     fn is_newcomer(&self, host: &HostName) -> bool {
-        let is_earlier_plan = self.builder.observed.host(host).is_some_and(earlier_plans::is_before_1_3);
         let is_listed_voter = self
             .assessment
             .entry(self.builder.inventory, host)
             .is_some_and(|member| !member.learner && !member.name.is_empty());
-        !is_listed_voter && !is_earlier_plan
+        !is_listed_voter
     }
 
     /// Whether healthy members stay as they are while empty ones join, as after a restore.

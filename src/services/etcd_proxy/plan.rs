@@ -19,7 +19,6 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::{ContentKey, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::networks::why_default_bridge;
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{KUBOARD_NETWORK_JOB, PROXY_INSTALL_JOB, PROXY_START_JOB};
 use crate::services::common::names::CONTAINER;
 use crate::services::common::owners::Belongings;
@@ -169,7 +168,7 @@ fn can_restart_later(observed: &HostFacts, files: &[FileWanted]) -> bool {
     let wanted = files.iter().find(|file| file.path == CONFIGURATION).map(|file| file.content.masked());
     let keeps_members = observed.own_text(CONFIGURATION).map(servers) == wanted.as_deref().map(servers);
     let works = observed.runs(UNIT) && reaches_etcd(observed) && keeps_members;
-    has_changes && !reloads && works && !earlier_plans::is_before_1_5(observed)
+    has_changes && !reloads && works
 }
 
 /// The names of the servers in a configuration.

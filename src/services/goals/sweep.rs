@@ -11,7 +11,6 @@ use crate::plan::secrets::is_used;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::filter;
-use crate::services::common::earlier_plans::{is_before_1_3, is_before_1_5};
 use crate::services::common::owners::{Belongings, Component, main_holders, release};
 use crate::services::common::placement::{Placement, Presence};
 use crate::services::etcd::tls::certificates;
@@ -137,7 +136,7 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         let before = builder.job_ids();
         builder.stage(stage, title);
         for host in builder.inventory.hosts.keys() {
-            if builder.predicted(host).is_some_and(|predicted| !is_before_1_3(predicted)) {
+            if builder.predicted(host).is_some() {
                 let mut job = builder.job(&format!("{stage}.delete"), stage, host);
                 add_steps(job.after(&before));
                 job.done();
@@ -241,10 +240,8 @@ fn close_kept_edits(builder: &mut PlanBuilder<'_>) {
             builder.find(finding);
         }
 
-        if !is_before_1_5(observed) {
-            let mut job = builder.job("kept-edits.close", FORMER_ROLES, host);
-            job.close_kept_edits();
-            job.done();
-        }
+        let mut job = builder.job("kept-edits.close", FORMER_ROLES, host);
+        job.close_kept_edits();
+        job.done();
     }
 }

@@ -11,7 +11,6 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::resource::{HostName, ResourceId};
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::KUBOARD_AUDIT_TABLE_JOB;
 use crate::services::kuboard::plan::STAGE;
 use crate::services::questdb;
@@ -141,9 +140,7 @@ pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
         job.call(ResourceId::new("questdb", "table"), check, Reason::Missing, Risk::None, limits::UNIT);
     } else if works {
         job.forget(NO_TABLE, Reason::Needed(tr!("the table exists", "表已存在")));
-        if !observed.is_some_and(earlier_plans::is_before_1_3) {
-            job.record(HAD_TABLE, "yes");
-        }
+        job.record(HAD_TABLE, "yes");
     }
     job.done();
 }

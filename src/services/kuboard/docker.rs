@@ -17,7 +17,6 @@ use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Action, Finding, ImageSource, JobId, Reason, Risk, Severity, UnitChange};
 use crate::resource::{Arch, HostName, ResourceId, Sha256Digest};
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::DOCKER_JOB;
 use crate::services::kuboard::names::{CONTAINER, DOCKER_PACKAGE, DOCKER_UNIT, SERVED};
 use crate::services::kuboard::plan::STAGE;
@@ -256,7 +255,7 @@ fn keep_forwarding(job: &mut JobBuilder<'_, '_>) {
     };
     let forwards =
         predicted.capabilities.docker_settings.as_ref().is_some_and(|settings| !settings.lacks_forwarding);
-    if !(forwards || predicted.is_node()) || earlier_plans::is_before_1_2(predicted) {
+    if !(forwards || predicted.is_node()) {
         return;
     }
 

@@ -6,7 +6,6 @@ use crate::inventory::model::QuestdbFlavour;
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::model::JobId;
 use crate::resource::HostName;
-use crate::services::common::earlier_plans;
 use crate::services::kuboard::names::SERVED;
 use crate::services::kuboard::state::runs;
 
@@ -18,15 +17,10 @@ pub(super) fn is_done(builder: &PlanBuilder<'_>) -> bool {
 
 /// Puts the host of the first replica in front. A container that runs may be writing the keys, so it keeps that place.
 pub(super) fn order(builder: &PlanBuilder<'_>, hosts: &mut [HostName]) {
-    if may_choose(builder) {
+    if !is_done(builder) {
         let busy = host_with_java(builder);
         hosts.sort_by_key(|host| (!builder.observed.host(host).is_some_and(runs), Some(host) == busy));
     }
-}
-
-/// Whether this plan chooses the first replica. A plan that an earlier release has saved names it already.
-fn may_choose(builder: &PlanBuilder<'_>) -> bool {
-    !is_done(builder) && !builder.observed.reached().any(earlier_plans::is_before_1_3)
 }
 
 /// The jobs that the installations of a replica wait for.
@@ -57,8 +51,7 @@ pub(super) fn before(builder: &PlanBuilder<'_>, is_first: bool) -> Before {
 /// The host of a new Kuboard that needs both Java and Docker, if another one can have the first replica. What it has already does not
 /// count, so that a repeated run has the same order.
 fn host_with_java<'a>(builder: &PlanBuilder<'a>) -> Option<&'a HostName> {
-    let is_earlier_plan = builder.observed.reached().any(earlier_plans::is_before_1_5);
-    if !may_choose(builder) || is_earlier_plan && builder.inventory.uses_etcd_proxy() {
+    if is_done(builder) {
         return None;
     }
     let questdb = builder.inventory.audit_log()?;

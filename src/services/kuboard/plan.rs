@@ -8,7 +8,6 @@ use crate::plan::model::{Finding, JobId};
 use crate::plan::secrets::SecretWanted;
 use crate::resource::HostName;
 use crate::secret::SecretId;
-use crate::services::common::earlier_plans;
 use crate::services::kuboard::names::{CONTAINER, SERVED};
 use crate::services::kuboard::replica::{
     Duties, SharedSettings, deploy, needs_new_container, replace, restart_proxy,
@@ -56,9 +55,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     check::images(builder, &hosts);
     check::unpinned(builder, &hosts);
 
-    let is_earlier_plan = builder.observed.reached().any(earlier_plans::is_before_1_5);
-    let exceptions = if is_earlier_plan { None } else { no_proxy::missing(inventory) };
-    let (env, boot) = match (content::env_with(inventory, exceptions), content::boot()) {
+    let (env, boot) = match (content::env_with(inventory, no_proxy::missing(inventory)), content::boot()) {
         (Ok(env), Ok(boot)) => (env, boot),
         (Err(error), _) | (_, Err(error)) => {
             builder.find(Finding::defect(None, "kuboard.template", &error));

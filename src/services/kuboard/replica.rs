@@ -18,7 +18,7 @@ use crate::services::common::jobs::{
     KUBOARD_KEYS_JOB, PREPARE_JOB, PROXY_START_JOB, READY_JOB, RUN_JOB, admit_job,
 };
 use crate::services::common::names::is_importing;
-use crate::services::common::{earlier_plans, units};
+use crate::services::common::units;
 use crate::services::kuboard::names::{
     ADMIN_FILE, BOOT_FILE, BOOT_UNIT, CONTAINER, ENV_FILE, FOLDER_OWNER, NETWORK_OPTION, PAUSED, REPLACED,
     SERVED, container,
@@ -220,9 +220,7 @@ struct Readiness {
 /// Adds the wait until the replica works, and records that it has worked.
 fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness: Readiness) {
     let Readiness { works, was_serving } = readiness;
-    let has_signs = job.predicted().is_some_and(|predicted| {
-        predicted.manifest.contains_key(SIGNS) || earlier_plans::is_before_1_3(predicted)
-    });
+    let has_signs = job.predicted().is_some_and(|predicted| predicted.manifest.contains_key(SIGNS));
     let is_second = works
         && job.predicted().is_some_and(|predicted| signs::deserves_second_check(predicted, job.observed()));
 

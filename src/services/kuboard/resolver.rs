@@ -19,10 +19,9 @@ use crate::inventory::model::EnvValue;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
-use crate::plan::hand_edits::RELOADS;
 use crate::plan::model::{Finding, Reason, Severity};
 use crate::resource::HostName;
-use crate::services::common::earlier_plans;
+use crate::services::common::owners::CONTAINER_HOSTS;
 use crate::services::common::usage::{hosts_that_served, login_type};
 use crate::shell::Procedure;
 
@@ -266,7 +265,7 @@ fn passed(observed: &HostFacts) -> BTreeMap<&str, &str> {
 pub(super) fn entries(observed: &HostFacts) -> Vec<String> {
     let mut entries: BTreeMap<&str, String> =
         passed(observed).into_iter().map(|(name, address)| (name, address.to_owned())).collect();
-    if !earlier_plans::keeps_names(observed) {
+    if !observed.keeps(CONTAINER_HOSTS) {
         for (name, found) in &observed.capabilities.kuboard.names {
             match found.in_file.filter(|address| !is_local(*address)) {
                 Some(address) => entries.insert(name, address.to_string()),
@@ -287,7 +286,7 @@ pub(super) fn has_old_servers(observed: &HostFacts) -> bool {
     let is_missed = |found: &Resolution| {
         found.at_next_start.is_some() && found.in_dns.known().is_none_or(Option::is_none)
     };
-    observed.capabilities.kuboard.names.values().any(is_missed) && !observed.keeps(RELOADS)
+    observed.capabilities.kuboard.names.values().any(is_missed)
 }
 
 /// Applies the effects of the start of a container.

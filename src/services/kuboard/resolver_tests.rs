@@ -80,8 +80,8 @@ fn container_gets_the_entries_that_are_not_loopback() {
 }
 
 #[test]
-fn saved_plan_of_an_earlier_version_passes_no_entry() {
+fn entries_stay_while_a_kubeconfig_is_unread() {
     let mut observed = observed("file a 10.0.0.9", None);
-    crate::services::common::earlier_plans::postpone(&mut observed, 1, |_| false);
+    observed.capabilities.postponed.insert(crate::services::common::owners::CONTAINER_HOSTS.to_owned());
     assert!(!differs(&observed));
 }

@@ -29,7 +29,7 @@ pub(super) fn deserves_second_check(observed: &HostFacts, facts: &Facts) -> bool
     let had_it = observed.manifest.get(SIGNS).is_some_and(|signs| signs.contains(SECOND_CHECK));
     let disagrees = |sign: Sign| sign.other_answer(observed).is_some() && sign.is_shown(facts);
 
-    !had_it && Sign::ALL.into_iter().any(disagrees) && !observed.keeps(SECOND_CHECK)
+    !had_it && Sign::ALL.into_iter().any(disagrees)
 }
 
 fn words(is_meant: impl Fn(&Sign) -> bool) -> String {

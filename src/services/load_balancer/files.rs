@@ -18,6 +18,7 @@ use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Network, Part, SecretForm, Sha256Digest};
 use crate::secret::SecretId;
 use crate::services::access::forward;
+use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::template;
 
 use super::place::Placement;
@@ -207,7 +208,7 @@ impl Wanted<'_> {
             host => host.as_str(),
             script => if self.has_judge() || inventory.uses_haproxy() { SCRIPT } else { "" },
             has_judge => self.has_judge(),
-            files => self.verdict_files(),
+            files => format!("{VERDICT_DIRECTORY}/"),
             track_file => if is_older(TRACK_FILE) { "vrrp_track_file" } else { "track_file" },
             machine_script => if inventory.direct_ports().is_empty() { "" } else { MACHINE_SCRIPT },
             interface => place.interface.as_str(),

@@ -15,7 +15,6 @@ use crate::plan::diff::FileWanted;
 use crate::plan::model::{Check, Finding, Severity};
 use crate::render::{RenderError, render};
 use crate::resource::{Content, HostName, Sha256Digest};
-use crate::services::common::earlier_plans;
 use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::shell::quote;
 use crate::template;
@@ -25,15 +24,7 @@ const LINKS: usize = 3;
 
 impl Wanted<'_> {
     pub(super) fn has_judge(self) -> bool {
-        let is_postponed =
-            !self.inventory.uses_haproxy() && self.observed.is_some_and(earlier_plans::lacks_judge);
-        !self.inventory.uses_plain_vrrp() && !is_postponed
-    }
-
-    /// The start of the paths of the files that the judge writes.
-    pub(super) fn verdict_files(self) -> String {
-        let separator = if self.observed.is_some_and(earlier_plans::is_before_1_2) { '.' } else { '/' };
-        format!("{VERDICT_DIRECTORY}{separator}")
+        !self.inventory.uses_plain_vrrp()
     }
 
     /// The script that Keepalived runs: the judge, or else a check of HAProxy.
@@ -86,7 +77,7 @@ impl Wanted<'_> {
             links => links.map(|link| format!("{}={}", in_full(link.ip()), link.port())).collect::<Vec<_>>(),
             health_port => HEALTH_PORT,
             backends,
-            files => self.verdict_files(),
+            files => format!("{VERDICT_DIRECTORY}/"),
             overdue => OVERDUE,
             perl => include_str!("survey.pl"),
             python => include_str!("survey.py"),

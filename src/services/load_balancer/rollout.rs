@@ -15,8 +15,8 @@ use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::access::forward;
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{BALANCER_ADDRESS_JOB, HAPROXY_JOB};
+use crate::services::common::owners::HAPROXY_CFG;
 use crate::services::common::placement;
 use crate::shell::Procedure;
 use crate::shell::TITLE;
@@ -203,7 +203,7 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
 
     let predicted = job.predicted().and_then(|predicted| predicted.balancer.as_ref());
     let live = predicted.and_then(|predicted| predicted.healthy.known()).copied();
-    let is_postponed = job.predicted().is_some_and(earlier_plans::keeps_haproxy);
+    let is_postponed = job.predicted().is_some_and(|predicted| predicted.keeps(HAPROXY_CFG));
     // An empty digest matches every configuration.
     let digest = if is_postponed { String::new() } else { wanted.digest()? };
     let earlier = !is_postponed

@@ -11,7 +11,6 @@ use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::model::{Action, Job, JobId, Reason, Risk, StageId, Step};
 use crate::resource::{Artifact, HostName, ResourceId};
-use crate::services::common::earlier_plans;
 use crate::services::common::jobs::{CLOSE_JOB, DOCKER_JOB, SYSTEM_JOB};
 use crate::services::kuboard::KEEP_FORWARDING;
 use crate::services::{etcd_proxy, kuboard, load_balancer, questdb};
@@ -25,9 +24,6 @@ const CURL: &str = "curl";
 pub(crate) fn collect_packages(jobs: &mut Vec<Job>, inventory: &Inventory, facts: &Facts) {
     for host in inventory.hosts.keys() {
         let Some(observed) = facts.host(host) else { continue };
-        if earlier_plans::is_before_1_5(observed) {
-            continue;
-        }
 
         // A host that downloads an archive would install curl by itself.
         let needs_curl = inventory.transfer == Transfer::Pull && !observed.has_package(CURL);
