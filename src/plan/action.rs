@@ -102,6 +102,9 @@ pub enum Action {
     Package {
         /// Their Debian names.
         names: Vec<String>,
+        /// A package that must neither enable nor start its service.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        unused_service: Option<&'static str>,
     },
     /// Writes settings to a file under `/etc/sysctl.d` and applies them.
     Sysctl {

@@ -33,7 +33,7 @@ pub fn promises(action: &Action) -> Vec<(&'static str, &str)> {
         Action::WriteFile { path, .. } | Action::Sysctl { path, .. } => vec![("file", path)],
         Action::Link { path, .. } => vec![("link", path)],
         Action::User { name, .. } => vec![("user", name)],
-        Action::Package { names } => names.iter().map(|name| ("package", name.as_str())).collect(),
+        Action::Package { names, .. } => names.iter().map(|name| ("package", name.as_str())).collect(),
         Action::Unit { unit, change: UnitChange::Enable, .. } => vec![("unit", unit)],
         _ => Vec::new(),
     }
@@ -88,7 +88,7 @@ fn generic(step: &Step, predicted: &mut HostFacts) {
         Action::User { name, .. } => {
             predicted.users.insert(name.clone(), true);
         }
-        Action::Package { names } => {
+        Action::Package { names, .. } => {
             for name in names {
                 predicted.packages.insert(name.clone(), Some("installed".to_owned()));
             }

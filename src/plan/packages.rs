@@ -4,6 +4,7 @@ use crate::catalog::DOCKER_VERSION;
 use crate::event::Cause;
 use crate::facts::capabilities::{Bundled, Offer};
 use crate::facts::model::{HostFacts, System};
+use crate::inventory::Service;
 use crate::language::{choose, tr};
 use crate::limits;
 use crate::plan::builder::JobBuilder;
@@ -39,7 +40,12 @@ impl JobBuilder<'_, '_> {
         }
 
         let resource = ResourceId::new("package", missing.join("+"));
-        let action = Action::Package { names: missing };
+        // The proxies need only the program. Its unit would use the `haproxy.cfg` of a user's own HAProxy that runs in a container.
+        let inventory = self.inventory();
+        let balances =
+            inventory.uses_haproxy() && Service::LoadBalancer.hosts(inventory).contains(self.host_name());
+        let is_unused = !balances && missing.iter().any(|name| name == "haproxy");
+        let action = Action::Package { names: missing, unused_service: is_unused.then_some("haproxy") };
         self.step(resource, action, Reason::Needed(why.to_owned()), Risk::None, limits::INSTALL);
         true
     }

@@ -37,8 +37,15 @@ pub fn script(job: &Job, transfer: Transfer) -> JobScript {
                         // The next step reloads the units if the unit needs that. Its new link is only read at boot.
                         format!("systemctl enable --quiet --no-reload {}", quote(unit))
                     }
-                    (Action::Package { names }, _) if let Some(parcel) = parcel_before(job, index) => {
-                        format!("add_bundled_packages {}{}", parcel.sha256, words(names))
+                    (Action::Package { names, unused_service }, _)
+                        if let Some(parcel) = parcel_before(job, index) =>
+                    {
+                        format!(
+                            "{}add_bundled_packages {}{}",
+                            unused(*unused_service),
+                            parcel.sha256,
+                            words(names)
+                        )
                     }
                     (step, _) => action(step, transfer),
                 } + &promised(&step.action),
@@ -55,6 +62,11 @@ fn parcel_before(job: &Job, index: usize) -> Option<&Artifact> {
         Action::Stage { artifact } if artifact.product == PACKAGES => Some(artifact),
         _ => None,
     }
+}
+
+/// The argument of `apt_add`.
+fn unused(service: Option<&str>) -> String {
+    service.map(|name| format!("unused_service={}\n", quote(name))).unwrap_or_default()
 }
 
 /// Checks that the result of the step exists.
@@ -102,7 +114,9 @@ fn action(action: &Action, transfer: Transfer) -> String {
         Action::SetAside { path } => format!("set_aside {}", quote(path)),
 
         Action::User { name, home } => format!("add_user {} {}", quote(name), quote(home)),
-        Action::Package { names } => format!("add_packages{}", words(names)),
+        Action::Package { names, unused_service } => {
+            format!("{}add_packages{}", unused(*unused_service), words(names))
+        }
         Action::Sysctl { path, settings } => {
             let content = sysctl_content(settings);
             let pairs: String =

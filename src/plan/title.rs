@@ -43,10 +43,10 @@ pub fn step_title(step: &Step) -> String {
         }
 
         Action::User { name, .. } => tr!("create the system user {name}", "创建系统用户 {name}"),
-        Action::Package { names } if names.len() == 1 => {
+        Action::Package { names, .. } if names.len() == 1 => {
             tr!("install the package {}", "安装软件包 {}", names[0])
         }
-        Action::Package { names } => tr!("install the packages {}", "安装软件包 {}", names.join(", ")),
+        Action::Package { names, .. } => tr!("install the packages {}", "安装软件包 {}", names.join(", ")),
         Action::Sysctl { settings, .. } => {
             let settings: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
             tr!("set {}", "设置 {}", settings.join(", "))

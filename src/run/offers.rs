@@ -68,7 +68,7 @@ async fn ask_own_sources(
 pub(super) fn packages<'p>(plan: &'p Plan, host: &HostName) -> BTreeSet<&'p str> {
     let steps = plan.jobs.iter().filter(|job| job.host == *host).flat_map(|job| &job.steps);
     let names = steps.flat_map(|step| match &step.action {
-        Action::Package { names } => names.as_slice(),
+        Action::Package { names, .. } => names.as_slice(),
         _ => &[],
     });
     names.map(String::as_str).collect()

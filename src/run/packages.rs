@@ -89,7 +89,7 @@ pub(super) fn note(inventory: &Inventory, facts: &Facts, plan: &Plan) -> Option<
             continue;
         };
         for step in &job.steps {
-            if let Action::Package { names } = &step.action {
+            if let Action::Package { names, .. } = &step.action {
                 let names = names.iter().map(|name| local_name(&observed.system, name));
                 by_host.entry(&job.host).or_default().extend(names);
             }

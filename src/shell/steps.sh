@@ -400,9 +400,27 @@ add_packages() {
 
 # apt_add NAME... : container runtimes keep their versions. Without lists, apt_names does not know that Docker needs a second package.
 apt_add() {
+	[ -z "${unused_service:-}" ] || keep_unused "$unused_service"
 	# shellcheck disable=SC2046  # words
 	apt_install $(apt_names "$@") $(dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' containerd containerd.io runc 2>/dev/null | sed -n 's/^installed //p')
 	case " $* " in *' docker.io '*) command -v docker >/dev/null 2>&1 || apt_install docker-cli ;; esac
+}
+
+# keep_unused PACKAGE : until this subshell ends, a Debian package can neither enable nor start its service. The mask is in /run, so
+# a power cut does not leave it behind.
+keep_unused() {
+	[ ! -L "/run/systemd/system/$1.service" ] || return 0
+	trap 'release_unused "$unused_service"' EXIT
+	trap 'exit 1' TERM HUP INT
+	systemctl mask --quiet --runtime "$1.service"
+}
+
+# release_unused PACKAGE : an upgrade of the package enables a unit of which deb-systemd-helper has no record, and starts one whose init script
+# is enabled.
+release_unused() {
+	systemctl unmask --quiet --runtime "$1.service"
+	systemctl disable --quiet "$1.service" 2>/dev/null || return 0
+	DPKG_MAINTSCRIPT_PACKAGE=$1 deb-systemd-helper update-state "$1.service"
 }
 
 # apt_install NAME... : repairs an interrupted dpkg and refreshes the package lists only if the first try fails. An existing

@@ -245,7 +245,8 @@ impl World {
             return Ok(());
         }
         effects(step, host, &self.inventory, &mut self.facts);
-        if matches!(&step.action, Action::Package { names } if names.iter().any(|name| name == "docker.io")) {
+        if matches!(&step.action, Action::Package { names, .. } if names.iter().any(|name| name == "docker.io"))
+        {
             // It depends on this package.
             self.host_mut(host).packages.insert("iptables".to_owned(), Some("1".to_owned()));
         }

@@ -63,7 +63,7 @@ fn by_step(step: &Step) -> String {
     match &step.action {
         Action::Stage { artifact } => tr!("{} transferred", "已传输 {}", artifact.title()),
         Action::Install { artifact, .. } => tr!("{} installed", "已安装 {}", artifact.title()),
-        Action::Package { names } => tr!("{} installed", "已安装 {}", names.join(", ")),
+        Action::Package { names, .. } => tr!("{} installed", "已安装 {}", names.join(", ")),
         Action::Image { image, .. } => tr!("image {image} installed", "已安装镜像 {image}"),
         Action::WriteFile { path, .. } => tr!("{path} written", "已写入 {path}"),
         Action::Secret { id, .. } => tr!("secret {id} stored", "已保存敏感信息 {id}"),

@@ -240,7 +240,7 @@ mod tests {
             Action::Remove { path: path() },
             Action::SetAside { path: path() },
             Action::User { name: "x".to_owned(), home: path() },
-            Action::Package { names: vec!["docker.io".to_owned()] },
+            Action::Package { names: vec!["docker.io".to_owned()], unused_service: None },
             Action::Sysctl { path: path(), settings: [].into() },
             Action::Image { image: "x".to_owned(), source: ImageSource::Mirror { name: "x".to_owned() } },
             Action::Container { spec, change: ContainerChange::Run },

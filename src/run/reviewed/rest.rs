@@ -35,7 +35,7 @@ impl SavedPlan {
             Action::Unit { unit, change, .. } if STARTS.contains(change) => STARTS
                 .into_iter()
                 .any(|change| has_title_of(Action::Unit { unit: unit.clone(), change, stamp: Vec::new() })),
-            Action::Package { names } => names.iter().all(|name| self.installs(job, name)),
+            Action::Package { names, .. } => names.iter().all(|name| self.installs(job, name)),
             Action::Call(_) => has_title_of(step.action.clone()),
             Action::Container { spec, .. } => {
                 let runs = [Risk::None, Risk::Restart, Risk::Replace]

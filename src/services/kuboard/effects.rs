@@ -21,7 +21,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     let Some(predicted) = facts.host_mut(host) else { return };
 
     match &step.action {
-        Action::Package { names }
+        Action::Package { names, .. }
             if names.iter().any(|name| name == DOCKER_PACKAGE)
                 && predicted.docker == Observed::Known(None) =>
         {

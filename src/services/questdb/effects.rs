@@ -15,7 +15,7 @@ pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut 
     super::restore::effects(step, predicted);
 
     match &step.action {
-        Action::Package { names } if names.iter().any(|name| name == JAVA_PACKAGE) => {
+        Action::Package { names, .. } if names.iter().any(|name| name == JAVA_PACKAGE) => {
             predicted.questdb.get_or_insert_default().java = Some(JAVA_NEEDED);
         }
         Action::Unit { unit, change: UnitChange::Start | UnitChange::Restart, .. } if unit == UNIT => {

@@ -100,16 +100,18 @@ fn merge(jobs: &mut Vec<Job>, mut merged: Job, needs_curl: bool, chosen: impl Fn
 /// The step that replaces these. It may take as long as all of them.
 fn transaction(installations: &[Step], adds_curl: bool) -> Step {
     let mut names = BTreeSet::from_iter(adds_curl.then(|| CURL.to_owned()));
+    let mut unused_service = None;
     for step in installations {
-        if let Action::Package { names: more } = &step.action {
+        if let Action::Package { names: more, unused_service: unused } = &step.action {
             names.extend(more.iter().cloned());
+            unused_service = unused_service.or(*unused);
         }
     }
 
     let names = Vec::from_iter(names);
     Step {
         resource: ResourceId::new("package", names.join("+")),
-        action: Action::Package { names },
+        action: Action::Package { names, unused_service },
         reason: Reason::Needed(tr!("the services on this host need them", "这台主机上的服务需要它们")),
         risk: Risk::None,
         limit: installations.iter().map(|step| step.limit).sum(),

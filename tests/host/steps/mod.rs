@@ -544,7 +544,7 @@ fn step_without_result_fails() {
         for (fake, action, why) in [
             (
                 "add_packages() { :; }; command() { false; }",
-                Action::Package { names: vec!["docker.io".into()] },
+                Action::Package { names: vec!["docker.io".into()], unused_service: None },
                 "no command docker",
             ),
             (
