@@ -50,9 +50,6 @@ pub(crate) struct Balancer {
     /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub haproxy_exporter: Option<bool>,
-    /// Whether `pidof haproxy` finds one of our proxies; observed only beside a Keepalived of the user.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub pidof_finds_proxy: bool,
     /// Whether a replica behind the floating address has answered with something else than the version page.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_version_page: bool,

@@ -17,7 +17,6 @@ use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::{Action, Reason, Risk, Severity, Step};
-use crate::profile::{ETCD_PROXY_PROCESS, METRICS_PROCESS};
 use crate::resource::{HostName, ResourceId};
 use crate::services::access;
 use crate::services::common::jobs::SYSTEM_JOB;
@@ -42,11 +41,8 @@ pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         let procedure = Procedure::new("system.programs", include_str!("probe.sh"), args);
         requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
     }
-    if runs_haproxy(inventory, host) && !Service::LoadBalancer.hosts(inventory).contains(host) {
-        let args = [("proxies", format!("{ETCD_PROXY_PROCESS} {METRICS_PROCESS}"))];
-        let procedure = Procedure::new("system.pidof", include_str!("pidof.sh"), args)
-            .only_if(&format!("is_active {}", units::KEEPALIVED.name));
-        requests.probes.push(Probe { procedure, limit: Some(limits::ANSWER), parse: read });
+    if runs_haproxy(inventory, host) {
+        requests.units.entry(units::KEEPALIVED.name.to_owned()).or_default();
     }
     if inventory.monitored_services(host).contains(&Service::LoadBalancer) {
         let procedure = Procedure::new("system.exporter", include_str!("exporter.sh"), []);
@@ -77,8 +73,6 @@ fn read(output: &str, facts: &mut HostFacts) {
             capabilities.selinux_booleans.insert(name.to_owned(), state == "on");
         } else if name == "exporter" {
             capabilities.balancer.haproxy_exporter = text.parse().ok();
-        } else if name == "pidof" {
-            capabilities.balancer.pidof_finds_proxy = true;
         } else if name == "docker-from" {
             let mut words = text.split_whitespace().map(str::to_owned);
             capabilities.kuboard.unpackaged_docker = words.next().map(|path| match path.as_str() {
@@ -116,7 +110,7 @@ pub(crate) fn prepare(builder: &mut PlanBuilder<'_>) {
             continue;
         }
         let mut job = builder.installation(SYSTEM_JOB, STAGE, host);
-        report_pidof(&mut job);
+        report_foreign_check(&mut job);
         if job.predicted().is_some_and(|predicted| predicted.system.package_manager.is_some()) {
             job.packages(&INSTALLED_TOOLS, choose("to unpack archives", "用于解开安装包"));
         }
@@ -150,18 +144,23 @@ fn close_state_directories(builder: &mut PlanBuilder<'_>) {
     }
 }
 
-/// Warns if the user's Keepalived may take one of our proxies for its HAProxy, and so keep its address after that has stopped.
-fn report_pidof(job: &mut JobBuilder<'_, '_>) {
+/// Warns if the user's Keepalived may take one of our proxies for its HAProxy, and so keep its address after that has stopped. Only
+/// SELinux keeps the units from hiding the name.
+fn report_foreign_check(job: &mut JobBuilder<'_, '_>) {
+    let (inventory, host) = (job.inventory(), job.host_name());
+    let has_proxy = runs_haproxy(inventory, host) && !Service::LoadBalancer.hosts(inventory).contains(host);
     let is_at_risk = job.predicted().is_some_and(|predicted| {
-        predicted.capabilities.balancer.pidof_finds_proxy && !Service::LoadBalancer.is_installed(predicted)
+        predicted.system.has_selinux()
+            && predicted.runs(units::KEEPALIVED.name)
+            && !Service::LoadBalancer.is_installed(predicted)
     });
-    if !is_at_risk {
+    if !has_proxy || !is_at_risk {
         return;
     }
 
     let message = tr!(
-        "Your own Keepalived is running on this host, and `pidof haproxy` also finds one of kuboard-ha's proxies. If Keepalived uses that command to check your HAProxy, it will never notice when your HAProxy stops.",
-        "这台主机上运行着你自己的 Keepalived，而 `pidof haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这种方式检查你的 HAProxy，就发现不了 HAProxy 已停止。"
+        "Your own Keepalived is running on this host. With SELinux, `pidof haproxy` and `pgrep -f haproxy` also find kuboard-ha's proxies. If Keepalived uses such a command to check your HAProxy, it will never notice when your HAProxy stops.",
+        "这台主机上运行着你自己的 Keepalived。启用 SELinux 时，`pidof haproxy` 和 `pgrep -f haproxy` 也会找到 kuboard-ha 的代理。如果 Keepalived 用这类命令检查你的 HAProxy，就发现不了 HAProxy 已停止。"
     );
     let hint = tr!(
         "in Keepalived's `vrrp_script`, use `systemctl is-active --quiet haproxy` instead",
