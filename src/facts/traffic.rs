@@ -89,6 +89,8 @@ pub(crate) struct LocalClient {
     pub to: SocketAddr,
     /// The first process of a container, or a user.
     pub who: String,
+    #[serde(default)]
+    pub is_user: bool,
 }
 
 impl super::Facts {

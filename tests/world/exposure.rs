@@ -2,10 +2,9 @@
 //! after any step.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use kuboard_ha::facts::model::{HostFacts, Observed};
-use kuboard_ha::inventory::EtcdTls;
 use kuboard_ha::plan::model::{Action, Step};
 use kuboard_ha::resource::HostName;
 
@@ -25,7 +24,7 @@ impl World {
         let mut found = BTreeSet::new();
         for host in self.facts.hosts.keys().filter(|host| !self.unreachable.contains_key(*host)) {
             let Some(observed) = self.facts.host(host) else { continue };
-            found.extend(self.open_loopback(host, observed));
+            found.extend(self.open_to_users(host, observed));
             found.extend(self.open_ports(host));
             found.extend(self.open_proxies(host));
             found.extend(self.readable_secrets(host, observed));
@@ -52,28 +51,31 @@ impl World {
         }
     }
 
-    /// With TLS for clients, a member still listens on loopback without it.
-    fn open_loopback(&self, host: &HostName, observed: &HostFacts) -> Option<String> {
-        let urls = self.setting(host, "ETCD_LISTEN_CLIENT_URLS")?;
-        let clients = &self.inventory.etcd.clients;
-        if self.inventory.etcd.tls != EtcdTls::All
-            || !urls.contains("https://")
-            || clients.iter().any(|network| network.base().is_loopback())
-        {
-            return None;
+    /// The users of a host may reach no port of a running member, unless `etcd.clients` has the address from which they connect.
+    fn open_to_users(&self, host: &HostName, observed: &HostFacts) -> Vec<String> {
+        let Some(own) = self.inventory.hosts.get(host).map(|host| host.address) else { return Vec::new() };
+        let etcd = &self.inventory.etcd;
+        let is_listed = |address: IpAddr| etcd.clients.iter().any(|all| all.contains(&address.into()));
+
+        let mut sockets = Vec::new();
+        for server in self.etcd.keys().filter(|server| !is_listed(own) && self.admits(server, ETCD, own)) {
+            for name in ["ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS"] {
+                let Some(urls) = self.setting(server, name) else { continue };
+                let all =
+                    urls.split(',').filter_map(|url| url.split_once("://")?.1.parse::<SocketAddr>().ok());
+                sockets
+                    .extend(all.filter(|to| !to.ip().is_loopback() || server == host && !is_listed(to.ip())));
+            }
         }
 
-        let port = urls.split(',').find_map(|url| url.strip_prefix("http://127.0.0.1:"))?;
-        let rule = format!("daddr 127.0.0.1 tcp dport {port} meta skuid != 0 ");
-        let is_loaded = self.configuration(host, OUTGOING_UNIT).is_some_and(|script| script.contains(&rule));
         let lasts =
             observed.units.get(OUTGOING_UNIT).and_then(Option::as_ref).is_some_and(|unit| unit.enabled);
         let has_filter = has_docker(observed)
             || ["iptables", "nftables"]
                 .iter()
                 .any(|name| matches!(observed.packages.get(*name), Some(Some(_))));
-
-        (!(is_loaded && lasts && has_filter)).then(|| format!("every user on {host} can reach etcd"))
+        sockets.retain(|to| !(lasts && has_filter) || self.lets_user_out(host, "nobody", *to));
+        sockets.iter().map(|to| format!("every user on {host} can reach etcd at {to}")).collect()
     }
 
     /// Strangers may reach no port of etcd or QuestDB. Other containers may reach none that needs no certificate.

@@ -43,8 +43,9 @@ type Lists = BTreeMap<(HostName, &'static str), Option<String>>;
 /// Who opens a connection.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Client {
-    /// A process without an access list, such as a probe or the proxy to etcd.
+    /// A process of root, such as a probe.
     Process,
+    Proxy,
     Member,
     Container(IpAddr),
 }
@@ -148,11 +149,19 @@ impl World {
         for rule in script.split(&destination).skip(1).filter_map(|rest| rest.lines().next()) {
             match rule.split(' ').collect::<Vec<_>>()[..] {
                 [_, "saddr", network, "accept"] if holds(network, source) => return true,
-                [.., "drop"] => return false,
+                ["fib", .., "drop"] => return false,
                 _ => {}
             }
         }
         true
+    }
+
+    /// Whether the loaded rules of a host let one of its users connect.
+    pub(super) fn lets_user_out(&self, host: &HostName, user: &str, to: SocketAddr) -> bool {
+        let Some(script) = self.configuration(host, OUTGOING_UNIT) else { return true };
+        let users = script.lines().find_map(|line| line.strip_prefix("users=")).unwrap_or_default();
+        let rule = format!(" daddr {} tcp dport {} $others drop", to.ip(), to.port());
+        !script.contains(&rule) || users.split(['\'', ' ']).any(|name| name == user)
     }
 
     fn address_of(&self, host: &HostName) -> Option<IpAddr> {
@@ -176,10 +185,13 @@ impl World {
     /// Whether the filters of both hosts let a client on `from` connect to a port of `to`.
     pub(super) fn passes(&self, client: Client, from: &HostName, to: &HostName, port: u16) -> bool {
         let (Some(own), Some(server)) = (self.source_of(from), self.address_of(to)) else { return false };
+        let admits_user = |user| self.lets_user_out(from, user, (server, port).into());
         let (source, leaves) = match client {
             Client::Process if from == to => return true,
+            Client::Proxy if from == to => return admits_user("kuboard-etcd-proxy"),
             Client::Process => (own, true),
-            Client::Member => (own, self.systemd_admits(from, ETCD, server)),
+            Client::Proxy => (own, admits_user("kuboard-etcd-proxy")),
+            Client::Member => (own, self.systemd_admits(from, ETCD, server) && admits_user("etcd")),
             Client::Container(address) if from == to => (address, true),
             Client::Container(address) => (own, self.lets_out(from, address, (server, port).into())),
         };
@@ -223,7 +235,7 @@ impl World {
         let address = self.filters.containers.get(host).filter(|_| self.inventory.address(host).is_ipv4());
         let replica = address.map_or(Client::Process, |address| Client::Container(*address));
         let (etcd_client, endpoints) = if environment.contains("KUBOARD_ETCD_ENDPOINTS=169.254.") {
-            (Client::Process, observed.and_then(|observed| text(observed, PROXY)).unwrap_or_default())
+            (Client::Proxy, observed.and_then(|observed| text(observed, PROXY)).unwrap_or_default())
         } else {
             (replica, environment)
         };

@@ -55,6 +55,14 @@ pub(crate) fn lists(inventory: &Inventory) -> Vec<ForwardList> {
     lists
 }
 
+/// The ports of the load balancer that lead to etcd.
+pub(crate) fn sockets_to_etcd(inventory: &Inventory) -> Vec<SocketAddr> {
+    let Some(balancer) = &inventory.load_balancer else { return Vec::new() };
+    let members = sockets(Service::Etcd, inventory);
+    let ports = balancer.forward.keys().filter(|port| !members.is_disjoint(&behind(balancer, **port)));
+    ports.map(|port| SocketAddr::new(balancer.address, *port)).collect()
+}
+
 /// Returns where a service with an access list listens.
 pub(super) fn sockets(service: Service, inventory: &Inventory) -> BTreeSet<SocketAddr> {
     let ports = service.restricted_ports(inventory);

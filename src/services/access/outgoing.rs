@@ -4,12 +4,12 @@
 //! the present clients. Only then may a list admit the host, or a member start. They narrow when the replicas have moved or left.
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
 use super::filter_unit::FilterUnit;
 use super::list::AccessList;
 use super::networks;
-use super::outgoing_rules::{Rules, services_of, sockets};
+use super::outgoing_rules::{HAPROXY_USER, Rules, services_of, sockets};
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -23,8 +23,10 @@ use crate::plan::goal::Goal;
 use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
-use crate::services::common::jobs::{CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB};
-use crate::services::common::names::{CONTAINER, ETCD_USER, proxy_network};
+use crate::services::common::jobs::{
+    CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB, PROXY_INSTALL_JOB,
+};
+use crate::services::common::names::{CONTAINER, ETCD_USER, PROXY_HOME, PROXY_USER, proxy_network};
 use crate::services::common::placement::{Placement, Presence};
 use crate::services::common::units::{DOCKER, ETCD, OUTGOING};
 use crate::services::recovery;
@@ -52,13 +54,15 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
         return;
     }
 
-    let ports: BTreeSet<String> = rules.admitted.keys().map(|to| format!("dport = :{}", to.port())).collect();
+    let sockets = rules.admitted.keys().chain(&rules.guarded);
+    let ports: BTreeSet<String> = sockets.map(|to| format!("dport = :{}", to.port())).collect();
     let key = rules.script().map(|script| script.key(&[].into()).to_string());
     let args = [
         ("script", SCRIPT.to_owned()),
         ("key", key.unwrap_or_default()),
         ("ports", Vec::from_iter(ports).join(" or ")),
         ("container", CONTAINER.to_owned()),
+        ("users", [ETCD_USER, PROXY_USER, HAPROXY_USER].join(" ")),
     ];
     let procedure = Procedure::new("access.outgoing", include_str!("outgoing.sh"), args);
     requests.probes.push(Probe { procedure, limit: Some(limits::PROBE), parse: read });
@@ -70,7 +74,8 @@ fn read(output: &str, facts: &mut HostFacts) {
 }
 
 fn client(line: &str) -> Option<LocalClient> {
-    let mut words = line.splitn(3, ' ');
+    let mut words = line.splitn(4, ' ');
+    let is_user = words.next()? == "user";
     let from: SocketAddr = words.next()?.parse().ok()?;
     let to: SocketAddr = words.next()?.parse().ok()?;
 
@@ -78,6 +83,7 @@ fn client(line: &str) -> Option<LocalClient> {
         from: from.ip().to_canonical(),
         to: (to.ip().to_canonical(), to.port()).into(),
         who: words.next()?.to_owned(),
+        is_user,
     })
 }
 
@@ -95,7 +101,6 @@ pub(crate) fn foreign_clients<'f>(
     }
 
     let rules = Rules::wanted(inventory, host, &networks::container_networks(inventory, observed));
-    let loopback = rules.loopback_port.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
 
     let mut foreign = Vec::new();
     for client in &observed.capabilities.network.local_clients {
@@ -103,8 +108,8 @@ pub(crate) fn foreign_clients<'f>(
         let is_refused =
             admitted.is_some_and(|all| !all.iter().any(|network| network.contains(&client.from.into())));
 
-        if Some(client.to) == loopback {
-            foreign.push((Service::Etcd, client));
+        if client.is_user {
+            foreign.extend(rules.guarded.contains(&client.to).then_some((Service::Etcd, client)));
         } else if is_refused {
             let mut services = Service::RESTRICTED.into_iter();
             let service = services.find(|service| sockets(inventory, *service).contains(&client.to));
@@ -141,11 +146,6 @@ pub(crate) fn before_replica(builder: &PlanBuilder<'_>, host: &HostName) -> Opti
 
 /// Adds the first part for all hosts that the list of a service admits. Returns the jobs that must end before that list changes.
 pub(super) fn close_clients(builder: &mut PlanBuilder<'_>, service: Service) -> Vec<JobId> {
-    // An urgent repair must not depend on other hosts.
-    if builder.only_repairs {
-        return Vec::new();
-    }
-
     let (inventory, facts) = (builder.inventory, builder.observed);
     let clients = inventory.hosts.keys().filter(|host| admitting(inventory, facts, host).contains(&service));
     clients.filter_map(|host| close(builder, host)).collect()
@@ -193,18 +193,30 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
             needed.protect_former(inventory, [host, server], service, replica.as_ref());
         }
     }
+    needed.admit_services(|service| service.is_installed(observed));
+
     let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
-    let is_ready =
-        is_loaded(observed) && present.protect_all_of(&needed) && !stops_replica(inventory, facts, host);
+    let are_enough = if builder.only_repairs {
+        // An urgent repair waits for a host only if it would open a new socket to that host.
+        present.know_servers_of(&needed)
+    } else {
+        present.protect_all_of(&needed)
+            && present.users.is_superset(&needed.users)
+            && !stops_replica(inventory, facts, host)
+    };
+    let is_ready = is_loaded(observed) && are_enough;
     if is_ready || !can_close(builder, host, observed, &needed) {
         return None;
     }
 
     builder.stage(STAGE, choose("Operating system", "操作系统"));
     let mut job = builder.job(CLOSE_JOB, STAGE, host);
-    if needed.loopback_port.is_some() {
-        // The rule has the number of this user.
+    // The rules have the numbers of these users.
+    if inventory.etcd.hosts.contains(host) {
         job.user(ETCD_USER, &inventory.etcd.data_dir);
+    }
+    if Service::EtcdProxy.hosts(inventory).contains(host) && inventory.etcd.is_present() {
+        job.user(PROXY_USER, PROXY_HOME);
     }
     if let Err(error) = load(&mut job, observed, &needed.and(present)) {
         job.defect("access.template", &error);
@@ -225,7 +237,7 @@ fn can_close(builder: &PlanBuilder<'_>, host: &HostName, observed: &HostFacts, r
     // The second part has no rules for former servers. The unit loads them as soon as the host has a filter.
     let has_former_server = !former_servers(inventory, builder.observed).is_empty();
     let is_needed =
-        has_filter || observed.has_written(SCRIPT) || rules.loopback_port.is_some() || has_former_server;
+        has_filter || observed.has_written(SCRIPT) || !rules.guarded.is_empty() || has_former_server;
 
     let knows_replica = !inventory.kuboard.hosts.contains(host) || networks::has_bridge(inventory, observed);
     !starts_nothing && is_needed && knows_replica && !belongs_to_other_cluster(inventory, observed)
@@ -249,12 +261,10 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
         let Some(observed) = facts.host(host) else {
             continue;
         };
-        let rules = Rules::wanted(
-            inventory,
-            host,
-            &networks::admitted(inventory, builder.predicted(host).unwrap_or(observed)),
-        );
-        let script = builder.predicted(host).and_then(|predicted| predicted.own_text(SCRIPT));
+        let predicted = builder.predicted(host).unwrap_or(observed);
+        let mut rules = Rules::wanted(inventory, host, &networks::admitted(inventory, predicted));
+        rules.admit_services(|service| service.is_installed(predicted));
+        let script = predicted.own_text(SCRIPT);
         let (has_script, present) = (script.is_some(), Rules::parse(script.unwrap_or_default()));
         // The list of a former server that keeps running still admits this host.
         let rules = rules.keeping(&present, &still_serve);
@@ -267,9 +277,8 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
             // The rules may need iptables, which is installed with Docker.
             job.after([&JobId::new(DOCKER_JOB, host)]);
         }
-        if rules.loopback_port.is_some() {
-            job.after([&JobId::new(ETCD_INSTALL_JOB, host)]);
-        }
+        // They create the users.
+        job.after(&[ETCD_INSTALL_JOB, PROXY_INSTALL_JOB].map(|name| JobId::new(name, host)));
         let cuts_off_replica = networks::is_on_default_bridge(observed) || leaving.contains(&host);
         if !is_awaited && (cuts_off_replica || has_script || observed.has_written(SCRIPT)) {
             job.after_milestone(Milestone::ReplicaReady).after_milestone(Milestone::Retired);
@@ -291,13 +300,10 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
 
 fn report_other_cluster(job: &mut JobBuilder<'_, '_>) {
     let message = choose(
-        "Containers on this host can reach etcd or QuestDB, because the firewall rules that should block this access belong to a different cluster on the same host.",
-        "这台主机上的容器能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
+        "Containers and users on this host can reach etcd or QuestDB, because the firewall rules that should block this access belong to a different cluster on the same host.",
+        "这台主机上的容器和用户能访问 etcd 或 QuestDB，因为这里的拦截规则属于另一个集群。",
     );
-    let hint = tr!(
-        "give each cluster its own hosts, or set etcd.tls: all",
-        "让每个集群使用各自的主机，或者设置 etcd.tls: all"
-    );
+    let hint = tr!("give each cluster its own hosts", "让每个集群使用各自的主机");
     job.find(Severity::Warning, OPEN, message.to_owned(), hint);
 }
 
@@ -320,8 +326,8 @@ fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Re
             (
                 TITLE,
                 tr!(
-                    "block other containers from reaching etcd and QuestDB",
-                    "阻止其他容器访问 etcd 和 QuestDB"
+                    "block other containers and users from reaching etcd and QuestDB",
+                    "阻止其他容器和用户访问 etcd 和 QuestDB"
                 ),
             ),
         ];
@@ -330,10 +336,8 @@ fn load(job: &mut JobBuilder<'_, '_>, observed: &HostFacts, rules: &Rules) -> Re
             r#"systemctl reload-or-restart "$unit" || fail "$(journalctl -q -n 5 -o cat -u "$unit")""#,
             args,
         );
-        let reason = Reason::Needed(tr!(
-            "after NAT, their traffic comes from this host's address",
-            "经过 NAT 后，它们使用这台主机的地址"
-        ));
+        let reason =
+            Reason::Needed(tr!("their traffic comes from this host's address", "它们使用这台主机的地址"));
         job.call(ResourceId::new("unit", OUTGOING.name), load, reason, risk, limits::QUICK);
     }
     Ok(())
@@ -346,7 +350,7 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: boo
     let has_replica = job.inventory().kuboard.hosts.contains(job.host_name());
     let lacks_docker = predicted.docker.known() == Some(&None);
     let has_iptables = predicted.has_package("iptables") || has_replica && !lacks_docker;
-    let is_open = rules.loopback_port.is_some() && !has_iptables;
+    let is_open = !rules.guarded.is_empty() && !has_iptables;
     let has_firewalld = predicted.system.firewall.as_deref() == Some("firewalld");
     if predicted.has_package("nftables") || !(is_open || has_firewalld) {
         return;
@@ -357,7 +361,9 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: boo
     let is_offered =
         matches!(predicted.offer(package), Offer::Version(_) | Offer::Unknown | Offer::Unanswered);
     let install = predicted.system.install_command(package);
-    if rules_change && is_offered {
+    // A missing package blocks only a new etcd, so that a running one can still be repaired.
+    let is_new = is_open && !job.observed().reached().any(|observed| Service::Etcd.is_installed(observed));
+    if rules_change && is_offered || is_new {
         job.packages(
             &[package],
             choose(
@@ -367,8 +373,8 @@ fn provide_filter(job: &mut JobBuilder<'_, '_>, rules: &Rules, rules_change: boo
         );
     } else if is_open {
         let message = choose(
-            "Any user on this host can reach etcd without a certificate, because the host has neither nftables nor iptables.",
-            "这台主机既没有 nftables 也没有 iptables，所以它的每个用户都能不用证书访问 etcd。",
+            "Any user on this host can reach etcd, because the host has neither nftables nor iptables.",
+            "这台主机既没有 nftables 也没有 iptables，所以它的每个用户都能访问 etcd。",
         );
         let hint = tr!("install one of them:\n  {install}", "请安装其中之一：\n  {install}");
         job.find(Severity::Warning, OPEN, message.to_owned(), hint);

@@ -14,6 +14,9 @@ use crate::services::common::units;
 pub(crate) const VERDICT_DIRECTORY: &str = "/run/keepalived.kuboard-ha";
 /// The system user of etcd.
 pub(crate) const ETCD_USER: &str = "etcd";
+/// The system user of the proxy to etcd, and its home directory.
+pub(crate) const PROXY_USER: &str = "kuboard-etcd-proxy";
+pub(crate) const PROXY_HOME: &str = "/etc/kuboard-etcd-proxy";
 /// The name of a replica's container.
 pub const CONTAINER: &str = "kuboard";
 /// The environment of a replica.

@@ -16,19 +16,19 @@ use crate::profile::ETCD_PROXY_PROCESS;
 use crate::render::{RenderError, render};
 use crate::resource::{Content, Part, SecretForm};
 use crate::secret::SecretId;
-use crate::services::common::{owners, units};
+use crate::services::common::{names, owners, units};
 use crate::services::etcd::tls::certificates;
 use crate::template;
 
 /// The system user.
-pub const USER: &str = "kuboard-etcd-proxy";
+pub const USER: &str = names::PROXY_USER;
 const OWNER: &str = "kuboard-etcd-proxy:kuboard-etcd-proxy";
 /// The unit's name.
 pub const UNIT: &str = units::ETCD_PROXY.name;
 /// The unit's file.
 pub const UNIT_FILE: &str = units::ETCD_PROXY.file;
 /// The folder of the other files.
-pub const FOLDER: &str = "/etc/kuboard-etcd-proxy";
+pub const FOLDER: &str = names::PROXY_HOME;
 /// HAProxy's configuration.
 pub const CONFIGURATION: &str = owners::PROXY_CFG;
 /// The certificates of the authorities.

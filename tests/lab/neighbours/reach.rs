@@ -174,9 +174,14 @@ pub fn public_password(lab: &Lab) {
 
 /// One of the two hosts has nftables, the other iptables.
 pub fn loopback(lab: &Lab) {
-    lab.inventory.turn_tls_on();
+    let before = lab.inventory.text();
+    lab.inventory.write(&before.replacen("clients: [", "clients: [127.0.0.1, ", 1));
+    lab.up();
     connect(lab, "node-1", USER, "127.0.0.1");
-    lab.run(&["plan"]).exits(0).says("the user with uid:65534");
+
+    lab.inventory.write(&before);
+    lab.inventory.turn_tls_on();
+    lab.run(&["up"]).exits(5).says("the user with uid:65534");
     lab.exec("node-1", "systemctl stop client");
     built(lab);
 
