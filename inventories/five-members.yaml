@@ -21,7 +21,6 @@ hosts:
 etcd:
   hosts: [etcd1, etcd2, etcd3, etcd4, etcd5]
   version: 3.5.33
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
   data_dir: /data/etcd                # a separate disk, because etcd waits for the disk at each write
   heartbeat_interval: 500ms           # about the round-trip time between the sites
   election_timeout: 10s               # at least five heartbeats, at most 50 s

@@ -8,7 +8,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [node-1, node-2, node-3]
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
   # `kubeadm reset` empties /var/lib/etcd, and the etcd of Kubernetes has the usual ports.
   data_dir: /var/lib/kuboard-etcd
   client_port: 12379

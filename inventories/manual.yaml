@@ -19,7 +19,6 @@ hosts:
 
 etcd:
   hosts: [etcd1, etcd2, etcd3]        # with three members, any one can fail
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: questdb                       # the audit log

@@ -27,7 +27,6 @@ hosts:
 etcd:
   hosts: [etcd1, etcd2, etcd3]
   version: 3.5.33
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
   download:
     url: downloads/etcd-v{version}-linux-{arch}.tar.gz
 

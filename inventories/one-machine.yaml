@@ -12,7 +12,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [server]                     # if the only member loses its disk, only a backup helps
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: server

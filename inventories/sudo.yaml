@@ -24,7 +24,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [etcd1, etcd2, etcd3]
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: questdb

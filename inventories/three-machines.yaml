@@ -16,7 +16,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [node-1, node-2, node-3]
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: node-1

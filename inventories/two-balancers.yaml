@@ -19,7 +19,6 @@ hosts:
 etcd:
   hosts: [etcd1, etcd2, etcd3]
   version: 3.5.33                     # the manual uses 3.5.6; later releases fix data loss and security problems
-  tls: all                            # otherwise, every user of these hosts can read the kubeconfigs
 
 questdb:
   host: questdb

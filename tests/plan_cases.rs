@@ -10,7 +10,7 @@
 //! - `goal`: `rotate-secrets`, `rotate-agent-key`, `adopt`, `back-up`, `abandon-restore`, `accept-data-loss`,
 //!   `down`, `uninstall`, `delete-data`, `prepare` or `restore SOURCE`; otherwise the hosts match the inventory.
 //! - `member`: the host whose data `restore` saves as SOURCE first.
-//! - `why`: why the cluster lacks `etcd.tls: all`, unless it is about TLS or about the cluster of Kuboard's manual.
+//! - `why`: why the cluster lacks TLS, unless it is about TLS or about the cluster of Kuboard's manual.
 //! - `show`: only jobs with this in their name are listed, the others counted.
 //! - `patch`: a merge patch on the facts that a look gives then, for what no event says.
 

@@ -33,7 +33,7 @@ release_clusters=(
 )
 
 # The oldest version that the lab can run, and the last release.
-release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_8_)
+release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_9_)
 
 # joined SEPARATOR WORD...
 joined() {

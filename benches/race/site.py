@@ -49,8 +49,7 @@ class Site:
         tree["transfer"] = "pull"
         tree["etcd"]["hosts"] = self.groups["etcd"]
         # The other tools build the cluster of Kuboard's manual, which has no TLS.
-        if not self.has_tls:
-            del tree["etcd"]["tls"]
+        tree["etcd"]["tls"] = "all" if self.has_tls else "none"
         tree["etcd"].setdefault("settings", {})["ETCD_SNAPSHOT_COUNT"] = str(self.snapshot_count)
         tree["questdb"]["host"] = self.groups["questdb"][0]
         # The benchmark connects to etcd and QuestDB from this machine.

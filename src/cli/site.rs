@@ -20,6 +20,7 @@ use crate::cli::output::text::Canvas;
 use crate::cli::secrets::ThisMachine;
 use crate::cli::{files, missing_files, secrets};
 use crate::codes::{LOAD_BALANCER_ROUTER_ID_DERIVED, NOT_COMPARED};
+use crate::facts::Facts;
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
 use crate::language::counted;
@@ -162,6 +163,11 @@ impl Site {
         let mut advice = if phase.is_on_old_host() { Vec::new() } else { self.advice.clone() };
         advice.extend_from_slice(&phase.findings);
         Self { inventory: phase.inventory.clone(), goal: phase.goal.clone(), advice, ..self.clone() }
+    }
+
+    /// The site with the defaults that these hosts get.
+    pub(crate) fn in_effect(&self, facts: &Facts) -> Self {
+        Self { inventory: self.target().in_effect(facts), ..self.clone() }
     }
 
     /// The cluster for a run.

@@ -61,7 +61,7 @@ const TABLE: &[(&str, &[Treatment])] = &[
     (super::ETCD_SLOW_DISK, &[Measurement, Standing]),
     (super::HOST_SLOW, &[Measurement, Standing]),
     ("etcd.version-advised-against", &[Standing]),
-    ("etcd.no-tls", &[Standing]),
+    (super::ETCD_NO_TLS, &[Standing]),
     (super::FILE_FOREIGN, &[OfOtherCluster]),
     (super::PORT_TAKEN, &[OfOtherCluster]),
     (super::UNIT_FOREIGN, &[OfOtherCluster]),

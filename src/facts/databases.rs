@@ -13,6 +13,9 @@ use super::service::EtcdFacts;
 pub(crate) struct Etcd {
     /// When the member last wrote to its write-ahead log, in seconds since 1970.
     pub etcd_written: u64,
+    /// Whether OpenSSL 3 of the RHEL family runs in FIPS mode.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_fips: bool,
     /// Whether the member refuses requests without the name of a user.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub etcd_requires_user: bool,

@@ -20,6 +20,7 @@ use crate::facts::service::{
     ApiserverAnswer, BackupFacts, BalancerFacts, EtcdFacts, EtcdProxyFacts, KuboardFacts, QuestdbFacts,
 };
 use crate::facts::shutdown::LeftoverFacts;
+use crate::inventory::EtcdTls;
 use crate::language::{choose, tr};
 use crate::resource::{Arch, ContentKey, HostName, Network, Sha256Digest};
 use crate::secret::{Fingerprint, SecretId};
@@ -66,6 +67,19 @@ pub struct Facts {
     /// Connections that were tested because services will need them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connections: Vec<ConnectionTest>,
+    #[serde(skip)]
+    pub run: RunFacts,
+}
+
+/// What `planner::defaults` must know about the run that has observed the hosts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RunFacts {
+    /// Whether it asks the package managers about each package that its plan needs.
+    pub asks_for_packages: bool,
+    /// The value of `etcd.tls` in its first plan.
+    pub etcd_tls: Option<EtcdTls>,
+    /// Whether it has begun with a cluster that was not ready for a new default.
+    pub postpones_defaults: bool,
 }
 
 impl Facts {

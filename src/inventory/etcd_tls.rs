@@ -7,16 +7,25 @@ use serde::Serialize;
 use super::Inventory;
 
 /// Which connections to etcd are encrypted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EtcdTls {
     /// No connection, as in Kuboard's manual.
-    #[default]
     None,
     /// Those between the members.
     Peers,
     /// Also those of clients, which need a certificate.
     All,
+}
+
+/// Where the value of a setting comes from, if its default depends on the hosts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    Written,
+    /// The key is missing. The value is the most that the default can give, so an observation covers every outcome.
+    Undecided,
+    /// The key is missing, and `planner::defaults` has chosen the value.
+    Default,
 }
 
 impl EtcdTls {
@@ -29,9 +38,8 @@ impl EtcdTls {
         Self::WORDS[self as usize].0
     }
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    pub(crate) fn is_none(&self) -> bool {
-        *self == Self::None
+    pub(crate) fn is_none(self) -> bool {
+        self == Self::None
     }
 }
 

@@ -41,7 +41,7 @@ pub use backup::{BackupSettings, OffSiteFolder};
 pub use changes::{InventoryChange, changes, values};
 pub(crate) use changes::{changes_since, whole_values};
 pub use context::Context;
-pub use etcd_tls::EtcdTls;
+pub use etcd_tls::{EtcdTls, Origin};
 pub use mask::masked;
 pub use model::Inventory;
 pub use monitoring::Monitoring;

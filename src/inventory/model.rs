@@ -10,7 +10,7 @@ use serde::Serialize;
 pub use super::kubeconfig::KubernetesCluster;
 pub use super::optional::Optional;
 pub use super::sources::{BundleSource, DockerArchive, Mirror, UpgradeVia};
-use super::{BackupSettings, EtcdTls, Monitoring};
+use super::{BackupSettings, EtcdTls, Monitoring, Origin};
 use crate::resource::{Arch, HostName, Network, Sha256Digest};
 use crate::secret::SecretId;
 
@@ -164,8 +164,9 @@ pub struct Etcd {
     /// Other machines that may connect, in addition to the hosts that need to.
     pub clients: Vec<Network>,
     /// Which connections are encrypted.
-    #[serde(skip_serializing_if = "EtcdTls::is_none")]
     pub tls: EtcdTls,
+    #[serde(skip)]
+    pub tls_origin: Origin,
     /// An alternative source for the release.
     pub download: Option<Download>,
     /// Another version or source of the 3.5 release that comes before 3.6.

@@ -20,7 +20,7 @@ pub fn manual() -> Inventory {
           lb-2: 10.99.16.19
           kuboard-1: 10.99.16.21
           kuboard-2: 10.99.16.22
-        etcd: { version: 3.5.6, hosts: [etcd1, etcd2, etcd3] }
+        etcd: { version: 3.5.6, hosts: [etcd1, etcd2, etcd3], tls: none }
         questdb: { host: questdb }
         kuboard: { hosts: [kuboard-1, kuboard-2] }
         load_balancer: { address: 10.99.16.20, hosts: [lb-1, lb-2], virtual_router_id: 51 }
@@ -50,7 +50,7 @@ pub fn single() -> Inventory {
         "
         cluster: kuboard
         hosts: { box: 10.99.16.11 }
-        etcd: { version: 3.5.6, hosts: [box] }
+        etcd: { version: 3.5.6, hosts: [box], tls: none }
         questdb: { host: box }
         kuboard: { hosts: [box], url: http://10.99.16.20 }
         ",

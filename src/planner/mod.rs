@@ -1,6 +1,7 @@
 //! Planning: a pure function from the inventory and the facts to a plan. No I/O, no clock, no random numbers, no values of
 //! secrets; the same input gives the same plan.
 
+pub mod defaults;
 mod empty_manifest;
 pub(crate) mod exec;
 mod hosts;
@@ -34,11 +35,22 @@ pub(crate) use prepare::is_conflict;
 /// The plan that reaches the goal from these facts, and what the user must know.
 pub fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     let goal = &goal.current();
+    let inventory = &defaults::in_effect(inventory, facts, goal);
     urgent::decide(plan_whole(inventory, facts, goal), inventory, facts, goal).into_next()
 }
 
 /// Like [`plan`], but a blocked plan keeps all its jobs, also if some of them are urgent.
 pub(crate) fn plan_whole(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
+    let inventory = &defaults::in_effect(inventory, facts, goal);
+    let mut planning = plan_decided(inventory, facts, goal);
+    if goal.applies_inventory() {
+        defaults::explain(&mut planning, inventory, facts);
+    }
+    planning
+}
+
+/// Plans with the settings as they are in `inventory`.
+fn plan_decided(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     late::plan(inventory, facts, goal, |known| plan_known(inventory, known, goal))
 }
 
@@ -141,6 +153,7 @@ fn checked_order(stages: Vec<Stage>, jobs: Vec<Job>) -> Plan {
 
 /// The jobs of all parts of a deployment, whatever operation must come first. They show what the hosts must be able to install.
 pub(crate) fn deployment(inventory: &Inventory, facts: &Facts) -> Plan {
+    let inventory = &defaults::in_effect(inventory, facts, &Goal::Converge);
     let mut builder = new_builder(inventory, facts, &Goal::Converge);
     system::prepare(&mut builder);
     deploy(&mut builder);

@@ -11,6 +11,10 @@ use crate::services::effects;
 impl Target<'_> {
     /// The whole next plan. It is blocked if `up` would end blocked, also after a repair or other changes.
     pub(crate) fn forecast(&self, facts: &Facts) -> Planning {
+        Target { inventory: &self.in_effect(facts), ..*self }.forecast_decided(facts)
+    }
+
+    fn forecast_decided(&self, facts: &Facts) -> Planning {
         let mut planning = self.continue_frozen(facts).unwrap_or_else(|| self.decide(facts).whole);
         if planning.is_blocked() {
             return planning;

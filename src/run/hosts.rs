@@ -30,6 +30,7 @@ use super::reviewed::SavedPlan;
 use super::{network, offers};
 use crate::event::{Event, EventSink};
 use crate::facts::history::is_current;
+use crate::facts::model::RunFacts;
 use crate::facts::{Facts, HostFacts, HostState};
 use crate::host::fleet::Fleet;
 use crate::host::pace::Paces;
@@ -41,6 +42,7 @@ use crate::inventory::model::{SecretSource, Ssh};
 use crate::inventory::{Inventory, InventoryChange, Service};
 use crate::plan::goal::{DownExtent, Goal};
 use crate::plan::model::{Action, Finding, Plan, Planning};
+use crate::planner::defaults;
 use crate::resource::HostName;
 use crate::services::common::unread::keep_unread;
 use crate::services::exec::command_hosts;
@@ -75,6 +77,10 @@ pub struct Hosts<'a> {
     renewal: Option<InventoryChange>,
     /// The foreign files and the copies of hand edits that `down --delete-data` leaves. A host cannot list them without its records.
     kept: BTreeMap<HostName, (Vec<String>, Vec<String>)>,
+    /// The decisions about defaults, from the first observation on.
+    held: Option<RunFacts>,
+    /// The inventory with the defaults of the last observation.
+    in_effect: Inventory,
     /// Archives of the plans that have no path.
     pub(crate) files: OpenFiles,
     /// The only changes that the run may make.
@@ -134,6 +140,8 @@ impl<'a> Hosts<'a> {
             undone: Vec::new(),
             renewal: None,
             kept: BTreeMap::new(),
+            held: None,
+            in_effect: target.inventory.clone(),
             files: OpenFiles::new(),
             reviewed: None,
             disk_speed: DiskSpeed::default(),
@@ -251,7 +259,8 @@ impl Cluster for Hosts<'_> {
             self.observe_hosts(names.map(|name| (name.clone(), open.remove(name))).collect()).await;
 
         let supplied = self.target.secrets.fingerprints(&self.target.inventory.cluster);
-        let mut facts = Facts { supplied, ..Facts::default() };
+        let first = RunFacts { asks_for_packages: self.options.test_network, ..RunFacts::default() };
+        let mut facts = Facts { supplied, run: self.held.unwrap_or(first), ..Facts::default() };
         facts.leave_out(&self.options.without);
         facts.hosts.extend(self.given_up.hosts().clone());
         for (name, observation) in observed {
@@ -279,8 +288,15 @@ impl Cluster for Hosts<'_> {
         let is_partial = facts.reached().any(HostFacts::is_partial);
         if self.options.test_network && !is_partial {
             offers::ask(&mut self.sessions, self.target.inventory, &mut facts).await;
-            network::test(&mut self.sessions, self.target.inventory, &mut facts).await;
+            network::test(&mut self.sessions, &self.target.in_effect(&facts), &mut facts).await;
         }
+
+        if self.held.is_none() {
+            facts.run = defaults::hold(self.target.inventory, &facts, self.target.goal);
+            // `status --watch` decides again at each observation.
+            self.held = self.options.observe.is_none().then_some(facts.run);
+        }
+        self.in_effect = self.target.in_effect(&facts);
 
         if self.record.is_none() && self.target.goal.applies_inventory() {
             self.undone = self.target.undone_changes(&facts);
@@ -360,7 +376,7 @@ impl Hosts<'_> {
 
         let context = ApplyContext {
             fleet: &self.fleet,
-            inventory: self.target.inventory,
+            inventory: &self.in_effect,
             artifacts: &Archives::here()?.with(self.files.clone(), self.target.inventory),
             secrets: &self.target.secrets.supplied,
             uploads: &Semaphore::new(UPLOADS),

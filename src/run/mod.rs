@@ -34,6 +34,7 @@ use crate::inventory::Inventory;
 use crate::language::choose;
 use crate::plan::goal::Goal;
 use crate::plan::model::{Finding, Planning};
+use crate::planner::defaults;
 use crate::planner::late::continue_frozen;
 use crate::planner::shown::record_findings;
 use crate::planner::undone::undone_changes;
@@ -124,15 +125,26 @@ impl Target<'_> {
     }
 
     fn decide(&self, facts: &Facts) -> Decision {
-        let mut decision = urgent::decide(self.plan_whole(facts), self.inventory, facts, self.goal);
+        let inventory = &self.in_effect(facts);
+        let whole = Target { inventory, ..*self }.plan_whole(facts);
+        let mut decision = urgent::decide(whole, inventory, facts, self.goal);
         if let Some(repair) = &mut decision.urgent {
-            bundle::report_missing(self.inventory, facts, self.goal, repair);
+            bundle::report_missing(inventory, facts, self.goal, repair);
         }
         decision
     }
 
     /// Like [`Self::plan`], with all drift and all blocks, also if an urgent repair could go ahead.
     pub(crate) fn plan_whole(&self, facts: &Facts) -> Planning {
+        Target { inventory: &self.in_effect(facts), ..*self }.plan_decided(facts)
+    }
+
+    /// The inventory with the defaults that these hosts get.
+    pub(crate) fn in_effect(&self, facts: &Facts) -> Inventory {
+        defaults::in_effect(self.inventory, facts, self.goal)
+    }
+
+    fn plan_decided(&self, facts: &Facts) -> Planning {
         let mut planning = crate::planner::plan_whole(self.inventory, facts, self.goal);
         if !self.goal.applies_inventory() {
             return planning;

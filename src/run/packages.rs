@@ -8,7 +8,7 @@ use super::offers::uses_bundle;
 use super::sources::staged;
 use crate::facts::Facts;
 use crate::inventory::model::{Packages, QuestdbFlavour, Transfer};
-use crate::inventory::{EtcdTls, Inventory, Service};
+use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::model::{Action, Finding, Plan, Severity};
 use crate::plan::packages::local_name;
@@ -52,7 +52,7 @@ pub(crate) fn possible(inventory: &Inventory) -> Vec<NeededPackage> {
             has(Service::Etcd) || has(Service::Questdb),
             same("nftables", "etcd and QuestDB hosts with cgroup v1"),
         ),
-        (inventory.etcd.tls == EtcdTls::All, same("nftables", "etcd hosts without iptables")),
+        (has(Service::Etcd), same("nftables", "etcd hosts without iptables")),
         (needs_java, java),
         (has(Service::Kuboard), NeededPackage { name: "docker.io", rpm_name: "docker-ce", hosts: docker }),
         (has(Service::Kuboard), same("iptables", "Kuboard hosts")),

@@ -134,7 +134,7 @@ fn has_silent_member(assessment: &Assessment, facts: &Facts) -> bool {
 }
 
 fn tls_status(inventory: &Inventory, facts: &Facts) -> Option<EtcdTlsStatus> {
-    let mode = tls::in_effect(inventory, facts).filter(|mode| !mode.is_none())?;
+    let mode = tls::in_effect(inventory, facts)?;
     let certificates = inventory.hosts.keys().filter_map(|host| tls::certificates::of_host(facts, host));
     let first = certificates.min_by_key(|certificate| certificate.not_after);
     let expires = first.map(|certificate| certificate.not_after);

@@ -25,7 +25,9 @@ use crate::facts::Facts;
 use crate::facts::model::HostState;
 use crate::inventory::Inventory;
 use crate::language::tr;
+use crate::plan::goal::Goal;
 use crate::plan::model::{Action, Finding, Planning};
+use crate::planner::defaults;
 use crate::resource::{Arch, HostName, ResourceId};
 use crate::services::{health, load_balancer, tls_change};
 pub(crate) use crate::status::backup::NONE_REACHED;
@@ -146,6 +148,7 @@ pub(crate) fn status_with(
     planning: &Planning,
     contact: Contact,
 ) -> Status {
+    let wanted = &defaults::in_effect(wanted, observed, &Goal::Converge);
     let installed = health::installed(wanted, observed);
     let (inventory, facts) = (&installed.inventory, installed.facts.as_ref());
     let availability = health::availability_of(&installed);

@@ -229,10 +229,9 @@ fn samples_load_and_their_releases_are_known() {
 }
 
 #[test]
-fn samples_are_safe_and_converge() {
+fn samples_converge() {
     for file in yaml_files(&root().join("inventories")) {
-        let Loaded { inventory, advice } = sample(file.file_name().unwrap().to_str().unwrap());
-        assert!(advice.iter().all(|advice| advice.code != "etcd.no-tls"), "{}", file.display());
+        let Loaded { inventory, .. } = sample(file.file_name().unwrap().to_str().unwrap());
         // It panics unless `up` builds the cluster.
         world::running(&inventory);
     }

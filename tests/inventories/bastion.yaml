@@ -13,7 +13,6 @@ hosts:
   kuboard-2: { address: 10.99.16.22, agent_address: 203.0.113.22 }
 etcd:
   hosts: [etcd1, etcd2, etcd3]
-  tls: all
   version: 3.5.33
 questdb:
   host: questdb

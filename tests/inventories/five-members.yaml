@@ -14,7 +14,6 @@ hosts:
   kuboard-2: 10.99.16.22
 etcd:
   hosts: [etcd1, etcd2, etcd3, etcd4, etcd5]
-  tls: all
   version: 3.5.33
   data_dir: /data/etcd
   heartbeat_interval: 500ms

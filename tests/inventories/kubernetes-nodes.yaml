@@ -7,7 +7,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [node-1, node-2, node-3]
-  tls: all
   data_dir: /var/lib/kuboard-etcd
   client_port: 12379
   peer_port: 12380

@@ -11,6 +11,7 @@ hosts:
   kuboard-2: 10.99.16.22
 etcd:
   hosts: [etcd1, etcd2, etcd3]
+  tls: none
 questdb:
   host: questdb
 kuboard:

@@ -12,7 +12,6 @@ hosts:
   kuboard-2: 10.99.16.22
 etcd:
   hosts: [etcd1, etcd2, etcd3]
-  tls: all
   version: 3.5.33
   download:
     url: downloads/etcd-v{version}-linux-{arch}.tar.gz

@@ -6,7 +6,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [server]
-  tls: all
 questdb:
   host: server
 kuboard:

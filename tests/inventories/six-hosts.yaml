@@ -10,7 +10,6 @@ hosts:
   kuboard-2: 10.99.16.22
 etcd:
   hosts: [etcd1, etcd2, etcd3]
-  tls: all
 questdb:
   host: questdb
 kuboard:

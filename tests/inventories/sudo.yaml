@@ -16,7 +16,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [etcd1, etcd2, etcd3]
-  tls: all
 questdb:
   host: questdb
 kuboard:

@@ -8,7 +8,6 @@ hosts:
 etcd:
   version: 3.5.33
   hosts: [node-1, node-2, node-3]
-  tls: all
 questdb:
   host: node-1
 kuboard:

@@ -6,12 +6,13 @@ use regex::Regex;
 
 use crate::checks::{healthy, is_healthy};
 use crate::course::Course;
+use crate::inventory::only_required_keys;
 use crate::lab::{Image, Lab};
 use crate::load::NODES;
 use crate::sequences::{MANAGED, replica_start};
 use crate::tool::Running;
 use crate::turns::use_changed_image;
-use crate::{hardened, with_tls};
+use crate::{closed_etcd, hardened, with_tls};
 
 const SPARE: &str = "\nhosts:\n  node-4: 10.99.51.14\n";
 
@@ -20,8 +21,8 @@ const SPARE: &str = "\nhosts:\n  node-4: 10.99.51.14\n";
 fn new_user_gets_a_cluster() {
     let mut lab = Lab::boot("first_hour", "10.99.51", Image::Bare, "three", |text| {
         // Only the lab's inventory causes these.
-        text.replace("\nhosts:\n", SPARE)
-            + "accept: [etcd.clients, etcd.own-build, etcd.version-advised-against]\n"
+        only_required_keys(&text).replace("\nhosts:\n", SPARE)
+            + "accept: [etcd.own-build, etcd.version-advised-against]\n"
     });
     lab.inventory.edit(SPARE, "\nhosts:\n");
     for (name, value) in
@@ -33,12 +34,14 @@ fn new_user_gets_a_cluster() {
     course.early("init prints a starter with the addresses", starter);
     course.must("a user without privileges starts to poll etcd on each host", with_tls::start_polling);
     course.must("the first check and up are Chinese", in_chinese);
+    course.step("etcd has TLS and is closed to users, and nothing warns of a leak", is_safe);
     course.step("the tip for a restart works", restart);
     course.step("an upgrade of Kuboard is undone", undo_upgrade);
     course.step("HTTPS with a name is turned on", https);
     course.step("each hint cures its refused login", hardened::hints_cure);
     course.must("a bare host replaces another, although the run is killed", with_tls::replace_host);
     course.step("the polling user has never got an answer", with_tls::nobody_got_an_answer);
+    course.step("HAProxy for a replica starts no service", closed_etcd::proxy_is_a_good_guest);
     course.end();
 }
 
@@ -62,6 +65,15 @@ fn in_chinese(lab: &Lab) {
         assert!(!english.is_match(&printed));
     }
     healthy(lab);
+}
+
+fn is_safe(lab: &Lab) {
+    closed_etcd::is_closed(lab, "all");
+    let check = lab.run(&["check", "-o", "json"]).exits(0).document();
+    let mut findings = check["findings"].as_array().unwrap().iter();
+    let accepted = ["etcd.own-build", "etcd.version-advised-against"];
+    let is_new = |found: &&serde_json::Value| !accepted.iter().any(|code| found["code"] == *code);
+    assert_eq!(findings.find(|found| found["severity"] == "warning" && is_new(found)), None);
 }
 
 fn restart(lab: &Lab) {

@@ -2,13 +2,31 @@
 
 use std::path::{Path, PathBuf};
 
-/// The line with which the lab's inventories turn on TLS for etcd.
 const TLS: &str = "\n  tls: all\n";
+const NO_TLS: &str = "\n  tls: none\n";
+
+/// Most tests connect to etcd and QuestDB from this machine. With `etcd.clients`, the default would be `peers`, so this asks for the mode
+/// that users get without it.
+pub fn with_this_machine(inventory: &str, network: &str) -> String {
+    let clients = format!("\n  clients: [{network}.1]\n  version: ");
+    inventory.replace("\n  version: ", &clients).replace("\netcd:\n", &format!("\netcd:{TLS}"))
+}
+
+/// Undoes [`with_this_machine`], for a test whose subject is the default.
+pub fn only_required_keys(inventory: &str) -> String {
+    let lines = inventory.split_inclusive('\n').filter(|line| !line.starts_with("  clients: "));
+    default_tls(&lines.collect::<String>())
+}
+
+/// Earlier releases then build a cluster without TLS. The oldest ones do not know the key.
+pub fn default_tls(inventory: &str) -> String {
+    inventory.replace(TLS, "\n").replace(NO_TLS, "\n")
+}
 
 /// For a test whose subject is a cluster without TLS.
 pub fn without_tls(inventory: &str) -> String {
     assert!(inventory.contains(TLS), "{inventory}");
-    inventory.replace(TLS, "\n")
+    inventory.replace(TLS, NO_TLS)
 }
 
 /// An inventory on disk.
@@ -51,11 +69,12 @@ impl InventoryFile {
     }
 
     pub fn turn_tls_on(&self) {
+        self.write(&default_tls(&self.text()));
         self.edit("\netcd:\n", &format!("\netcd:{TLS}"));
     }
 
     pub fn turn_tls_off(&self) {
-        self.edit(TLS, "\n");
+        self.edit(TLS, NO_TLS);
     }
 
     /// The newest release of etcd 3.5 that the lab has, and its digest.

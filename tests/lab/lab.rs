@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use serde_json::Value;
 
 use crate::etcd::Etcd;
-use crate::inventory::InventoryFile;
+use crate::inventory::{InventoryFile, with_this_machine};
 use crate::poll::{until, until_slowly};
 use crate::tool::{Outcome, Running};
 use crate::{client_certificate, parts};
@@ -83,9 +83,7 @@ impl Lab {
             .unwrap_or_else(|why| unusable(&why));
         // The lab's network does not exist yet, so this inventory has the default subnet.
         let text = text.replace("10.99.16.", &format!("{network}."));
-        // The tests connect to etcd and QuestDB from this machine.
-        let clients = format!("\n  clients: [{network}.1]\n  version: ");
-        let text = write(text.replace("\n  version: ", &clients));
+        let text = write(with_this_machine(&text, network));
         lab.hosts = hosts_of(&text);
         lab.inventory.write(&text);
         lab.boot_all();

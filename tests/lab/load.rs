@@ -79,6 +79,10 @@ pub fn finish_up(lab: &Lab) {
 
 /// Runs `up`. No login may fail meanwhile.
 pub fn up_while_users_log_in(lab: &Lab) -> Outcome {
+    while_users_log_in(lab, &["up"])
+}
+
+pub fn while_users_log_in(lab: &Lab, command: &[&str]) -> Outcome {
     let is_done = AtomicBool::new(false);
     let (outcome, logins) = thread::scope(|scope| {
         let user = || {
@@ -89,7 +93,7 @@ pub fn up_while_users_log_in(lab: &Lab) -> Outcome {
             Ok::<(), String>(())
         };
         let users: Vec<_> = (0..3).map(|_| scope.spawn(user)).collect();
-        let outcome = lab.run(&["up"]);
+        let outcome = lab.run(command);
         is_done.store(true, Ordering::SeqCst);
         (outcome, users.into_iter().try_for_each(|user| user.join().unwrap()))
     });

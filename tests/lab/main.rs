@@ -19,6 +19,7 @@ mod bundle_and_restores;
 mod causes;
 mod checks;
 mod client_certificate;
+mod closed_etcd;
 mod closed_network;
 mod cluster_import;
 mod cold;

@@ -1,10 +1,17 @@
 # shellcheck shell=bash
-# Asks etcd on this host for a key without a certificate, five times a second, and records each answer. A bare host has no curl.
-body='{"key":"AA==","range_end":"AA==","limit":1}'
+# Asks each of these ADDRESS/PORT in turn for a key or for the members, without a certificate, and records each answer. A bare host has no curl.
+export body='{"key":"AA==","range_end":"AA==","limit":1}'
+# shellcheck disable=SC2016  # the inner shell expands it
+ask='exec 3<>"/dev/tcp/$1" || exit
+case $1 in
+*/2380) printf "GET /members HTTP/1.0\r\n\r\n" ;;
+*) printf "POST /v3/kv/range HTTP/1.0\r\nContent-Length: %s\r\n\r\n%s" "${#body}" "$body" ;;
+esac >&3
+read -r -u 3 answer && echo "$(date +%T) $1 $answer"'
 exec >>/tmp/etcd-answers 2>/dev/null
-while sleep 0.2; do
-	{
-		printf 'POST /v3/kv/range HTTP/1.0\r\nContent-Length: %s\r\n\r\n%s' "${#body}" "$body" >&3
-		read -r -t 1 -u 3 answer && echo "$(date +%T) $answer"
-	} 3<>/dev/tcp/127.0.0.1/2379
+while :; do
+	for socket; do
+		timeout 0.5 bash -c "$ask" - "$socket"
+		sleep 0.1
+	done
 done

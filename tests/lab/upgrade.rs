@@ -1,5 +1,5 @@
 //! A released version builds a cluster, and today's version continues with it. `make upgrade-test` runs this.
-//! Before 1.4, the README did not recommend TLS for etcd. So those clusters start without it, unless a test turns it on.
+//! The clusters start without TLS for etcd, unless a test turns it on. With this machine in `etcd.clients`, the default then gives them `peers`.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
@@ -9,20 +9,21 @@ use crate::checks::converged;
 use crate::course::Course;
 use crate::docker_archive::ARCH;
 use crate::failover::holder::closed_public_port;
-use crate::inventory::without_tls;
+use crate::inventory::{default_tls, only_required_keys};
 use crate::lab::{Image, Lab};
 use crate::load::{kill_up, up_while_users_log_in};
 use crate::neighbours::acceptance::imitate_cgroup_v1;
 use crate::neighbours::{files, follow_hints, reach};
 use crate::poll::{LIMIT, until};
 use crate::writer::{Watch, Writer};
-use crate::{cold, failover, with_tls};
+use crate::{closed_etcd, cold, failover, with_tls};
 
 pub const RELEASE_1_0: &str = "e818a058";
 const RELEASE_1_1: &str = "cafae383";
 const RELEASE_1_2: &str = "03641444";
 const RELEASE_1_3: &str = "1c1e60fa";
 const RELEASE_1_4: &str = "c6e467cb";
+const RELEASE_1_5: &str = "4b051db4";
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/ana";
 const COPY_TO: &str = "  copy_to: { rclone: \"disk:/srv/copies\", config: { file: rclone.conf } }\n";
@@ -70,6 +71,18 @@ fn cluster_of_format_8_keeps_working() {
     continue_with_tls_and_a_bundle(RELEASE_1_4);
 }
 
+#[test]
+#[ignore = "needs root, Docker and the git history"]
+fn cluster_of_format_9_gets_the_new_defaults() {
+    let released = build_released(RELEASE_1_5);
+    let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| only_required_keys(&text));
+    lab.run_binary(&released, &["up"]).exits(0);
+
+    let mut course = Course::new(&lab);
+    closed_etcd::scenarios(&mut course);
+    course.end();
+}
+
 /// In version 1.4, the proxies are named `haproxy`, and etcd accepts old ciphers.
 #[test]
 #[ignore = "needs root, Docker and the git history"]
@@ -101,7 +114,7 @@ fn cluster_of_format_7_loses_no_login_and_no_client() {
     lab.run_binary(&build_released(RELEASE_1_3), &["up"]).exits(0);
 
     let writer = Writer::start(&lab.etcd(&NODES), "client");
-    up_while_users_log_in(&lab).exits(0).says("etcd.no-tls");
+    up_while_users_log_in(&lab).exits(0);
     writer.finish();
     converged(&lab);
 
@@ -122,7 +135,7 @@ fn cluster_of_format_7_loses_no_login_and_no_client() {
 fn upgraded_cluster_fails_over_on_debian_13() {
     let image = Image::Releases(&[("node-1", "trixie"), ("node-2", "trixie"), ("node-3", "trixie")]);
     let lab = Lab::boot("upgrade", "10.99.62", image, "three", |text| {
-        failover::without_audit_log(&without_tls(&text))
+        failover::without_audit_log(&default_tls(&text))
     });
 
     let mut course = Course::new(&lab);
@@ -242,7 +255,7 @@ fn continue_with_tls_and_a_bundle(commit: &str) {
 fn cluster_of_format_3_closes_its_ports_and_harms_no_neighbour() {
     let released = build_released("f350ef61");
     let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
-        without_tls(&text) + "backup: { audit_log: true }\n"
+        default_tls(&text) + "backup: { audit_log: true }\n"
     });
     lab.exec_all(lab.hosts.keys(), "mkdir -p /mnt/store /var/lib/kuboard-ha/kuboard && ln -s /mnt/store /var/lib/kuboard-ha/kuboard/backups");
     lab.run_binary(&released, &["up"]).exits(0);
@@ -288,7 +301,7 @@ fn close_ports(lab: &Lab) {
 
 fn boot() -> Lab {
     let lab = Lab::boot("upgrade", "10.99.62", Image::Full, "three", |text| {
-        without_tls(&text) + &backups::encryption() + COPY_TO
+        default_tls(&text) + &backups::encryption() + COPY_TO
     });
     std::fs::write(lab.file("rclone.conf"), "[disk]\ntype = local\n").unwrap();
     lab

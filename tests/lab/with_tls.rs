@@ -8,12 +8,15 @@ use crate::load::{NODES, finish_up, kill_up, up_while_users_log_in};
 use crate::sequences::{MANAGED, back_up};
 
 const SECRETS: &str = "/var/lib/kuboard-ha/kuboard/secrets";
+const LOOPBACK: &str = "127.0.0.1/2379";
 const POLL: &str = include_str!("poll_etcd.sh");
 
-/// On each host, an unprivileged user starts to ask etcd for its keys, five times a second.
+/// On each host, an unprivileged user starts to ask each port of each member.
 pub fn start_polling(lab: &Lab) {
+    let members = lab.hosts.values().flat_map(|address| [2379, 2380].map(|port| format!("{address}/{port}")));
+    let sockets = members.collect::<Vec<_>>().join(" ");
     let start = format!(
-        "cat >/usr/local/bin/poll-etcd <<'END'\n{POLL}END\nsystemd-run -q -u poll-etcd --uid nobody -p RuntimeMaxSec=1h bash /usr/local/bin/poll-etcd"
+        "cat >/usr/local/bin/poll-etcd <<'END'\n{POLL}END\nsystemd-run -q -u poll-etcd --uid nobody -p RuntimeMaxSec=1h bash /usr/local/bin/poll-etcd {LOOPBACK} {sockets}"
     );
     lab.exec_all(lab.hosts.keys(), &start);
 }
@@ -26,7 +29,10 @@ pub fn nobody_got_an_answer(lab: &Lab) {
     lab.exec_all(lab.hosts.keys(), "systemctl stop poll-etcd; rm /tmp/etcd-answers");
 
     // The same script gets an answer as root.
-    lab.exec("node-1", "timeout 3 bash /usr/local/bin/poll-etcd; grep '200 OK' /tmp/etcd-answers");
+    lab.exec(
+        "node-1",
+        &format!("timeout 3 bash /usr/local/bin/poll-etcd {LOOPBACK}; grep '200 OK' /tmp/etcd-answers"),
+    );
 }
 
 /// node-4 takes over all roles of node-3. The first run is killed when the new member is about to join.
@@ -41,7 +47,7 @@ pub fn replace_host(lab: &Lab) {
     login_works(new, 80);
 }
 
-/// A check of the user's own Keepalived may be `pidof haproxy`, `pgrep haproxy` or `killall -0 haproxy`.
+/// A check of the user's own Keepalived may be `pidof haproxy`, `pgrep -f haproxy` or `killall -0 haproxy`.
 pub fn only_the_balancer_is_named_haproxy(lab: &Lab) {
     for host in NODES {
         assert_eq!(units_named_haproxy(lab, host), BTreeSet::from(["haproxy.service".to_owned()]), "{host}");
@@ -49,7 +55,7 @@ pub fn only_the_balancer_is_named_haproxy(lab: &Lab) {
 }
 
 pub fn units_named_haproxy(lab: &Lab, host: &str) -> BTreeSet<String> {
-    let script = "for id in $(pidof haproxy; pgrep haproxy); do grep -o '[^/]*[.]service$' /proc/$id/cgroup; done; true";
+    let script = "for id in $(pidof haproxy; pgrep -f haproxy); do grep -so '[^/]*[.]service$' /proc/$id/cgroup; done; true";
     lab.exec(host, script).lines().map(str::to_owned).collect()
 }
 

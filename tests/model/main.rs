@@ -2,6 +2,7 @@
 
 mod availability;
 mod convergence;
+mod defaults;
 mod etcd_versions;
 mod frugal;
 mod fuzz;

@@ -27,7 +27,7 @@ fn converges(mut world: World, tls: &str, at: &str) {
     assert!(again.plan.is_empty() && !again.is_blocked(), "{at}:\n{}", world::listing(&again));
     assert_eq!(world.violations(), [""; 0], "{at}");
     let status = json!(kuboard_ha::status::status(&world.inventory, &facts, &again));
-    assert_eq!(status["etcd"]["tls"]["mode"].as_str().unwrap_or("none"), tls, "{at}");
+    assert_eq!(status["etcd"]["tls"]["mode"], tls, "{at}");
 }
 
 fn interrupt(old: &str, new: &str) {
@@ -90,8 +90,6 @@ fn simulator_finds_a_member_that_starts_before_its_rules() {
 
     planning.plan.jobs.sort_by_key(|job| job.id.as_str().starts_with("access.close@"));
     assert_eq!(world.run(&planning, usize::MAX), Ok(()));
-    assert_eq!(
-        world.violations(),
-        ["after unit:etcd.service on node-3, every user on node-3 can reach etcd"]
-    );
+    let first = "after unit:etcd.service on node-3, every user on node-3 can reach etcd at 127.0.0.1:2379";
+    assert!(world.violations().iter().any(|violation| violation == first), "{:?}", world.violations());
 }

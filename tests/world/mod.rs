@@ -93,7 +93,7 @@ pub fn bare(inventory: &Inventory) -> Facts {
         .keys()
         .map(|id: &SecretId| (id.clone(), Fingerprint::observed("5a5a5a5a5a5a5a5a")))
         .collect();
-    Facts { hosts, supplied, without: BTreeSet::new(), connections: Vec::new() }
+    Facts { hosts, supplied, ..Facts::default() }
 }
 
 fn bare_host(inventory: &Inventory, name: &HostName) -> HostFacts {

@@ -124,7 +124,6 @@ hosts:
 $(topology_hosts "$topology" "$subnet_" | sed 's/^/  /; s/=/: /')
 etcd:
   hosts: [$etcd]
-  tls: all
 $etcd_lines
 questdb:
   host: $questdb

@@ -210,7 +210,7 @@ async fn inspect(
             Inspection::Sources(_) => site.target().forecast(&facts),
             _ => site.target().plan(&facts),
         };
-        return Ok(PlannedSite { site, facts, planning, contact: Contact::None });
+        return Ok(PlannedSite { site: site.in_effect(&facts), facts, planning, contact: Contact::None });
     }
 
     let site = site.with_secrets()?;
@@ -272,7 +272,7 @@ async fn inspect(
     };
 
     drop(hosts);
-    Ok(PlannedSite { site, facts, planning, contact })
+    Ok(PlannedSite { site: site.in_effect(&facts), facts, planning, contact })
 }
 
 /// Reads the secrets, and gets those that this machine lacks from the hosts, so that the output can mask them too.

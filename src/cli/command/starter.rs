@@ -47,7 +47,6 @@ kuboard:
 etcd:
   hosts: [host-1, host-2, host-3]
   version: {newest_etcd}                   # the newest tested release
-  tls: all                          # stops local users from reading the kubeconfigs
   # data_dir: /var/lib/etcd         # a fast disk of its own is best
 
 questdb:                            # stores the audit log

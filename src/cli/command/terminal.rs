@@ -135,7 +135,7 @@ impl Terminal<'_> {
         let (console, shown) = (self.screen.console, &self.screen.console.shown(planning));
         let canvas = console.stderr_canvas();
         let view = PlanView { cluster, planning: shown, notices, facts, diff: false };
-        let (inventory, goal) = (&self.site.inventory, &self.site.goal);
+        let (inventory, goal) = (&self.site.target().in_effect(facts), &self.site.goal);
 
         let mut steps = view.render_with(console.waits(), canvas);
         if steps.lines().count() > LONGEST_PLAN && !console.is_verbose() {

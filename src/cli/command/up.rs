@@ -217,7 +217,7 @@ async fn dry_run(
     platform.wait_for(args.wait);
     let planned = restore::dry_run(&mut platform, &site.inventory, &options).await;
     let (facts, planning) = platform.end(planned)?;
-    Ok(PlannedSite { site, facts, planning, contact: Contact::None })
+    Ok(PlannedSite { site: site.in_effect(&facts), facts, planning, contact: Contact::None })
 }
 
 /// Prints how a run ended.
@@ -228,6 +228,7 @@ pub(super) fn report(
     console: &Console,
     start: Instant,
 ) -> Result<Exit, CliError> {
+    let site = &site.in_effect(&outcome.facts);
     Stream::Stderr.select_language();
     if let Some(mut error) = other_run(outcome) {
         error.hints.extend(outcome.rollback().and_then(|finding| finding.hint.clone()));

@@ -433,10 +433,10 @@ fn healthy_of(healthy: usize, all: &str) -> String {
 }
 
 fn encryption(tls: &EtcdTlsStatus) -> String {
-    let what = if tls.mode == EtcdTls::All {
-        tr!("TLS for members and clients", "成员和客户端使用 TLS")
-    } else {
-        tr!("TLS between members", "成员之间使用 TLS")
+    let what = match tls.mode {
+        EtcdTls::All => tr!("TLS for members and clients", "成员和客户端使用 TLS"),
+        EtcdTls::Peers => tr!("TLS between members", "成员之间使用 TLS"),
+        EtcdTls::None => return tr!("no TLS", "未使用 TLS"),
     };
     let Some(days) = tls.days_left else { return what };
     tr!("{what}; certificates expire in {}", "{what}；证书 {}后到期", counted(days, "day", "天"))

@@ -8,11 +8,11 @@ use crate::catalog::{EtcdVersion, newest_etcd};
 use crate::inventory::model::{Etcd, Host, UpgradeVia};
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader, scalar_at};
-use crate::inventory::{EtcdTls, scalar};
+use crate::inventory::{EtcdTls, Origin, scalar};
 use crate::language::tr;
 use crate::resource::HostName;
 
-/// Reads the section. The defaults are those of Kuboard's manual.
+/// Reads the section. Except for `tls`, the defaults are those of Kuboard's manual.
 pub(super) fn etcd(reading: Reading<'_>, section: SectionReader<'_>, all: &BTreeMap<HostName, Host>) -> Etcd {
     let etcd = Etcd {
         hosts: hosts::names(reading, &section, "hosts", all),
@@ -28,7 +28,8 @@ pub(super) fn etcd(reading: Reading<'_>, section: SectionReader<'_>, all: &BTree
         election_timeout: section.value_or("election_timeout", scalar::duration, Duration::from_secs(5)),
         settings: section.section("settings").map(|below| settings(reading, &below)).unwrap_or_default(),
         clients: clients::clients(reading, &section),
-        tls: section.choice("tls", &EtcdTls::WORDS, EtcdTls::None),
+        tls: section.choice("tls", &EtcdTls::WORDS, EtcdTls::All),
+        tls_origin: if section.node("tls").is_some() { Origin::Written } else { Origin::Undecided },
         download: section.section("download").map(|below| download::download(reading, below)),
         upgrade_via: section.section("upgrade_via").and_then(|below| upgrade_via(reading, below)),
     };

@@ -20,6 +20,7 @@ use super::read::{Reading, SectionReader};
 use super::scalar;
 use super::tree::Node;
 use crate::inventory::private_settings::{Hardening, PrivateSettings};
+use crate::inventory::{EtcdTls, Origin};
 use crate::language::choose;
 
 const PACKAGES: [(&str, Packages); 2] = [("install", Packages::Install), ("present", Packages::Present)];
@@ -43,7 +44,10 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     let etcd = root.section_or_empty("etcd");
     let external_etcd = external_etcd::external_etcd(reading, &etcd);
     let etcd = etcd::etcd(reading, etcd, &hosts);
-    let etcd = Optional::new(etcd, root.node("etcd").is_some() && external_etcd.is_none());
+    let mut etcd = Optional::new(etcd, root.node("etcd").is_some() && external_etcd.is_none());
+    if !etcd.is_present() {
+        (etcd.tls, etcd.tls_origin) = (EtcdTls::None, Origin::Written);
+    }
 
     let questdb = root.section("questdb");
     let audit_days = questdb.as_ref().and_then(|section| {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::etcd_settings;
 use crate::catalog;
-use crate::inventory::EtcdTls;
 use crate::inventory::model::Etcd;
 use crate::inventory::problem::Report;
+use crate::inventory::{EtcdTls, Origin};
 use crate::language::{choose, tr};
 
 /// etcd's own limit.
@@ -17,7 +17,8 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
     version(&etcd.version, report);
     timing(etcd, report);
     etcd_settings::check(etcd, report);
-    if !etcd.clients.is_empty() && etcd.tls != EtcdTls::All {
+    let needs_certificates = etcd.tls_origin == Origin::Written && etcd.tls == EtcdTls::All;
+    if !etcd.clients.is_empty() && !needs_certificates {
         let clients: Vec<String> = etcd.clients.iter().map(ToString::to_string).collect();
         report.advise(
             "etcd/clients",
@@ -28,25 +29,6 @@ pub(super) fn check(etcd: &Etcd, report: &Report) {
             choose("allow only the individual machines that need access", "请只允许确实需要访问的单台机器"),
         );
     }
-}
-
-/// Advises TLS for the etcd of a Kuboard, which holds the tokens of all imported clusters.
-pub(super) fn advise_tls(etcd: &Etcd, report: &Report) {
-    if etcd.tls == EtcdTls::All {
-        return;
-    }
-    report.advise(
-        "etcd/tls",
-        "etcd.no-tls",
-        choose(
-            "anyone with an account on the etcd or Kuboard hosts can read the admin tokens of all imported clusters",
-            "etcd 主机和 Kuboard 主机上的任何用户都能读取所有已导入集群的管理员令牌",
-        ),
-        choose(
-            "set `etcd.tls: all`. The cluster keeps serving users while `up` applies this setting",
-            "请设置 `etcd.tls: all`。`up` 应用这项设置时，集群照常提供服务",
-        ),
-    );
 }
 
 fn members(count: usize, report: &Report) {

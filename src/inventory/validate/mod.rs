@@ -32,9 +32,6 @@ pub(super) fn inventory(inventory: &Inventory, report: &Report) {
         questdb::check(inventory, report);
         kuboard::check(inventory, report);
     }
-    if inventory.etcd.is_present() && inventory.kuboard.is_present() {
-        etcd::advise_tls(&inventory.etcd, report);
-    }
     balancer::check(inventory, report);
     monitoring::check(inventory, report);
     ports::check(inventory, report);

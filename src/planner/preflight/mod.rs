@@ -54,6 +54,7 @@ pub fn preflight(inventory: &Inventory, facts: &Facts, busy: &BTreeSet<HostName>
 
         system::find(inventory, host, &services, observed, &mut findings);
         versions::find(inventory, host, &services, observed, &mut findings);
+        findings.extend(etcd::tls::fips::finding(inventory, facts, host));
         space::find(inventory, host, &services, observed, busy.contains(host), &mut findings);
         paths::find(host, &paths::used(inventory, host, observed), &services, observed, &mut findings);
         ports::find(host, &services, observed, &mut findings);

@@ -7,6 +7,7 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
+use crate::services::etcd_proxy::OLDEST_HAPROXY;
 use crate::services::load_balancer::FULL_HAPROXY;
 use crate::services::system::runs_haproxy;
 
@@ -58,8 +59,8 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
         None => Some((
             "etcd.tls: all",
             choose(
-                "set `tls: peers` and `accept: [etcd.no-tls]` instead. This leaves etcd open to all users on the hosts",
-                "改写为 `tls: peers` 并加上 `accept: [etcd.no-tls]`（主机上的用户将能访问 etcd）",
+                "set `etcd.tls: peers`, which encrypts only the traffic between the members",
+                "设置 `etcd.tls: peers`（只加密成员之间的流量）",
             ),
         )),
     };
@@ -73,8 +74,7 @@ fn haproxy(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Opti
     } else if has(Service::EtcdProxy)
         && let Some((key, otherwise)) = tls_key
     {
-        // etcd accepts gRPC only after ALPN, which HAProxy 1.8 does not send to servers.
-        (ProgramVersion(2, 0, 0), key, otherwise)
+        (OLDEST_HAPROXY, key, otherwise)
     } else {
         (ProgramVersion(1, 8, 0), "kuboard-ha", choose("use another host", "换一台主机"))
     };

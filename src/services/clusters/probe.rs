@@ -14,7 +14,7 @@ use crate::facts::model::{Facts, HostFacts};
 use crate::facts::replica::StoredCluster;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::facts::service::ApiserverAnswer;
-use crate::inventory::{EtcdTls, Inventory};
+use crate::inventory::Inventory;
 use crate::language::tr;
 use crate::limits;
 use crate::resource::HostName;
@@ -35,16 +35,15 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         let _ = writeln!(clusters, "{name} {key} {token_key} {}", cluster.apiservers.join(" "));
     }
 
-    let has_tls = inventory.etcd.tls == EtcdTls::All;
-    let scheme = if has_tls { "https" } else { "http" };
     let mut endpoints = inventory.etcd_endpoints();
     endpoints.sort_by_key(|endpoint| endpoint.ip() != inventory.address(host));
-    let members: Vec<String> = endpoints.iter().map(|endpoint| format!("{scheme}://{endpoint}")).collect();
+    let members: Vec<String> = endpoints.iter().map(ToString::to_string).collect();
 
     let args = [
         ("clusters", clusters.trim_end().to_owned()),
         ("members", members.join(" ")),
-        ("tls", if has_tls { format!("--cacert {PROXY_CA} --cert {PROXY_CLIENT}") } else { String::new() }),
+        ("ca", PROXY_CA.to_owned()),
+        ("client", PROXY_CLIENT.to_owned()),
         (SUPPLIED, credentials(inventory.clusters.keys())),
     ];
     let procedure = Procedure::new("clusters.apiservers", TEXT, args);

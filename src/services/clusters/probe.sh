@@ -1,5 +1,6 @@
 # Asks each apiserver for its version, with the credentials that Kuboard has, or else with those of the inventory. Arguments: clusters
-# (lines of `CLUSTER KEY TOKEN_KEY URL...`, with its keys in etcd in Base64), members (URLs of etcd), tls (options of curl for them). Prints:
+# (lines of `CLUSTER KEY TOKEN_KEY URL...`, with its keys in etcd in Base64), members (ADDRESS:PORT of etcd), ca and client (the proxy's
+# certificates, which exist if etcd needs them). Prints:
 #   CLUSTER URL EXIT STATUS TEXT            the exit status of curl, the status of the answer, and the answer or the error
 #   CLUSTER stored same|other CERTIFICATE   how Kuboard's copy compares with the inventory, and its client certificate in Base64
 #   CLUSTER token STATUS                    the status of an answer to the token with which Kuboard opens the cluster
@@ -8,11 +9,14 @@ command -v curl >/dev/null 2>&1 || exit 0
 # A probe that was killed may have left credentials.
 find /run -maxdepth 1 -name 'kuboard-ha-look.*.access' -mmin +1 -exec rm -rf {} + 2>/dev/null
 
+scheme=http tls=
+[ ! -e "$client" ] || scheme=https tls="--cacert $ca --cert $client"
+
 # stored_object KEY : writes Kuboard's object to a file. A member that does not answer delays no further cluster.
 stored_object() {
 	for member in $members; do
 		# shellcheck disable=SC2086  # a list of words
-		if answer=$(curl -sfg --noproxy '*' -m "$pace" $tls -d "{\"key\":\"$1\",\"serializable\":true}" "$member/v3/kv/range"); then
+		if answer=$(curl -sfg --noproxy '*' -m "$pace" $tls -d "{\"key\":\"$1\",\"serializable\":true}" "$scheme://$member/v3/kv/range"); then
 			printf '%s' "$answer" | sed -n 's/.*"value": *"\([^"]*\)".*/\1/p' | base64 -d >"$probes.access/object"
 			return
 		fi

@@ -28,7 +28,7 @@ pub(crate) fn is_on(inventory: &Inventory) -> Cause {
         ),
         tr!(
             "turn authentication off on one etcd host. You need the password of etcd's root user:\n  \
-             {etcdctl} --user root auth disable\nto keep other clients out, rely on the access lists and `etcd.tls: all`",
+             {etcdctl} --user root auth disable\nto keep other clients out, rely on the access lists and TLS",
             "在一台 etcd 主机上，用 etcd 的 root 用户的密码关闭它：\n  {etcdctl} --user root auth disable\n访问列表和 `etcd.tls: all` 可以阻止其他客户端",
         ),
     )

@@ -38,6 +38,7 @@ const CLUSTERS: &str = r#"{"key":"L2tpbmQvS3ViZXJuZXRlc0NsdXN0ZXIv","range_end":
 /// Adds what to observe on a member host.
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     super::tls::certificates::requests(inventory, host, requests);
+    super::tls::fips::requests(inventory, host, requests);
     requests.probes.push(super::running_members::probe(inventory, host));
     let etcd = &inventory.etcd;
     if !etcd.hosts.contains(host) {

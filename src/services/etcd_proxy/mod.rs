@@ -11,6 +11,7 @@ mod plan;
 mod requests;
 mod schemes;
 
+use crate::facts::capabilities::ProgramVersion;
 use crate::inventory::ports::{ETCD_PROXY_ADDRESS, ETCD_PROXY_PORT, ports_of};
 use crate::inventory::{Inventory, Service};
 use crate::profile::{ETCD_PROXY_PROCESS, Profile};
@@ -30,6 +31,9 @@ pub(crate) use requests::{ready, uses};
 pub(crate) use schemes::{await_member, configured_members, is_for_managed_etcd, reconfigure};
 
 pub use crate::services::common::names::{NETWORK, PROXY_BRIDGE as BRIDGE, proxy_network as network};
+
+/// etcd accepts gRPC over TLS only after ALPN, which HAProxy 1.8 does not send to servers.
+pub(crate) const OLDEST_HAPROXY: ProgramVersion = ProgramVersion(2, 0, 0);
 
 /// The address of the proxy for `KUBOARD_ETCD_ENDPOINTS`.
 pub fn endpoint() -> String {

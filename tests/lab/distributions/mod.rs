@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::checks::{built, converged, is_healthy, login_works};
 use crate::course::Course;
+use crate::inventory::{default_tls, only_required_keys};
 use crate::lab::{Image, Lab};
 use crate::poll::until;
 use crate::sequences::{kill_at, replica_start};
@@ -97,10 +98,14 @@ fn commands(hint: &str) -> Vec<&str> {
 fn old_haproxy(lab: &Lab) {
     let check = lab.run(&["check", "-o", "json"]).exits(5).document();
     let advice = hint(&check, RHEL, "haproxy.too-old", "1.8.27");
-    assert!(advice.contains("`tls: peers` and `accept: [etcd.no-tls]`"), "{advice}");
+    assert!(advice.contains("`etcd.tls: peers`"), "{advice}");
 
-    lab.inventory
-        .write(&(lab.inventory.text().replace("tls: all", "tls: peers") + "accept: [etcd.no-tls]\n"));
+    // The test machine is a client, which would give `peers` too.
+    let inventory = lab.inventory.text();
+    lab.inventory.write(&only_required_keys(&inventory));
+    let findings = lab.run(&["check", "-o", "json"]).document()["findings"].to_string();
+    assert!(!findings.contains("haproxy.too-old"), "{findings}");
+    lab.inventory.write(&default_tls(&inventory));
 }
 
 fn blocked(lab: &Lab) {

@@ -21,6 +21,10 @@ const NO_HANDSHAKE: Text = Text(
 );
 const NO_START: Text = Text("etcd will not start", "etcd 无法启动");
 
+pub(super) fn has_tls_1_3(etcd: &Etcd) -> bool {
+    etcd_patch(&etcd.version).is_none_or(|patch| patch >= FIRST_PATCH_WITH_1_3)
+}
+
 fn is_set_to(settings: &BTreeMap<String, String>, name: &str, wanted: &str) -> bool {
     settings.get(name).is_some_and(|value| value == wanted)
 }
@@ -47,7 +51,7 @@ pub(in super::super) fn conflict(etcd: &Etcd) -> Option<(&'static str, &'static 
     let is_usable = |suite: &&str| {
         suite.starts_with("TLS_ECDHE_ECDSA_") && (suite.contains("_GCM_") || suite.contains("_CHACHA20_"))
     };
-    let has_1_3 = !forbids_1_3 && etcd_patch(&etcd.version).is_none_or(|patch| patch >= FIRST_PATCH_WITH_1_3);
+    let has_1_3 = !forbids_1_3 && has_tls_1_3(etcd);
     // Go's server for HTTP/2 insists on one of these, whatever the certificate is (golang.org/x/net/http2, ConfigureServer).
     let allows_http_2 =
         suites.iter().any(|suite| suite.starts_with("TLS_ECDHE_") && suite.ends_with("_AES_128_GCM_SHA256"));

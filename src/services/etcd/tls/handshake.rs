@@ -27,7 +27,10 @@ pub(crate) fn test(name: &'static str, inventory: &Inventory, host: &HostName) -
 }
 
 pub(in super::super) fn probe(inventory: &Inventory, host: &HostName) -> Option<Probe> {
-    let procedure = test("etcd.handshake", inventory, host)?;
+    let mut procedure = test("etcd.handshake", inventory, host)?;
+    procedure.args.insert("peer_url", Listeners::wanted(inventory).peer_url(inventory, host));
+    procedure.args.insert("env_file", ENV_FILE.to_owned());
+    procedure.text = concat!(include_str!("handshake_url.sh"), include_str!("handshake.sh"));
     Some(Probe { procedure, limit: Some(limits::ANSWER), parse: read }.while_installed(ENV_FILE))
 }
 

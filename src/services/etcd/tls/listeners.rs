@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::super::member_view::{MemberView, listing};
 use super::super::{config, peer_url, url, with_tls};
 use super::certificates::{MEMBER, TRUSTED};
-use crate::facts::Facts;
 use crate::facts::service::Member;
+use crate::facts::{Facts, HostFacts};
 use crate::inventory::{EtcdTls, Inventory};
 use crate::language::tr;
 use crate::plan::builder::JobBuilder;
@@ -15,6 +15,15 @@ use crate::resource::HostName;
 
 /// Manifest entry of a member with an https peer URL. Its data depends on this, and `down --uninstall` removes the environment file.
 const PEER_TLS: &str = "etcd peer-tls";
+
+/// The mode of the data on a host, according to its manifest.
+pub(crate) fn recorded(observed: &HostFacts) -> EtcdTls {
+    match observed.manifest.get(PEER_TLS) {
+        Some(mode) if mode == EtcdTls::All.word() => EtcdTls::All,
+        Some(_) => EtcdTls::Peers,
+        None => EtcdTls::None,
+    }
+}
 
 /// How a member encrypts. The port on loopback never does: only programs on the host reach it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,7 +40,10 @@ pub(crate) struct Listeners {
 impl Listeners {
     /// Those of the inventory.
     pub(crate) fn wanted(inventory: &Inventory) -> Self {
-        let tls = inventory.etcd.tls;
+        Self::of_mode(inventory.etcd.tls)
+    }
+
+    fn of_mode(tls: EtcdTls) -> Self {
         let peer_tls = tls >= EtcdTls::Peers;
         Self { peer_certificates: peer_tls, peer_tls, client_tls: tls == EtcdTls::All }
     }
@@ -71,13 +83,7 @@ impl Listeners {
             return Some(Self::of_environment(&environment));
         }
 
-        let recorded = view.entry(PEER_TLS);
-        let peer_tls = recorded.is_some();
-        Some(Self {
-            peer_certificates: peer_tls,
-            peer_tls,
-            client_tls: recorded == Some(EtcdTls::All.word()),
-        })
+        Some(Self::of_mode(recorded(observed)))
     }
 
     pub(crate) fn of_environment(environment: &BTreeMap<String, String>) -> Self {

@@ -6,11 +6,12 @@
 pub(super) mod authority;
 pub(crate) mod certificates;
 pub(super) mod ciphers;
+pub(crate) mod fips;
 pub(crate) mod handshake;
 mod listeners;
 pub(crate) mod switch;
 
-pub(crate) use listeners::Listeners;
+pub(crate) use listeners::{Listeners, recorded};
 
 use crate::facts::Facts;
 use crate::inventory::{EtcdTls, Inventory};

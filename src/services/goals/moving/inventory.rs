@@ -225,7 +225,7 @@ impl InventoryText {
         self.kuboard(login, found);
 
         self.line(&format!(
-            "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n  tls: all\n\nquestdb:\n  host: kuboard-1",
+            "\netcd:\n  hosts: [kuboard-1, kuboard-2, kuboard-3]\n  version: {}\n\nquestdb:\n  host: kuboard-1",
             catalog::newest_etcd()
         ));
     }
@@ -278,10 +278,6 @@ impl InventoryText {
         if let Some(version) = &cluster.etcd_version {
             self.row(&format!("  version: {version}"), "the version that is running");
         }
-        self.row(
-            "  # tls: all",
-            "set it after the adoption: it stops other users from reading the kubeconfigs",
-        );
 
         if let Some(host) = cluster.questdb.and_then(|address| cluster.names.get(&address)) {
             self.line("\nquestdb:");

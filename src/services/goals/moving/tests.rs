@@ -188,7 +188,6 @@ fn inventory_of_a_single_container_has_its_settings() {
         etcd:
           hosts: [kuboard-1, kuboard-2, kuboard-3]
           version: 3.5.33
-          tls: all
 
         questdb:
           host: kuboard-1
@@ -239,7 +238,6 @@ fn inventory_of_a_cluster_has_all_its_hosts() {
         etcd:
           hosts: [etcd1, etcd2, etcd3]          # etcd's member list
           version: 3.5.6                        # the version that is running
-          # tls: all                            # set it after the adoption: it stops other users from reading the kubeconfigs
 
         questdb:
           host: questdb                         # KUBOARD_QUEST_DB_URI

@@ -1,0 +1,74 @@
+//! Turns the inventory and the facts into the settings that are in effect. Services read the result, and never ask whether a key was written.
+//!
+//! A written value always wins. A new cluster gets the safest value that works on its hosts. A running cluster gets a new default only in an
+//! ordinary run, while it is healthy.
+
+mod etcd_tls;
+
+use crate::facts::Facts;
+use crate::facts::manifest::SERVED;
+use crate::facts::model::{HostFacts, RunFacts};
+use crate::facts::operations::Journal;
+use crate::facts::shutdown::Shutdown;
+use crate::inventory::{Inventory, Origin, Service};
+use crate::plan::availability::Serves;
+use crate::plan::goal::Goal;
+use crate::plan::model::Planning;
+use crate::services::common::placement::{Placement, Presence};
+use crate::services::health;
+
+/// The inventory with a value for each setting whose default depends on the hosts. A second call changes nothing.
+pub fn in_effect(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Inventory {
+    let mut decided = inventory.clone();
+    if inventory.etcd.tls_origin == Origin::Undecided {
+        decided.etcd.tls_origin = Origin::Default;
+        decided.etcd.tls = facts.run.etcd_tls.unwrap_or_else(|| etcd_tls::choose_mode(&decided, facts, goal));
+    }
+    decided
+}
+
+/// The decisions that a run keeps after its first observation. Otherwise, its next plan would begin a new default as soon as the first one
+/// has repaired the cluster.
+pub fn hold(inventory: &Inventory, facts: &Facts, goal: &Goal) -> RunFacts {
+    let has_served = facts.reached().any(|observed| observed.manifest.contains_key(SERVED));
+    RunFacts {
+        etcd_tls: Some(in_effect(inventory, facts, goal).etcd.tls),
+        postpones_defaults: has_served && !may_arrive(inventory, facts, goal),
+        ..facts.run
+    }
+}
+
+/// Adds what the user must know about the defaults to a plan for the settings in effect.
+pub(super) fn explain(planning: &mut Planning, inventory: &Inventory, facts: &Facts) {
+    etcd_tls::explain(planning, inventory, facts);
+    planning.findings.sort();
+}
+
+/// Whether a new default may change a running cluster: the run is a plain `up`, no service moves, and everything works.
+fn may_arrive(inventory: &Inventory, facts: &Facts, goal: &Goal) -> bool {
+    let is_plain_run = *goal == Goal::Converge && !facts.run.postpones_defaults;
+    let has_all_hosts = inventory.hosts.keys().all(|host| facts.host(host).is_some());
+    let is_in_operation = || {
+        facts.reached().any(HostFacts::is_adopting)
+            || Shutdown::of(facts).is_some()
+            || Journal::of(inventory, facts).unfinished().is_some()
+    };
+
+    is_plain_run
+        && has_all_hosts
+        && !is_in_operation()
+        && !moves_a_service(inventory, facts)
+        && is_healthy(inventory, facts)
+}
+
+fn moves_a_service(inventory: &Inventory, facts: &Facts) -> bool {
+    let placement = Placement::of(inventory, facts);
+    [Service::Etcd, Service::Questdb, Service::Kuboard, Service::LoadBalancer].into_iter().any(|service| {
+        let mut all = inventory.hosts.keys().map(|host| placement.presence(service, host));
+        all.any(|presence| !matches!(presence, Presence::Staying | Presence::Absent))
+    })
+}
+
+fn is_healthy(inventory: &Inventory, facts: &Facts) -> bool {
+    health::availability(inventory, facts).services.values().all(|state| state.serves() == Serves::Everybody)
+}
