@@ -28,7 +28,6 @@ pub struct EtcdStatus {
     /// The members of the inventory in its order, then those that only the cluster lists.
     pub members: Vec<MemberStatus>,
     /// What the running members encrypt; absent if nothing.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<EtcdTlsStatus>,
 }
 

@@ -447,7 +447,7 @@ fn document_has_the_documented_fields() {
         keys(&document),
         "backups cluster clusters drift etcd external_etcd findings hosts kuboard load_balancer questdb reasons running schema stopped verdict"
     );
-    assert_eq!(keys(&document["etcd"]), "cluster_id leader members quorum verdict");
+    assert_eq!(keys(&document["etcd"]), "cluster_id leader members quorum tls verdict");
     assert_eq!(
         keys(&document["etcd"]["members"][0]),
         "alarms db_bytes healthy host id learner name raft_index version why"

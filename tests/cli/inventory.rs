@@ -426,9 +426,7 @@ fn schema_has_the_defaults_of_the_loader() {
     let folder = root().join("tests/inventories");
     let text = std::fs::read_to_string(folder.join("two-balancers.yaml")).unwrap();
     let mut inventory = document(&text).unwrap();
-    for key in ["version", "tls"] {
-        inventory["etcd"].as_object_mut().unwrap().remove(key).unwrap();
-    }
+    inventory["etcd"].as_object_mut().unwrap().remove("version").unwrap();
     inventory["monitoring"] = serde_json::json!({ "from": ["10.99.16.9"] });
     let load = |inventory: &Value| {
         let text = serde_json::to_string_pretty(inventory).unwrap();

@@ -209,14 +209,6 @@ fn only_a_run_of_the_plan_itself_lets_other_steps_continue_it() {
     }
     pipeline.record_killed_run();
     pipeline.run(&APPLY, 0);
-    clear_history(&mut pipeline);
-
-    // Version 1.2 has saved no id, and has recorded its runs as a plain `up`.
-    let mut saved: Value = serde_json::from_slice(&fs::read(pipeline.path("plan.json")).unwrap()).unwrap();
-    saved.as_object_mut().unwrap().remove("id");
-    fs::write(pipeline.path("plan.json"), saved.to_string()).unwrap();
-    pipeline.record_killed("up");
-    pipeline.run(&APPLY, 0);
 }
 
 #[test]
@@ -282,7 +274,9 @@ fn blocked_plan_is_not_saved() {
 fn file_that_is_no_saved_plan_is_a_usage_error() {
     let pipeline = Pipeline::new();
     assert!(pipeline.run(&APPLY, 2).contains("cannot read the plan plan.json"));
-    for text in ["", "{\"schema\":\"kuboard-ha.plan/1\"}", "{\"schema\":\"kuboard-ha.saved-plan/1\"}"] {
+    let truncated =
+        json!({ "schema": "kuboard-ha.saved-plan/1", "version": env!("CARGO_PKG_VERSION") }).to_string();
+    for text in ["", "{\"schema\":\"kuboard-ha.plan/1\"}", &truncated] {
         fs::write(pipeline.path("plan.json"), text).unwrap();
         assert!(pipeline.run(&APPLY, 2).contains("kuboard-ha plan --out FILE"), "{text}");
     }

@@ -103,7 +103,7 @@ fn mode_is_never_lowered() {
     assert!(up(&mut world).plan.is_empty());
 
     apply_event(&mut world, "replace etcd3");
-    up(&mut world);
+    let _ = up(&mut world);
     assert_eq!(mode(&world), "all");
 }
 
@@ -113,7 +113,7 @@ fn status_reports_no_drift_for_a_haproxy_that_it_has_not_asked_about() {
     assert!(up(&mut world).plan.is_empty());
 
     world.facts.run.asks_for_packages = true;
-    up(&mut world);
+    let _ = up(&mut world);
     assert_eq!(mode(&world), "all");
 }
 
@@ -125,7 +125,7 @@ fn repair_postpones_the_default_until_the_next_run() {
 
         assert!(has_finding(&up(&mut world), "etcd.no-tls"), "{event}");
         assert_eq!(mode(&world), "none", "{event}");
-        up(&mut world);
+        let _ = up(&mut world);
         assert_eq!(mode(&world), "all", "{event}");
     }
 }
@@ -188,7 +188,7 @@ fn interrupted_switch_is_finished() {
         if chosen.contains(&index) {
             let mut killed = world.clone();
             killed.pass_time();
-            up(&mut killed);
+            let _ = up(&mut killed);
             assert_eq!(mode(&killed), "all", "after {} of {}", step.resource, job.id);
         }
     }

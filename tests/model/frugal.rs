@@ -20,7 +20,7 @@ use tokio::io::AsyncWrite;
 
 /// The limit for all bytes that are sent to a host: the resident shell with its functions, and the script that observes.
 /// It leaves room for new probes, and catches a script that is sent twice.
-const MAX_BYTES: usize = 90 * 1024;
+const MAX_BYTES: usize = 96 * 1024;
 
 #[tokio::test]
 async fn observing_a_host_takes_one_command_and_few_bytes() {

@@ -98,7 +98,7 @@ fn first_replicas(planning: &Planning) -> Vec<&str> {
 fn no_installation_delays_the_first_replica_unless_it_is_needed() {
     // Only without TLS does the first replica start while etcd forms.
     let mut inventory = three_machines();
-    inventory.etcd.tls = EtcdTls::None;
+    (inventory.etcd.tls, inventory.etcd.tls_origin) = (EtcdTls::None, kuboard_ha::inventory::Origin::Written);
     let planning = plan(&inventory, &world::bare(&inventory), &Goal::Converge);
     let earlier = |id: &str| before(&planning, job(&planning, id));
     assert_eq!(first_replicas(&planning), ["node-2"]);
@@ -456,7 +456,11 @@ fn docker_is_installed_unless_the_inventory_expects_it() {
     let facts = world::bare(&inventory);
     let planning = plan(&inventory, &facts, &Goal::Converge);
     let engine = job(&planning, "kuboard.docker@kuboard-1");
-    assert_eq!(actions(engine), ["package", "unit", "unit"]);
+    assert_eq!(actions(engine), ["unit", "unit"]);
+    assert_eq!(
+        job(&planning, "system.packages@kuboard-1").steps[0].resource.to_string(),
+        "package:docker.io+iptables"
+    );
     assert_eq!(
         job(&planning, "kuboard.image@kuboard-1").guards.len(),
         1,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use kuboard_ha::facts::model::{HostFacts, Observed};
+use kuboard_ha::inventory::Service;
 use kuboard_ha::plan::model::{Action, Step};
 use kuboard_ha::resource::HostName;
 
@@ -54,6 +55,10 @@ impl World {
     /// The users of a host may reach no port of a running member, unless `etcd.clients` has the address from which they connect.
     fn open_to_users(&self, host: &HostName, observed: &HostFacts) -> Vec<String> {
         let Some(own) = self.inventory.hosts.get(host).map(|host| host.address) else { return Vec::new() };
+        // A new machine at the address of a former client gets nothing from a run, except that the lists drop its address.
+        if observed.manifest.is_empty() && Service::on(&self.inventory, host).is_empty() {
+            return Vec::new();
+        }
         let etcd = &self.inventory.etcd;
         let is_listed = |address: IpAddr| etcd.clients.iter().any(|all| all.contains(&address.into()));
 

@@ -141,9 +141,9 @@ fn not_encrypted() -> Finding {
         "Traffic between Kuboard and etcd is not encrypted. `up` will encrypt it once the cluster is healthy and every Kuboard host can run the proxy to etcd.",
         "Kuboard 与 etcd 之间的流量没有加密。等到集群健康，并且每台 Kuboard 主机都能运行 etcd 代理时，`up` 会加密这些流量。",
     );
-    let hint = tr!(
-        "the proxy needs HAProxy {OLDEST_HAPROXY} or later. To see what is missing, set `etcd.tls: all` and run `kuboard-ha check`",
-        "代理需要 HAProxy {OLDEST_HAPROXY} 或更高版本。要查看缺少什么，请设置 `etcd.tls: all` 并执行 `kuboard-ha check`"
+    let hint = choose(
+        "the proxy needs HAProxy 2.0 or later. To see what is missing, set `etcd.tls: all` and run `kuboard-ha check`",
+        "代理需要 HAProxy 2.0 或更高版本。要查看缺少什么，请设置 `etcd.tls: all` 并执行 `kuboard-ha check`",
     );
     Finding::cluster(Severity::Warning, ETCD_NO_TLS, message).hint(hint)
 }

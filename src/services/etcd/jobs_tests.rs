@@ -25,45 +25,48 @@ fn plan_of_a_fresh_cluster_with_one_member() {
     let fixture = Fixture::bare(1);
     let (plan, findings) = fixture.plan();
     assert!(findings.is_empty(), "{findings:#?}");
-    assert_eq!(
-        listing(&plan),
-        "\
-secret.etcd-token@etcd1 <- 
-  secret:etcd-token: missing
-etcd.admit@etcd1 <- 
-  file:/etc/systemd/system/etcd.service.d/kuboard-ha-access.conf: missing
-etcd.stage@etcd1 <- 
-  artifact:etcd-3.5.6: missing
-etcd.install@etcd1 <- etcd.stage@etcd1
-  user:etcd: missing
-  directory:/opt/kuboard-ha/etcd: missing
-  directory:/var/lib/etcd: missing
-  directory:/opt/kuboard-ha/etcd/3.5.6-4db32e3b: missing
-etcd.configure@etcd1 <- etcd.admit@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
-  ? no data in /var/lib/etcd
-  manifest:etcd/bootstrap: missing
-  link:/opt/kuboard-ha/etcd/current: missing
-  link:/usr/local/bin/etcd: missing
-  link:/usr/local/bin/etcdctl: missing
-  link:/usr/local/bin/etcdutl: missing
-  file:/etc/etcd.env: missing
-  file:/etc/systemd/system/etcd.service: missing
-  file:/var/lib/kuboard-ha/kuboard/etcd-first-start: missing
-  unit:etcd.service: so that it starts at boot
-  unit:etcd.service: the unit files have changed
-etcd.start@etcd1 <- etcd.configure@etcd1
-  ? no data in /var/lib/etcd
-  unit:etcd.service: to form the cluster
-etcd.form@etcd1 <- etcd.start@etcd1
-  etcd:member: all members must have joined before the next change
-etcd.settle@etcd1 <- etcd.admit@etcd1 etcd.form@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
-  ? the cluster has quorum
-  file:/var/lib/kuboard-ha/kuboard/etcd-first-start: the member must not start without its data
-  file:/etc/etcd.env: ETCD_INITIAL_CLUSTER_STATE new -> existing
-  manifest:etcd/disk: missing
-  manifest:etcd/cluster-id: missing
-"
-    );
+    expect_test::expect![[r#"
+        secret.etcd-token@etcd1 <- 
+          secret:etcd-token: missing
+        access.close@etcd1 <- 
+          user:etcd: missing
+          file:/etc/kuboard-ha-outgoing.sh: missing
+          file:/etc/systemd/system/kuboard-ha-outgoing.service: missing
+          unit:kuboard-ha-outgoing.service: so that it starts at boot
+          unit:kuboard-ha-outgoing.service: the unit files have changed
+          unit:kuboard-ha-outgoing.service: their traffic comes from this host's address
+        etcd.admit@etcd1 <- access.close@etcd1
+          file:/etc/systemd/system/etcd.service.d/kuboard-ha-access.conf: missing
+        etcd.stage@etcd1 <- access.close@etcd1
+          artifact:etcd-3.5.6: missing
+        etcd.install@etcd1 <- access.close@etcd1 etcd.stage@etcd1
+          directory:/opt/kuboard-ha/etcd: missing
+          directory:/var/lib/etcd: missing
+          directory:/opt/kuboard-ha/etcd/3.5.6-4db32e3b: missing
+        etcd.configure@etcd1 <- access.close@etcd1 etcd.admit@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
+          ? no data in /var/lib/etcd
+          manifest:etcd/bootstrap: missing
+          link:/opt/kuboard-ha/etcd/current: missing
+          link:/usr/local/bin/etcd: missing
+          link:/usr/local/bin/etcdctl: missing
+          link:/usr/local/bin/etcdutl: missing
+          file:/etc/etcd.env: missing
+          file:/etc/systemd/system/etcd.service: missing
+          file:/var/lib/kuboard-ha/kuboard/etcd-first-start: missing
+          unit:etcd.service: so that it starts at boot
+          unit:etcd.service: the unit files have changed
+        etcd.start@etcd1 <- access.close@etcd1 etcd.configure@etcd1
+          ? no data in /var/lib/etcd
+          unit:etcd.service: to form the cluster
+        etcd.form@etcd1 <- access.close@etcd1 etcd.start@etcd1
+          etcd:member: all members must have joined before the next change
+        etcd.settle@etcd1 <- access.close@etcd1 etcd.admit@etcd1 etcd.form@etcd1 etcd.install@etcd1 secret.etcd-token@etcd1
+          ? the cluster has quorum
+          file:/var/lib/kuboard-ha/kuboard/etcd-first-start: the member must not start without its data
+          file:/etc/etcd.env: ETCD_INITIAL_CLUSTER_STATE new -> existing
+          manifest:etcd/disk: missing
+          manifest:etcd/cluster-id: missing
+    "#]].assert_eq(&listing(&plan));
     converges(&fixture);
 }
 

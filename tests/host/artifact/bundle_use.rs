@@ -29,11 +29,15 @@ async fn bundle_has_each_archive_once_and_lists_the_packages() {
           tar                   all hosts
           gzip                  all hosts
           nftables              etcd and QuestDB hosts with cgroup v1
+          nftables              etcd hosts without iptables
           default-jre-headless  the QuestDB host
                                 (with dnf: java-17-openjdk-headless)
           docker.io             Kuboard hosts, if the distribution has a usable Docker
                                 (with dnf: docker-ce)
           iptables              Kuboard hosts
+          curl                  Kuboard hosts
+          curl                  etcd hosts
+          haproxy               Kuboard hosts
 
         Copy the bundle, the inventory and the kuboard-ha binary. Then run:
           kuboard-ha up --bundle k.tar

@@ -126,7 +126,7 @@ impl Environment for Model {
             hosts: self.names.iter().cloned().zip(states).collect(),
             supplied: self.world.facts.supplied.clone(),
             without: self.world.facts.without.clone(),
-            connections: Vec::new(),
+            ..Facts::default()
         };
         let plan = Rc::new(sim_plan(&self.world.inventory, &self.names, &facts, &self.goal));
         let mut plans = self.plans.borrow_mut();

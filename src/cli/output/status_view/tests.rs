@@ -29,6 +29,7 @@ fn a_healthy_cluster() {
                   etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
                   etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
                   etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
+                  no TLS
         QuestDB   healthy on questdb  6.6.1
         Kuboard   2 of 2 replicas healthy; http://10.99.16.20
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -58,6 +59,7 @@ fn chinese_rows_have_the_same_columns() {
                   etcd1  健康       leader    3.5.6  数据 20 KiB  索引 12
                   etcd2  未知       主机无法连接
                   etcd3  健康       follower  3.5.6  数据 20 KiB  索引 12
+                  未使用 TLS
         QuestDB   健康，位于 questdb  6.6.1
         Kuboard   2/2 个副本健康；http://10.99.16.20
                   kuboard-1  健康       http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -171,6 +173,7 @@ fn two_of_three_members_are_down() {
                       within 2 s: no quorum
                   etcd2  unknown    its host is unreachable
                   etcd3  unknown    its host is unreachable
+                  no TLS
         QuestDB   healthy on questdb  6.6.1
         Kuboard   2 of 2 replicas healthy; http://10.99.16.20
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -196,6 +199,7 @@ fn a_changed_setting_is_drift() {
                   etcd1  healthy    leader    3.5.6  20 KiB of data  index 12
                   etcd2  healthy    follower  3.5.6  20 KiB of data  index 12
                   etcd3  healthy    follower  3.5.6  20 KiB of data  index 12
+                  no TLS
         QuestDB   healthy on questdb  6.6.1
         Kuboard   2 of 2 replicas healthy; http://10.99.16.20
                   kuboard-1  healthy    http://10.99.16.21:80  eipwork/kuboard:v3.5.2.9
@@ -223,6 +227,7 @@ fn one_machine() {
 
         etcd      1 of 1 member healthy; a single member cannot survive a failure
                   box  healthy    leader    3.5.6  20 KiB of data  index 12
+                  no TLS
         QuestDB   healthy on box  6.6.1
         Kuboard   1 of 1 replica healthy; http://10.99.16.20
                   box  healthy    http://10.99.16.11:80  eipwork/kuboard:v3.5.2.9
