@@ -75,7 +75,10 @@ pub fn proxy_is_a_good_guest(lab: &Lab) {
         r"apt-get purge -qy haproxy >/dev/null && mkdir -p /etc/haproxy &&
         printf 'listen api\n  bind 127.0.0.1:6443\n  server one 127.0.0.1:9\n' >/etc/haproxy/haproxy.cfg",
     );
-    lab.inventory.edit("\nkuboard:\n  hosts: [", "\nkuboard:\n  hosts: [node-3, ");
+    let text = lab.inventory.text();
+    let (start, replicas) = text.split_once("\nkuboard:\n").unwrap();
+    lab.inventory
+        .write(&format!("{start}\nkuboard:\n{}", replicas.replacen("hosts: [", "hosts: [node-3, ", 1)));
     lab.up();
     healthy(lab);
 

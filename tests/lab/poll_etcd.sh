@@ -7,7 +7,9 @@ case $1 in
 */2380) printf "GET /members HTTP/1.0\r\n\r\n" ;;
 *) printf "POST /v3/kv/range HTTP/1.0\r\nContent-Length: %s\r\n\r\n%s" "${#body}" "$body" ;;
 esac >&3
-read -r -u 3 answer && echo "$(date +%T) $1 $answer"'
+read -r -u 3 answer || exit
+# Before etcd is installed, `check` and `up` test its ports with a listener that echoes.
+case $answer in "GET "* | "POST "*) ;; *) echo "$(date +%T) $1 $answer" ;; esac'
 exec >>/tmp/etcd-answers 2>/dev/null
 while :; do
 	for socket; do
