@@ -27,7 +27,7 @@ pub struct EtcdStatus {
     pub quorum: Quorum,
     /// The members of the inventory in its order, then those that only the cluster lists.
     pub members: Vec<MemberStatus>,
-    /// What the running members encrypt; absent if nothing.
+    /// What the running members encrypt; `None` if no member runs.
     pub tls: Option<EtcdTlsStatus>,
 }
 

@@ -28,7 +28,7 @@ pub(crate) use plan::{Postponed, STAGE, apply, has_lost_address, reaches_etcd, s
 pub use plan::{create_network, retire, start};
 pub use requests::requests;
 pub(crate) use requests::{ready, uses};
-pub(crate) use schemes::{await_member, configured_members, is_for_managed_etcd, reconfigure};
+pub(crate) use schemes::{await_member, configured_members, is_for_managed_etcd, reconfigured};
 
 pub use crate::services::common::names::{NETWORK, PROXY_BRIDGE as BRIDGE, proxy_network as network};
 

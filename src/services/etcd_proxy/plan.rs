@@ -162,18 +162,21 @@ fn can_restart_later(observed: &HostFacts, files: &[FileWanted]) -> bool {
     };
     let outdated: Vec<&FileWanted> = files.iter().filter(is_outdated).collect();
     let has_changes = !outdated.is_empty() || !observed.runs_with(UNIT, &STAMP);
-    let gets_unit = outdated.iter().any(|file| file.path == files::UNIT_FILE);
-    let reloads = !gets_unit && observed.unit(UNIT).is_some_and(|state| can_reload(observed, &state.running));
+    let gets_settings = outdated.iter().any(|file| [CONFIGURATION, files::UNIT_FILE].contains(&&*file.path));
+    let reloads =
+        !gets_settings && observed.unit(UNIT).is_some_and(|state| can_reload(observed, &state.running));
 
     let wanted = files.iter().find(|file| file.path == CONFIGURATION).map(|file| file.content.masked());
-    let keeps_members = observed.own_text(CONFIGURATION).map(servers) == wanted.as_deref().map(servers);
-    let works = observed.runs(UNIT) && reaches_etcd(observed) && keeps_members;
+    let both = observed.own_text(CONFIGURATION).map(servers).zip(wanted.as_deref().map(servers));
+    let keeps_member = both.is_some_and(|(present, wanted)| present.iter().any(|one| wanted.contains(one)));
+    let works = observed.runs(UNIT) && reaches_etcd(observed) && keeps_member;
     has_changes && !reloads && works
 }
 
-/// The names of the servers in a configuration.
-fn servers(configuration: &str) -> Vec<&str> {
-    configuration.lines().filter_map(|line| line.trim().strip_prefix("server ")?.split(' ').next()).collect()
+/// The name and the address of each server in a configuration.
+fn servers(configuration: &str) -> Vec<Vec<&str>> {
+    let lines = configuration.lines().filter_map(|line| line.trim().strip_prefix("server "));
+    lines.map(|server| server.split(' ').take(2).collect()).collect()
 }
 
 /// Adds the steps after which the proxy runs with these files, and reaches etcd.
@@ -209,7 +212,7 @@ pub(crate) fn reaches_etcd(observed: &HostFacts) -> bool {
 
 /// Adds the step that starts the proxy, or makes it use its files and its network if they have changed since its start; returns whether
 /// one is needed.
-pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
+fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
     let Some(predicted) = job.predicted() else { return false };
     let state = predicted.units.get(UNIT).and_then(Option::as_ref);
     let (reason, risk) = match state.filter(|state| state.active == Active::Active) {
@@ -226,11 +229,14 @@ pub(super) fn run(job: &mut JobBuilder<'_, '_>, network_is_new: bool) -> bool {
     true
 }
 
-/// Whether the process was started by the present unit, and this unit can reload.
+/// Whether the process lacks at most new certificates, and its unit can reload. A reload ends the old connections a few seconds later,
+/// when the replica's turn would be over, so everything else needs a restart.
 fn can_reload(observed: &HostFacts, running: &Observed<Option<ContentKey>>) -> bool {
-    let stamps = running.known().and_then(Option::as_ref).zip(recorded_key(files::UNIT_FILE, observed));
-    let has_present_unit = stamps.is_some_and(|(stamp, unit)| stamp.as_str().ends_with(unit));
-    is_for_managed_etcd(observed) && has_present_unit && !observed.may_use_edit(files::UNIT_FILE)
+    let stamp = running.known().and_then(Option::as_ref).map_or("", ContentKey::as_str);
+    let runs_with = |path| {
+        recorded_key(path, observed).is_some_and(|key| stamp.contains(key)) && !observed.may_use_edit(path)
+    };
+    is_for_managed_etcd(observed) && runs_with(CONFIGURATION) && runs_with(files::UNIT_FILE)
 }
 
 /// Adds the jobs that put the private key on the hosts; reports a missing key and returns `None`.

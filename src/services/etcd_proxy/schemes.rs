@@ -1,13 +1,14 @@
 //! The proxies while the members of a managed etcd turn TLS on or off.
 
-use super::files::{self, CONFIGURATION};
-use super::plan::{STAGE, run};
+use super::files::{self, CONFIGURATION, STAMP, UNIT};
+use super::plan::{Postponed, STAGE};
 use super::requests::uses;
 use crate::facts::model::HostFacts;
-use crate::language::{choose, tr};
+use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::PlanBuilder;
-use crate::plan::model::{JobId, Reason};
+use crate::plan::effects::recorded_key;
+use crate::plan::model::{Finding, JobId, Reason};
 use crate::resource::{HostName, ResourceId};
 
 /// Only the configuration for a managed etcd has these words, in a comment. Hosts have it from all released versions, so it must not change.
@@ -34,22 +35,21 @@ fn hosts(builder: &PlanBuilder<'_>) -> Vec<HostName> {
     hosts.filter(|host| builder.predicted(host).is_some_and(is_for_managed_etcd)).cloned().collect()
 }
 
-/// Adds the jobs that let the proxies use members without TLS too, or end this. Returns all jobs to wait for.
-pub(crate) fn reconfigure(builder: &mut PlanBuilder<'_>, tries_plain: bool, after: &[JobId]) -> Vec<JobId> {
-    let mut last = after.to_vec();
-    for host in hosts(builder) {
-        builder.stage(STAGE, choose("etcd proxy", "etcd 代理"));
-        let configuration = files::configuration(builder.inventory, tries_plain);
-        let mut job = builder.job("etcd-proxy.schemes", STAGE, &host);
-        job.after(&last);
-        match configuration {
-            Ok(file) => drop(job.file(file)),
-            Err(error) => job.defect("etcd.template", &error),
+/// The proxies that need another configuration to use members without TLS too, or to end this.
+pub(crate) fn reconfigured(builder: &mut PlanBuilder<'_>, tries_plain: bool) -> Postponed {
+    let file = match files::configuration(builder.inventory, tries_plain) {
+        Ok(file) => file,
+        Err(error) => {
+            builder.find(Finding::defect(None, "etcd.template", &error));
+            return Postponed::new();
         }
-        run(&mut job, false);
-        last = vec![job.done()];
-    }
-    last
+    };
+    let is_current = |observed: &HostFacts| {
+        recorded_key(CONFIGURATION, observed) == Some(file.content.key(&observed.secrets).as_str())
+            && observed.runs_with(UNIT, &STAMP)
+    };
+    let outdated = hosts(builder).into_iter().filter(|host| !builder.predicted(host).is_some_and(is_current));
+    outdated.map(|host| (host, vec![file.clone()])).collect()
 }
 
 /// Adds the jobs that wait until all proxies use the member on a host with its new scheme. Returns all jobs to wait for.

@@ -29,8 +29,16 @@ pub(crate) fn after_replicas(builder: &mut PlanBuilder<'_>) {
     if builder.inventory.etcd.tls == EtcdTls::All
         && let Some(changed) = change(builder)
     {
-        etcd_proxy::reconfigure(builder, false, &changed);
+        reconfigure_proxies(builder, false, changed);
     }
+}
+
+/// Adds the jobs that let the proxies use members without TLS too, or end this, one after another. Returns the last jobs.
+fn reconfigure_proxies(builder: &mut PlanBuilder<'_>, tries_plain: bool, mut last: Vec<JobId>) -> Vec<JobId> {
+    for (host, files) in etcd_proxy::reconfigured(builder, tries_plain) {
+        last = kuboard::restart_proxy(builder, &host, "-schemes", &last, &files);
+    }
+    last
 }
 
 /// Adds the restarts of the members, after all jobs so far. Returns the last jobs; `None` if nothing changes.
@@ -62,7 +70,7 @@ fn change(builder: &mut PlanBuilder<'_>) -> Option<Vec<JobId>> {
 
     let mut last = builder.job_ids();
     if moves_clients && !wants_client_tls {
-        last = etcd_proxy::reconfigure(builder, true, &last);
+        last = reconfigure_proxies(builder, true, last);
     }
     if moves_clients && !inventory.etcd.clients.is_empty() {
         builder.find(other_clients(wants_client_tls));

@@ -61,6 +61,7 @@ pub(crate) use names::{DOCKER_UNIT, KEY_IN_CONTAINER, port_in_image};
 pub(crate) use plan::STAGE;
 pub use plan::plan;
 pub use profile::profile;
+pub(crate) use replica::restart_proxy;
 pub use replica::{renew, stop};
 pub(crate) use requests::{PROBE, PROCESSES, env_request, reconnected};
 pub use requests::{ready, requests};

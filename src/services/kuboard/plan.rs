@@ -192,9 +192,7 @@ fn roll(
     for host in serving {
         if let Some(files) = proxies.get(host) {
             let before = [&all_prepared[..], &done].concat();
-            done.extend(turn::take(builder, host, "-proxy", &before, |builder, turn| {
-                restart_proxy(builder, host, shared, turn, files)
-            }));
+            done.extend(restart_proxy(builder, host, "", &before, files));
         }
 
         let restarts_docker = builder

@@ -26,11 +26,11 @@ use crate::services::kuboard::names::{
 use crate::services::kuboard::plan::STAGE;
 use crate::services::kuboard::requests::{keys, ready};
 use crate::services::kuboard::state::{has_passed_check, is_ready, runs, state};
-use crate::services::kuboard::turn::Turn;
+use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
     audit_log, check, content, docker, engine_settings, etcd_watch, network, resolver, signs,
 };
-use crate::services::{etcd_proxy, recovery};
+use crate::services::{etcd, etcd_proxy, recovery};
 use crate::shell::{Procedure, TITLE};
 
 /// The procedure that stops the replica.
@@ -150,7 +150,7 @@ pub fn deploy(
         // A replica that works connects to every member.
         job.after_milestone(Milestone::StoreReady);
     }
-    await_ready(&mut job, shared, Readiness { works: working, was_serving: false });
+    await_ready(&mut job, &shared.members, Readiness { works: working, was_serving: false });
     let ready = job.done();
 
     // kuboard-ha does not read an external etcd. There, only a working replica shows that the first keys exist.
@@ -186,27 +186,39 @@ pub fn replace(
         audit_log::guard(&mut job);
     }
     let working = !replaced && job.predicted().is_some_and(|predicted| is_ready(job.inventory(), predicted));
-    await_ready(&mut job, shared, Readiness { works: working, was_serving: true });
+    await_ready(&mut job, &shared.members, Readiness { works: working, was_serving: true });
     job.done()
 }
 
-/// Adds the job that restarts the proxy of a serving replica with these files, and waits until the replica has connected again.
-pub(super) fn restart_proxy(
+/// Adds the jobs that restart the proxy on `host` with these files, after the jobs `before`. That closes the connections of the replica, so
+/// one that serves takes a turn, which lasts until it has connected again. Returns the last jobs.
+pub(crate) fn restart_proxy(
     builder: &mut PlanBuilder<'_>,
     host: &HostName,
-    shared: &SharedSettings,
-    turn: &Turn,
+    occasion: &str,
+    before: &[JobId],
     files: &[FileWanted],
-) -> JobId {
-    let mut job = builder.job("etcd-proxy.restart", Service::EtcdProxy.stage(), host);
-    job.after(&turn.after);
-    etcd_proxy::apply(&mut job, files, false);
-    let restarted = job.done();
+) -> Vec<JobId> {
+    let restart = |builder: &mut PlanBuilder<'_>, after: &[JobId]| {
+        builder.stage(etcd_proxy::STAGE, choose("etcd proxy", "etcd 代理"));
+        let mut job = builder.job(&format!("etcd-proxy.restart{occasion}"), etcd_proxy::STAGE, host);
+        job.after(after);
+        etcd_proxy::apply(&mut job, files, false);
+        job.done()
+    };
+    if !turn::serves(builder, host).takes_users() {
+        return vec![restart(builder, before)];
+    }
 
-    let mut job = builder.job("kuboard.reconnects", STAGE, host);
-    job.after([&restarted]);
-    await_ready(&mut job, shared, Readiness { works: false, was_serving: true });
-    job.done()
+    turn::take(builder, host, &format!("-proxy{occasion}"), before, |builder, turn| {
+        let restarted = restart(builder, &turn.after);
+        let members = etcd::observed_hosts(builder);
+        builder.stage(STAGE, "Kuboard");
+        let mut job = builder.job(&format!("kuboard.reconnects{occasion}"), STAGE, host);
+        job.after([&restarted]);
+        await_ready(&mut job, &members, Readiness { works: false, was_serving: true });
+        job.done()
+    })
 }
 
 /// The state of a replica before its job waits for it.
@@ -218,14 +230,14 @@ struct Readiness {
 }
 
 /// Adds the wait until the replica works, and records that it has worked.
-fn await_ready(job: &mut JobBuilder<'_, '_>, shared: &SharedSettings, readiness: Readiness) {
+fn await_ready(job: &mut JobBuilder<'_, '_>, members: &[HostName], readiness: Readiness) {
     let Readiness { works, was_serving } = readiness;
     let has_signs = job.predicted().is_some_and(|predicted| predicted.manifest.contains_key(SIGNS));
     let is_second = works
         && job.predicted().is_some_and(|predicted| signs::deserves_second_check(predicted, job.observed()));
 
     if !works || !has_signs || is_second {
-        let mut probe = ready(job.inventory(), job.host_name(), &shared.members, was_serving && !works);
+        let mut probe = ready(job.inventory(), job.host_name(), members, was_serving && !works);
         // A replica that works must not fail the run because it still lacks a sign.
         if is_second {
             probe.args.insert("is_second", true.to_string());

@@ -41,7 +41,7 @@ pub(crate) fn order(builder: &PlanBuilder<'_>, hosts: &mut [&HostName]) {
 }
 
 /// Whom a replica serves after the jobs so far. A fault on the way to it or from it stays, unless the wait for its logins shows the end.
-fn serves(builder: &PlanBuilder<'_>, host: &HostName) -> Serves {
+pub(super) fn serves(builder: &PlanBuilder<'_>, host: &HostName) -> Serves {
     let observed = builder.availability.of(Service::Kuboard, host);
     let faults = if observed.own == State::Broken(Breakage::NoEtcd) { Vec::new() } else { observed.faults };
 
