@@ -35,8 +35,6 @@ pub(super) struct Access {
     pub server_name: Option<String>,
     /// The client certificate as PEM.
     pub certificate: Option<String>,
-    /// The names of the contexts that are not the current one.
-    pub other_contexts: Vec<String>,
     /// The lines of the cluster, without its URL.
     cluster: Vec<(&'static str, String)>,
     /// The lines of the user.
@@ -78,8 +76,8 @@ const CREDENTIALS_HINT: Text = Text(
     "请使用客户端证书，或者在 Kuboard 的页面上用 token 导入集群。参见 `kuboard-ha explain kubernetes.credentials`",
 );
 
-/// Reads the current context of the kubeconfig at `path`. Paths in it start at its folder.
-pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueError> {
+/// Reads the context for the inventory's `entry` from the kubeconfig at `path`. Paths in it start at its folder.
+pub(super) fn read(path: &Path, entry: &str, context: &Context<'_>) -> Result<Access, ValueError> {
     let file = file_name(path);
     let rewrite = tr!(
         "create a self-contained kubeconfig on a machine where kubectl works:\n  {CONTENT}",
@@ -105,12 +103,30 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
         None => other(what),
     };
     let tree = parse_up_to(&text, MAX_NODES).map_err(|problem| malformed(&unreadable(&problem)))?;
-    let (cluster, user) = current(&tree).ok_or_else(|| {
-        malformed(choose(
-            "has no current context with a cluster and a user",
-            "中没有同时指定了集群和用户的当前 context",
-        ))
+    let (cluster, user) = chosen(&tree, entry).ok_or_else(|| {
+        malformed(&match named(&tree, "contexts", entry) {
+            Some(_) => tr!(
+                "lacks the cluster or the user of the context {entry}",
+                "中缺少 context {entry} 的集群或用户"
+            ),
+            None => tr!(
+                "has no current context with a cluster and a user",
+                "中没有同时指定了集群和用户的当前 context"
+            ),
+        })
     })?;
+    if means_other_cluster(&tree, entry, cluster) {
+        return Err(ValueError::new(
+            tr!(
+                "{file} has a cluster called {entry} but no context with that name, and its current context uses a different cluster",
+                "{file} 中有名为 {entry} 的集群，但没有同名的 context，而当前 context 使用的是另一个集群"
+            ),
+            tr!(
+                "save the context that you mean in a file of its own:\n  {CONTENT} --context CONTEXT",
+                "请把要导入的 context 单独保存为一个文件：\n  {CONTENT} --context CONTEXT"
+            ),
+        ));
+    }
     if let Some(key) = [user, cluster].into_iter().find_map(redacted) {
         return Err(other(&tr!(
             "has a placeholder in `{key}`: `kubectl config view` hides this value without `--raw`",
@@ -156,8 +172,7 @@ pub(super) fn read(path: &Path, context: &Context<'_>) -> Result<Access, ValueEr
     }
 
     let (certificate, user) = credentials(path, user, &pem, context)?;
-    let other_contexts = other_contexts(&tree);
-    Ok(Access { server, server_name, certificate, other_contexts, cluster: lines, user })
+    Ok(Access { server, server_name, certificate, cluster: lines, user })
 }
 
 /// Why the text cannot be parsed. Only limits and refused features are named: other messages may quote a token.
@@ -281,12 +296,12 @@ fn beside(path: &Path, named: &str) -> PathBuf {
     path.parent().unwrap_or(Path::new("")).join(named)
 }
 
-/// The cluster and the user of the current context, or of the only one.
-fn current(tree: &Node) -> Option<(&Node, &Node)> {
-    let contexts = list(tree, "contexts");
-    let context = match (value(tree, "current-context"), contexts) {
-        (Some(name), _) => named(tree, "contexts", name)?,
-        (None, [only]) => only,
+/// The cluster and the user of the context with the entry's name, or else of the current context, or of the only one.
+fn chosen<'n>(tree: &'n Node, entry: &str) -> Option<(&'n Node, &'n Node)> {
+    let own = named(tree, "contexts", entry);
+    let context = match (own, value(tree, "current-context"), list(tree, "contexts")) {
+        (Some(context), _, _) | (None, None, [context]) => context,
+        (None, Some(name), _) => named(tree, "contexts", name)?,
         _ => return None,
     };
     let context = context.get(&["context"])?;
@@ -294,10 +309,11 @@ fn current(tree: &Node) -> Option<(&Node, &Node)> {
     Some((part("clusters", "cluster")?, part("users", "user")?))
 }
 
-fn other_contexts(tree: &Node) -> Vec<String> {
-    let Some(current) = value(tree, "current-context") else { return Vec::new() };
-    let names = list(tree, "contexts").iter().filter_map(|context| value(context, "name"));
-    names.filter(|name| *name != current).map(str::to_owned).collect()
+/// kubeadm calls a context `USER@CLUSTER`, so an entry may have the name of a cluster and of no context.
+fn means_other_cluster(tree: &Node, entry: &str, chosen: &Node) -> bool {
+    let namesake = named(tree, "clusters", entry).and_then(|item| item.get(&["cluster"]));
+    named(tree, "contexts", entry).is_none()
+        && namesake.is_some_and(|cluster| value(cluster, "server") != value(chosen, "server"))
 }
 
 /// An empty value counts as absent, as for kubectl.
@@ -335,7 +351,7 @@ mod tests {
             _ => Err("no such file".to_owned()),
         };
         let context = Context { folder: Path::new("/"), home: None, read: &read };
-        super::read(Path::new("/k/config"), &context)
+        super::read(Path::new("/k/config"), "prod", &context)
     }
 
     #[test]

@@ -305,6 +305,45 @@ fn kubeconfigs_that_cannot_work_name_the_cause() {
     Folder::with_kubeconfig(long).assert_refused(&["more than 100000 keys and values", "--minify"]);
 }
 
+/// Two clusters with one context each. The second context is the current one.
+fn two_clusters(clusters: [&str; 2], contexts: [&str; 2]) -> String {
+    let ([first, second], [other, current]) = (clusters, contexts);
+    format!(
+        "current-context: {current}
+contexts:
+- {{ name: {other}, context: {{ cluster: {first}, user: u }} }}
+- {{ name: {current}, context: {{ cluster: {second}, user: u }} }}
+clusters:
+- {{ name: {first}, cluster: {{ server: 'https://192.0.2.7:6443' }} }}
+- {{ name: {second}, cluster: {{ server: 'https://192.0.2.8:6443' }} }}
+users:
+- {{ name: u, user: {{ token: made-up }} }}
+"
+    )
+}
+
+#[test]
+fn entry_imports_the_context_with_its_name() {
+    let servers =
+        |text: String| Folder::with_kubeconfig(text).inventory().clusters["prod"].apiservers.clone();
+    let own = two_clusters(["a", "b"], ["prod", "test"]);
+
+    assert_eq!(servers(own.replace("current-context: test\n", "")), ["https://192.0.2.7:6443"]);
+    assert_eq!(servers(own), ["https://192.0.2.7:6443"]);
+    assert_eq!(servers(two_clusters(["a", "prod"], ["prod", "test"])), ["https://192.0.2.7:6443"]);
+    assert_eq!(servers(two_clusters(["a", "b"], ["one", "two"])), ["https://192.0.2.8:6443"]);
+    assert_eq!(servers(two_clusters(["a", "prod"], ["me@a", "me@prod"])), ["https://192.0.2.8:6443"]);
+}
+
+#[test]
+fn entry_never_falls_back_to_a_cluster_that_it_does_not_mean() {
+    let incomplete = two_clusters(["a", "b"], ["prod", "test"]).replace("cluster: a,", "cluster: gone,");
+    Folder::with_kubeconfig(incomplete).assert_refused(&["the context prod"]);
+
+    let of_kubeadm = two_clusters(["prod", "test"], ["me@prod", "me@test"]);
+    Folder::with_kubeconfig(of_kubeadm).assert_refused(&["a cluster called prod", "--context"]);
+}
+
 #[test]
 fn apiservers_replace_the_address_of_the_kubeconfig() {
     let inventory = format!("{INVENTORY}{CLUSTERS}    apiservers: [https://192.0.2.7:6443]\n");

@@ -32,8 +32,9 @@ pub(super) fn clusters(
 
         let cluster = SectionReader::open(reading, &entry.value, &path);
         let source = cluster.required("kubeconfig", FORM.get());
-        let access =
-            source.required_value("file", |text| read_kubeconfig(reading, text), FORM.get()).flatten();
+        let access = source
+            .required_value("file", |text| read_kubeconfig(reading, &entry.key, text), FORM.get())
+            .flatten();
         source.report_unknown_keys();
 
         let apiservers = match cluster.list("apiservers") {
@@ -56,9 +57,6 @@ pub(super) fn clusters(
             clusters.insert(entry.key.clone(), unread);
         } else if let Some((access, first)) = access.zip(apiservers.first()) {
             let kubeconfig = access.kubeconfig(&entry.key, first);
-            if access.other_contexts.contains(&entry.key) {
-                advise_context(reading, &entry.key, &path);
-            }
             let certificate = access.certificate;
             if certificate.is_none() {
                 advise_certificate(reading, &entry.key, &path);
@@ -70,27 +68,16 @@ pub(super) fn clusters(
 }
 
 /// Returns `None` if this command does not need the file.
-fn read_kubeconfig(reading: Reading<'_>, text: &str) -> Result<Option<kubeconfig::Access>, ValueError> {
+fn read_kubeconfig(
+    reading: Reading<'_>,
+    name: &str,
+    text: &str,
+) -> Result<Option<kubeconfig::Access>, ValueError> {
     let file = reading.context.resolve(scalar::path(text)?);
     if reading.skips(&file) {
         return Ok(None);
     }
-    kubeconfig::read(&file, reading.context).map(Some)
-}
-
-fn advise_context(reading: Reading<'_>, name: &str, path: &str) {
-    reading.report.advise(
-        format!("{path}/kubeconfig"),
-        "kubernetes.other-context",
-        tr!(
-            "the kubeconfig has a context called {name}, but clusters.{name} uses the current context, not that context",
-            "kubeconfig 中有名为 {name} 的 context，但 clusters.{name} 使用的是它的当前 context，两者不同"
-        ),
-        tr!(
-            "create a kubeconfig that contains only this context:\n  kubectl config view --raw --flatten --minify --context {name}",
-            "请生成只含这个 context 的文件：\n  kubectl config view --raw --flatten --minify --context {name}"
-        ),
-    );
+    kubeconfig::read(&file, name, reading.context).map(Some)
 }
 
 /// Kuboard builds a key pair from a kubeconfig, and fails without one (eip-work/kuboard-press, issue 304).
