@@ -8,7 +8,7 @@ use crate::cli::exit::Exit;
 use crate::cli::files;
 use crate::inventory::encoding::{decode, decode_without_guess};
 use crate::inventory::model::{SecretSource, Ssh};
-use crate::inventory::{Inventory, check_secret_value, pem};
+use crate::inventory::{Inventory, check_secret_value, is_invisible, pem};
 use crate::language::{choose, tr, with_os_errors};
 use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
@@ -200,15 +200,19 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
     let mut text = decoded.map_err(|error| {
         tr!("{origin} cannot be read: {error}; {}", "无法读取 {origin}：{error}；{}", error.hint())
     })?;
-    if matches!(source, SecretSource::File(_)) && is_line && text.ends_with('\n') {
-        text.pop();
-        if text.ends_with('\r') {
-            text.pop();
-        }
+    let is_password_file = is_line && matches!(source, SecretSource::File(_));
+    if is_password_file
+        && let Some(end) = text.find(['\r', '\n'])
+        && text[end..].trim().is_empty()
+    {
+        text.truncate(end);
     }
 
     if text.len() > LARGEST {
         return Err(tr!("{origin} is larger than {LARGEST} bytes", "{origin} 超过了 {LARGEST} 字节"));
+    }
+    if is_password_file && let Some(fault) = unseen_edge(&text) {
+        return Err(format!("{origin} {fault}"));
     }
     if let Some(fault) = fault(&text, shape) {
         return Err(format!("{origin} {fault}"));
@@ -225,6 +229,28 @@ fn read(vault: &dyn Vault, source: &SecretSource, shape: SecretShape) -> Result<
     }
 
     Ok(Secret::new(text))
+}
+
+/// `echo secret > file` in Windows' cmd keeps the space, and text from a web page may end with an invisible character. Removing it
+/// silently would change a password that really has it, so such a password must come from a variable.
+fn unseen_edge(text: &str) -> Option<String> {
+    if text.trim().is_empty() || text.contains(['\n', '\r']) {
+        return None;
+    }
+
+    let is_unseen = |c: &char| c.is_whitespace() || is_invisible(*c);
+    let first = text.chars().next().filter(is_unseen).map(|c| (choose("starts", "开头"), c));
+    let last = text.chars().next_back().filter(is_unseen).map(|c| (choose("ends", "末尾"), c));
+    let (edge, character) = first.or(last)?;
+
+    let what = match character {
+        ' ' => tr!("a space", "空格"),
+        other => tr!("an invisible character (U+{:04X})", "不可见字符（U+{:04X}）", u32::from(other)),
+    };
+    Some(tr!(
+        "{edge} with {what}. Remove it, unless it is part of a password that is already in use. In that case, pass the password as `{{ env: NAME }}`",
+        "的{edge}有{what}。请删除它；如果正在使用的密码确实包含这个字符，请改用 `{{ env: NAME }}` 传入密码"
+    ))
 }
 
 fn fault(text: &str, shape: SecretShape) -> Option<&'static str> {
@@ -321,12 +347,15 @@ mod tests {
     }
 
     #[test]
-    fn one_line_end_of_a_file_is_removed() {
-        let vault =
-            Sources(BTreeMap::from([("ADMIN", &b"one"[..]), ("/quest", b"two \n"), ("SUDO", b"three")]));
+    fn line_ends_of_a_file_are_removed_and_a_variable_is_taken_as_it_is() {
+        let vault = Sources(BTreeMap::from([
+            ("ADMIN", &b" one "[..]),
+            ("/quest", b"two\r\n\r\n\n"),
+            ("SUDO", b"three"),
+        ]));
         let secrets = read_except(&inventory(), &vault, &[]).unwrap();
-        assert_eq!(secrets.supplied[&SecretId::new("questdb-password")].reveal(), "two ");
-        assert_eq!(secrets.supplied[&SecretId::new("admin-password")].reveal(), "one");
+        assert_eq!(secrets.supplied[&SecretId::new("questdb-password")].reveal(), "two");
+        assert_eq!(secrets.supplied[&SecretId::new("admin-password")].reveal(), " one ");
         let login = &secrets.logins[&host("box")];
         assert_eq!(login.sudo_password.as_ref().unwrap().reveal(), "three");
         assert!(login.password.is_none());

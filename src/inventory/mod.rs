@@ -42,6 +42,7 @@ pub use changes::{InventoryChange, changes, values};
 pub(crate) use changes::{changes_since, whole_values};
 pub use context::Context;
 pub use etcd_tls::{EtcdTls, Origin};
+pub(crate) use lookalike::is_invisible;
 pub use mask::masked;
 pub use model::Inventory;
 pub use monitoring::Monitoring;

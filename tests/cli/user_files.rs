@@ -245,6 +245,39 @@ fn byte_order_mark_is_no_part_of_a_secret() {
 }
 
 #[test]
+fn password_file_with_an_unseen_character_at_either_end_is_refused() {
+    let keys = [
+        ("kuboard:\n", "kuboard:\n  admin_password: { file: secret }\n"),
+        ("kuboard:\n", "kuboard:\n  registry: { username: me, password: { file: secret } }\n"),
+        ("env: { TITLE: 运维 }", "env: { MAIL_PASSWORD: { file: secret } }"),
+        ("questdb:\n", "questdb:\n  password: { file: secret }\n"),
+        ("cluster: shop\n", "cluster: shop\nssh: { password: { file: secret } }\n"),
+        ("cluster: shop\n", "cluster: shop\nssh: { user: ops, sudo_password: { file: secret } }\n"),
+    ];
+    let refused = [
+        ("poison \r\n", "ends with a space"),
+        (" poison", "starts with a space"),
+        ("poison\t\n", "ends with an invisible character (U+0009)"),
+        ("poison\u{a0}\n\n", "ends with an invisible character (U+00A0)"),
+        ("\u{3000}poison\n", "starts with an invisible character (U+3000)"),
+        ("poison\u{200b}", "ends with an invisible character (U+200B)"),
+        ("\npoison\n", "more than one line"),
+        (" \n\n", "is empty"),
+    ];
+
+    for (old, new) in keys {
+        let read = |content: &str| Folder::new(INVENTORY.replace(old, new)).with("secret", content).secrets();
+        for (content, cause) in refused {
+            let report = read(content).unwrap_err();
+            assert!(report.contains(cause) && !report.contains("poison"), "{new}: {report}");
+        }
+        for content in ["made up\n\n", "made up\r\n\r\n", "made up\n  \n"] {
+            assert_eq!(read(content).err(), None, "{new}");
+        }
+    }
+}
+
+#[test]
 fn certificates_and_keys_lose_only_their_byte_order_marks() {
     let joined = CHAIN.replace("-----BEGIN", &format!("{BOM}-----BEGIN"));
     let marked = Folder::with_tls(joined, format!("{BOM}{KEY}"));

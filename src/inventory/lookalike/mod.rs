@@ -12,7 +12,8 @@ use super::mask::masked;
 use super::problem::{Position, Problem, ValueError};
 use super::tree::{self, Node, Shape};
 use crate::language::{choose, tr};
-use scan::{Lookalike, MarkPlace, MarkedLine, ascii, is_invisible, is_other_space, marked_lines};
+pub(crate) use scan::is_invisible;
+use scan::{Lookalike, MarkPlace, MarkedLine, ascii, is_other_space, marked_lines};
 
 /// Longer lines are shortened in the hint. Characters.
 const LONGEST: usize = 160;
