@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codes::{BACKUP_RESTORE, ETCD_LOST_QUORUM, Treatment};
+use crate::codes::{BACKUP_RESTORE, ETCD_LOST_QUORUM, TURNS_OFF, Treatment};
 use crate::facts::Facts;
 use crate::inventory::Service;
 use crate::language::{choose, tr};
@@ -123,6 +123,14 @@ pub(crate) fn can_wait(finding: &Finding) -> bool {
 /// The warnings that the inventory may be an old copy. On a terminal, `up` asks because of them, also if it restarts nothing.
 pub(crate) fn doubts(planning: &Planning) -> impl Iterator<Item = &Finding> {
     planning.findings.iter().filter(|finding| Treatment::Doubt.applies_to(&finding.code))
+}
+
+/// The warning about the features that this plan turns off. An urgent repair shows it too, but leaves them on.
+pub fn turned_off(planning: &Planning) -> Option<&Finding> {
+    if planning.only_repairs() {
+        return None;
+    }
+    planning.findings.iter().find(|finding| finding.code == TURNS_OFF)
 }
 
 /// Whether a step changes a service. Unused archives do no harm, so they are no reason to record anything.

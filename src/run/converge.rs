@@ -84,7 +84,7 @@ pub async fn converge(
             return Ok(outcome.ended(RunResult::NotConverged));
         }
 
-        let mut losses: BTreeSet<String> = losses(plan).into_iter().collect();
+        let mut losses: BTreeSet<String> = losses(&outcome.planning).into_iter().collect();
         losses.extend(doubts(&outcome.planning).map(|finding| finding.code.clone()));
         let is_confirmed = plan.risk() <= confirmed && losses.is_subset(&confirmed_losses);
         if !is_confirmed && !operator.confirm(&outcome.planning, &outcome.facts).await {

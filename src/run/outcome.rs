@@ -7,8 +7,9 @@ use crate::codes::MOVING_UNFINISHED;
 use crate::facts::Facts;
 use crate::host::HostError;
 use crate::language::{choose, tr};
-use crate::plan::model::{Finding, Plan, Planning, Risk};
+use crate::plan::model::{Finding, Planning, Risk};
 use crate::plan::title::step_title;
+use crate::planner::shown::turned_off;
 use crate::resource::HostName;
 
 /// How a run ended.
@@ -142,8 +143,9 @@ impl From<RunErrorKind> for RunError {
     }
 }
 
-/// Lists what a plan removes or replaces, one line each: `etcd2: remove etcd2 from the cluster (its data is gone)`.
-pub fn losses(plan: &Plan) -> Vec<String> {
-    let lost = plan.steps().filter(|(_, step)| step.risk == Risk::Replace);
-    lost.map(|(job, step)| format!("{}: {} ({})", job.host, step_title(step), step.reason)).collect()
+/// Lists what a plan removes, replaces or turns off, one line each: `etcd2: remove etcd2 from the cluster (its data is gone)`.
+pub fn losses(planning: &Planning) -> Vec<String> {
+    let lost = planning.plan.steps().filter(|(_, step)| step.risk == Risk::Replace);
+    let steps = lost.map(|(job, step)| format!("{}: {} ({})", job.host, step_title(step), step.reason));
+    steps.chain(turned_off(planning).map(|finding| finding.message.clone())).collect()
 }

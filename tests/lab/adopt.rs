@@ -43,6 +43,10 @@ fn cluster_from_the_manual_is_adopted() {
         assert_eq!(MANAGED.users(lab), users);
         crate::checks::converged(lab);
     });
+    course.step(
+        "without a terminal, only a saved plan or --yes turns a feature off",
+        crate::turned_off::needs_confirmation,
+    );
     course.end();
 }
 

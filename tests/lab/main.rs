@@ -86,6 +86,7 @@ mod starved;
 mod take_over;
 mod tool;
 mod torture;
+mod turned_off;
 mod turns;
 mod two_runs;
 mod upgrade;

@@ -136,7 +136,7 @@ fn closed(lab: &Lab) {
     until("the proxy starts at boot", || get(lab, "node-3", "/live"));
     lab.until_status("all members are healthy", |status| status["etcd"]["quorum"]["healthy"] == 3);
     lab.inventory.edit(OTHER_MACHINE, "");
-    lab.up();
+    lab.run(&["up", "--yes"]).exits(0);
     converged(lab);
     let left = "ss -ltnH '( sport = :9381 or sport = :9003 or sport = :306 )'
         find /etc -name 'kuboard-ha-metrics*'; grep -h kuboard-ha-metrics /var/lib/kuboard-ha/*/manifest; true";

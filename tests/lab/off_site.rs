@@ -119,7 +119,8 @@ fn copy_to_sftp(lab: &Lab) {
     lab.up();
     assert_eq!(lab.exec("front", "ls /home/pw/copies").lines().count(), 1);
     lab.inventory.write(&text);
-    built(lab);
+    lab.run(&["up", "--yes"]).exits(0);
+    converged(lab);
     lab.exec(
         "store",
         "! ls /opt/kuboard-ha/etcd/copy-backup /var/lib/kuboard-ha/kuboard/secrets/rclone-config",

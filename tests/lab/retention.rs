@@ -140,7 +140,7 @@ pub fn needs_partitions(lab: &Lab) {
     lab.inventory.edit("60d", "30d");
     lab.run(&["up", "--yes"]).exits(5).says("does not have partitions");
     lab.inventory.edit("  retention: 30d\n", "");
-    lab.run(&["up"]).exits(0);
+    lab.run(&["up", "--yes"]).exits(0);
     lab.exec(
         HOST,
         "! systemctl is-active kuboard-ha-retention.timer && test ! -e /opt/kuboard-ha/questdb/retention",

@@ -165,6 +165,7 @@ impl Platform for SshPlatform<'_> {
             Screen { console: self.console, feed: &self.feed, cancel, yes: self.yes || phase.is_confirmed };
         let mut operator = Terminal::new(&site, screen);
         operator.printed = std::mem::take(&mut self.printed);
+        operator.is_reviewed = self.reviewed.is_some();
         operator.shows_plans = phase.goal != Goal::BackUp;
 
         if let Some(budget) = &mut self.budget {

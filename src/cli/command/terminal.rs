@@ -19,7 +19,7 @@ use crate::codes::{ETCD_TLS_WAITS, IMPORT_WAITS};
 use crate::event::{Event, EventSink as _};
 use crate::facts::Facts;
 use crate::plan::model::{Finding, Planning, Risk};
-use crate::planner::shown::doubts;
+use crate::planner::shown::{doubts, turned_off};
 use crate::run::Operator;
 
 /// A plan with more lines is summed up before the question.
@@ -46,6 +46,8 @@ pub(super) struct Terminal<'a> {
     pub printed: Vec<Finding>,
     /// Whether it prints the findings and the progress of plans.
     pub shows_plans: bool,
+    /// Whether the run makes only the changes of a saved plan.
+    pub is_reviewed: bool,
     /// What the first plan's facts say about the login.
     pub login: Option<Login>,
 }
@@ -53,7 +55,7 @@ pub(super) struct Terminal<'a> {
 impl<'a> Terminal<'a> {
     /// Nothing is printed yet.
     pub fn new(site: &'a Site, screen: Screen<'a>) -> Self {
-        Self { site, screen, printed: Vec::new(), shows_plans: true, login: None }
+        Self { site, screen, printed: Vec::new(), shows_plans: true, is_reviewed: false, login: None }
     }
 }
 
@@ -75,7 +77,7 @@ impl Operator for Terminal<'_> {
                 self.screen.feed.clear();
                 self.ask(planning, facts).await
             }
-            Risk::None | Risk::Restart => true,
+            Risk::None | Risk::Restart => self.is_reviewed || turned_off(planning).is_none(),
             Risk::Replace => false,
         }
     }

@@ -37,9 +37,9 @@ use crate::status::Contact;
 /// Make the hosts match the inventory
 ///
 /// It is safe to run `up` again, to interrupt it, and to continue from another machine. On a terminal, it asks before
-/// it restarts a running service, and before it replaces or removes something in use. Without a terminal, it restarts
-/// services without asking, but needs --yes to restart the last working replica or to replace or remove something in
-/// use. On new hosts, it never asks.
+/// it restarts a running service, turns a feature off, or replaces or removes something in use. Without a terminal, it
+/// restarts services without asking, but needs --yes to restart the last working replica or to replace or remove
+/// something in use, and --yes or --plan to turn a feature off. On new hosts, it never asks.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -205,7 +205,7 @@ pub fn hints(site: &Site, outcome: &Outcome) -> Vec<String> {
         });
     }
 
-    if outcome.result == RunResult::Declined && !losses(&outcome.planning.plan).is_empty() {
+    if outcome.result == RunResult::Declined && !losses(&outcome.planning).is_empty() {
         hints.push(if site.goal == Goal::Converge {
             tr!("to confirm:\n  {} --yes", "如需确认，执行：\n  {} --yes", site.command("up"))
         } else {
@@ -251,7 +251,7 @@ fn lost_connection(outcome: &Outcome) -> bool {
 fn error(outcome: &Outcome) -> Option<String> {
     match outcome.result {
         RunResult::Declined => {
-            let losses = losses(&outcome.planning.plan);
+            let losses = losses(&outcome.planning);
             let colon = if losses.is_empty() { "" } else { ": " };
             Some(format!("{NOT_CONFIRMED}{colon}{}", losses.join("; ")))
         }

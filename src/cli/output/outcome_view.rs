@@ -124,7 +124,7 @@ fn result(site: &Site, outcome: &Outcome, login: Login, duration: &str, canvas: 
             let mut text = tr!("{cluster}: {NOT_CONFIRMED}; {changes}\n", "{cluster}：未确认；{changes}\n");
             let losses = match site.goal.down() {
                 Some(extent) => vec![consequence(&site.inventory.cluster, extent)],
-                None => losses(&outcome.planning.plan),
+                None => losses(&outcome.planning),
             };
             for loss in losses {
                 hang(&mut text, "  ", &clean_line(&loss), None, canvas);

@@ -15,6 +15,7 @@ use kuboard_ha::plan::goal::Goal;
 use kuboard_ha::plan::model::{Job, Plan, Planning, Risk};
 use kuboard_ha::planner::lint::lint;
 use kuboard_ha::planner::plan;
+use kuboard_ha::planner::shown::turned_off;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::run::apply::{ApplyOutcome, FailedPrecondition};
 use kuboard_ha::run::operations::{OperationError, Phase, Platform};
@@ -114,7 +115,8 @@ impl Operator for Pipeline<'_> {
         self.promises_logins.store(screen.contains("Users can still log in during this run."), Relaxed);
 
         let is_warned = planning.findings.iter().any(|finding| self.heeds.contains(&finding.code.as_str()));
-        self.yes && !is_warned || planning.plan.risk() < Risk::Replace
+        let needs_yes = planning.plan.risk() == Risk::Replace || turned_off(planning).is_some();
+        self.yes && !is_warned || !needs_yes
     }
 }
 

@@ -9,6 +9,7 @@ use crate::facts::HostState;
 use crate::host::{HostError, HostErrorKind};
 use crate::inventory::sample::{forward, manual};
 use crate::plan::goal::Goal;
+use crate::plan::model::Severity;
 use crate::plan::model::{JobId, Planning};
 use crate::plan::samples::{blocked, replacing, rolling};
 use crate::resource::ResourceId;
@@ -244,6 +245,17 @@ fn an_unconfirmed_run_lists_what_would_be_lost() {
     let event = event(&declined);
     assert_eq!((&event["result"], &event["exit"]), (&"blocked".into(), &5.into()));
     assert_eq!(event["error"], "not confirmed: etcd2: remove the member (its disk was replaced)");
+    assert_eq!(event["hints"], serde_json::json!(["to confirm:\n  kuboard-ha up --yes"]));
+}
+
+#[test]
+fn an_unconfirmed_run_names_what_it_would_turn_off() {
+    let mut planning = rolling();
+    let message = "This inventory turns off: HTTPS.";
+    planning.findings.push(Finding::cluster(Severity::Warning, crate::codes::TURNS_OFF, message));
+
+    let event = event(&outcome(RunResult::Declined, 0, planning));
+    assert_eq!(event["error"], format!("not confirmed: {message}"));
     assert_eq!(event["hints"], serde_json::json!(["to confirm:\n  kuboard-ha up --yes"]));
 }
 
