@@ -32,6 +32,7 @@ fn kubernetes_clusters_are_imported() {
     argv::watch(&lab, &REPLICAS);
     course.must("up builds Kuboard and imports the cluster", import);
     course.step("every replica opens it with the rights of each account", |lab| opens(lab, "prod"));
+    course.step("Kuboard refuses an impostor, unless the kubeconfig skips the verification", impostor);
     course.step("agents are counted for each replica", agents);
     course.step("a cluster is judged by the certificate that Kuboard has", expired_in_kuboard);
     course.step("a user without rights is refused before any change", without_rights);
@@ -130,6 +131,40 @@ fn opens(lab: &Lab, cluster: &str) {
         }
     }
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// A server with an unrelated certificate answers at the apiserver's address. Then the manual's way back imports the cluster unverified.
+fn impostor(lab: &Lab) {
+    let kubeconfig = std::fs::read_to_string(lab.file("prod.kubeconfig")).unwrap();
+    let authority = kubeconfig.lines().find(|line| line.contains("certificate-authority-data")).unwrap();
+    let import_again = |text: &str| {
+        let remove = "for kind in Cluster ClusterToken; do etcdctl del --prefix /kind/Kubernetes$kind/cluster/prod/; done";
+        lab.exec("node-1", remove);
+        std::fs::write(lab.file("prod.kubeconfig"), text).unwrap();
+        lab.up();
+        opens(lab, "prod");
+    };
+    lab.exec(MASTER, &format!("set -- {}\n{}", lab.address(MASTER), include_str!("impostor.sh")));
+
+    let refusal = ask_impostor(lab);
+    assert!(refusal.status == 502 && refusal.body.contains("x509"), "{} {}", refusal.status, refusal.body);
+
+    import_again(&kubeconfig.replace(authority, "    insecure-skip-tls-verify: true"));
+    assert_eq!(ask_impostor(lab).status, 200);
+
+    import_again(&kubeconfig);
+    assert_eq!(ask_impostor(lab).status, 502);
+    lab.exec(MASTER, "systemctl stop impostor");
+    converged(lab);
+}
+
+/// Opens prod through a replica, while the apiserver's port leads to the impostor.
+fn ask_impostor(lab: &Lab) -> net::Answer {
+    let rule = "PREROUTING -p tcp --dport 6443 -j REDIRECT --to-ports 6450";
+    lab.exec(MASTER, &format!("iptables -t nat -A {rule}"));
+    let answer = net::get(lab.address(REPLICAS[0]), 80, "/k8s-api/prod/version?account=kuboard-admin", LIMIT);
+    lab.exec(MASTER, &format!("iptables -t nat -D {rule}"));
+    answer.unwrap()
 }
 
 /// The kubeconfig of prod with another client certificate. `options` are those of `openssl x509`.

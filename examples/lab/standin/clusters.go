@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -65,7 +66,11 @@ func askApiserver(etcd *etcd, name, account, resource string) (int, error) {
 		return 0, err
 	}
 	request.Header.Set("Authorization", "Bearer "+string(token))
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: cluster.Spec.KubeDisableTLS}}
+	settings, err := cluster.tlsSettings()
+	if err != nil {
+		return 0, err
+	}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: settings}
 	response, err := (&http.Client{Transport: transport, Timeout: 10 * time.Second}).Do(request)
 	if err != nil {
 		return 0, err
@@ -84,6 +89,21 @@ func storedObject(etcd *etcd, key string) (*object, error) {
 	}
 	stored := &object{}
 	return stored, yaml.Unmarshal(value, stored)
+}
+
+// tlsSettings verifies the apiserver with the kubeconfig's CA, or with the system's CAs if it has none. That kubeDisableTls turns
+// this off is assumed from the field's name.
+func (o *object) tlsSettings() (*tls.Config, error) {
+	encoded := o.Spec.KubeconfigObj.Cluster.Authority
+	if o.Spec.KubeDisableTLS || encoded == "" {
+		return &tls.Config{InsecureSkipVerify: o.Spec.KubeDisableTLS}, nil
+	}
+	authority, err := base64.StdEncoding.DecodeString(encoded)
+	roots := x509.NewCertPool()
+	if err != nil || !roots.AppendCertsFromPEM(authority) {
+		return nil, errors.New("certificate-authority-data has no certificate")
+	}
+	return &tls.Config{RootCAs: roots}, nil
 }
 
 // checkKeyPair fails for a kubeconfig with only a token, as Kuboard's web page does (eip-work/kuboard-press, issue 304).

@@ -31,6 +31,9 @@ type object struct {
 		Kubeserver     string `yaml:"kubeserver"`
 		Token          string `yaml:"token"`
 		KubeconfigObj  struct {
+			Cluster struct {
+				Authority string `yaml:"certificate-authority-data"`
+			} `yaml:"cluster"`
 			User map[string]string `yaml:"user"`
 		} `yaml:"kubeconfigObj"`
 	} `yaml:"spec"`

@@ -44,9 +44,11 @@ for rights in kuboard-admin=cluster-admin kuboard-viewer=view; do
 done
 [ -n "$created" ] || unchanged
 
+skips_verification=$(access_value insecure-skip-tls-verify)
 indented() { sed 's/^/    /' "$access/kubeconfig"; }
 
-# The format of the import file of Kuboard's own installer, kuboard-spray.
+# The format of the import file of Kuboard's own installer, kuboard-spray. That installer always sets kubeDisableTls, and we
+# infer from the name that Kuboard verifies the apiservers without it.
 cat >"$document" <<-YAML
 	---
 	kind: KubernetesCluster
@@ -58,7 +60,7 @@ cat >"$document" <<-YAML
 	spec:
 	  type: EXISTING
 	  connectionType: kubeconfig
-	  kubeDisableTls: true
+	  kubeDisableTls: ${skips_verification:-false}
 	  kubeconfig: |-
 	$(indented)
 	  kubeconfigObj:
