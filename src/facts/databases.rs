@@ -22,6 +22,9 @@ pub(crate) struct Etcd {
     /// The answers of a member that the inventory does not have, or has with another client port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_member: Option<Box<EtcdFacts>>,
+    /// The cluster id in the data that `etcd.service` uses. Observed only where the run may stop that unit for good.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unit_cluster: Option<String>,
     /// The failure of a TLS connection from this host to its own member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd_handshake: Option<FailedHandshake>,

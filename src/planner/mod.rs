@@ -75,6 +75,7 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
     }
     match goal {
         Goal::BackUp | Goal::Down(_) | Goal::ReplaceData(_) if report_other_cluster(&mut builder) => {}
+        Goal::Down(_) if blocks(&mut builder, etcd::other_cluster::on_all_hosts(inventory, facts)) => {}
         Goal::BackUp | Goal::Down(_) if misses_data(&mut builder) => {}
         Goal::BackUp if down::refuse_backup(&mut builder) => {}
         Goal::BackUp => backup::take(&mut builder),
@@ -83,6 +84,7 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
             system::prepare(&mut builder);
             moving::plan(&mut builder);
         }
+        _ if blocks(&mut builder, etcd::other_cluster::on_leaving_hosts(inventory, facts)) => {}
         _ => converge(&mut builder),
     }
     check_rest(&mut builder, deploy);
@@ -131,6 +133,15 @@ fn report_other_cluster(builder: &mut PlanBuilder<'_>) -> bool {
         blocks = severity == Severity::Blocked;
     }
     blocks
+}
+
+/// Adds these blocking findings; returns whether there are any.
+fn blocks(builder: &mut PlanBuilder<'_>, findings: Vec<Finding>) -> bool {
+    let has_any = !findings.is_empty();
+    for finding in findings {
+        builder.find(finding);
+    }
+    has_any
 }
 
 /// Blocks if the inventory names another place than that of the data; returns whether it does.

@@ -95,6 +95,11 @@ fn is_needed(inventory: &Inventory, urgency: Urgency, host: &HostName) -> bool {
 
 fn plan(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Option<Planning> {
     let urgency = urgency(inventory, facts, goal)?;
+    // A restore stops the members that leave, and a repair may restart them.
+    if !etcd::other_cluster::on_leaving_hosts(inventory, facts).is_empty() {
+        return None;
+    }
+
     let inventory = &without_pending_edits(inventory, facts, urgency);
     let mut planning = late::plan(inventory, facts, goal, |known| {
         let mut builder = new_builder(inventory, known, goal).with_safeguard(backup::before_change);

@@ -103,7 +103,7 @@ impl Observation {
             services::moving::requests(target.inventory, host, &mut requests);
         }
         if target.goal.down().is_some() {
-            services::down::requests(target.inventory, &mut requests);
+            services::down::requests(target.inventory, host, &mut requests);
         }
 
         let was_quick =

@@ -11,7 +11,7 @@ use crate::poll::until;
 use crate::sequences::MANAGED;
 use crate::tool::Running;
 use crate::writer::{Watch, Writer};
-use crate::{cold, pgwire};
+use crate::{cold, other_etcd, pgwire};
 
 const NETWORK: &str = "10.99.57";
 const MEMBERS: [&str; 3] = ["node-1", "node-2", "node-3"];
@@ -46,6 +46,10 @@ fn cluster_from_the_manual_is_adopted() {
     course.step(
         "without a terminal, only a saved plan or --yes turns a feature off",
         crate::turned_off::needs_confirmation,
+    );
+    course.must(
+        "neither down nor a lost role touches the etcd of another installer",
+        other_etcd::is_left_alone,
     );
     course.end();
 }

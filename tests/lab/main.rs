@@ -65,6 +65,7 @@ mod off_site;
 mod offline;
 mod options;
 mod options_and_logs;
+mod other_etcd;
 mod parts;
 mod pgwire;
 mod pipeline;

@@ -36,6 +36,7 @@ mod member_findings;
 mod member_view;
 mod membership;
 pub(crate) mod node;
+pub(crate) mod other_cluster;
 mod preconditions;
 mod prior_cluster;
 mod profile;

@@ -42,6 +42,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     requests.probes.push(super::running_members::probe(inventory, host));
     let etcd = &inventory.etcd;
     if !etcd.hosts.contains(host) {
+        requests.probes.push(super::other_cluster::probe(inventory));
         return;
     }
     requests.paths.extend([etcd.data_dir.clone(), HOME.to_owned()]);

@@ -6,10 +6,15 @@ use crate::facts::ownership::may_hold_secrets;
 use crate::facts::requests::{FactRequests, Probe};
 use crate::inventory::{Inventory, load_without_files};
 use crate::limits;
+use crate::resource::HostName;
 use crate::services::{etcd, kuboard};
 use crate::shell::Procedure;
 
-pub(crate) fn requests(inventory: &Inventory, requests: &mut FactRequests) {
+pub(crate) fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
+    // The other hosts always have this probe.
+    if inventory.etcd.hosts.contains(host) {
+        requests.probes.push(etcd::other_cluster::probe(inventory));
+    }
     kuboard::docker_requests(inventory, requests);
     let text = concat!(include_str!("created.sh"), include_str!("leftovers.sh"));
     let args =
