@@ -41,10 +41,12 @@ pub struct EtcdFacts {
     pub kubernetes: Observed<bool>,
     /// Names of the Kubernetes clusters that were imported into Kuboard.
     pub clusters: Vec<String>,
-    /// By imported cluster: whether Kuboard reaches it through an agent. Clusters of the inventory have none and are not listed. Only the
-    /// first member reports this.
+    /// By imported cluster: whether Kuboard reaches it through an agent. Only the first member reports this.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub agents: BTreeMap<String, bool>,
+    /// Whether it is certain that no imported cluster uses an agent. Only the first member reports this.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_agents: bool,
     /// The imported clusters with a token that is not in Base64. Only the first member reports this.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub decoded_tokens: BTreeSet<String>,

@@ -81,6 +81,8 @@ pub struct PlanBuilder<'a> {
     pub(crate) first_replica: Option<JobId>,
     /// Whether findings block all that is not urgent, so that healthy members of etcd stay as they are.
     pub(crate) only_repairs: bool,
+    /// Whether the agent key is rotated without a request, because it is public and no agent uses it.
+    pub(crate) replaces_public_key: bool,
 }
 
 impl<'a> PlanBuilder<'a> {
@@ -106,6 +108,7 @@ impl<'a> PlanBuilder<'a> {
             store_serving: None,
             first_replica: None,
             only_repairs: false,
+            replaces_public_key: false,
         }
     }
 

@@ -13,6 +13,9 @@ use crate::plan::secrets::SecretWanted;
 use crate::resource::{HostName, ResourceId};
 use crate::secret::SecretId;
 
+/// The id of the rotation that replaces the public agent key.
+const PUBLIC_KEY: &str = "public-key";
+
 impl PlanBuilder<'_> {
     /// Adds the jobs that give the reachable `hosts` the value of the last rotation. `None` if no rotation decides about this secret.
     pub(super) fn rotate(
@@ -53,7 +56,10 @@ impl PlanBuilder<'_> {
         let id = &wanted.id;
         let last = self.last_rotation(id, hosts);
         let unfinished = last.as_ref().filter(|last| !last.is_done()).map(|last| last.id.as_str());
-        let requested = self.goal.rotates(id).filter(|run| last.as_ref().is_none_or(|last| last.id != *run));
+        let is_agent_key = id.as_str() == SecretId::AGENT_KEY;
+        let unasked = (is_agent_key && self.replaces_public_key).then_some(PUBLIC_KEY);
+        let requested =
+            self.goal.rotates(id).or(unasked).filter(|run| last.as_ref().is_none_or(|last| last.id != *run));
         // An unreachable host may have generated a value already. The higher number replaces it.
         let sequence = last.as_ref().map_or(1, |last| last.sequence + 1);
         let record =
@@ -69,8 +75,18 @@ impl PlanBuilder<'_> {
         job.after(&started);
         let action =
             Action::Secret { id: id.clone(), change: SecretChange::Generate { length: wanted.length } };
-        let reason = Reason::Needed(tr!("a new value was requested", "你要求轮换这个值"));
-        let risk = if id.as_str() == SecretId::AGENT_KEY { Risk::Replace } else { Risk::None };
+        let is_unused = record.id == PUBLIC_KEY;
+        let reason = Reason::Needed(if is_unused {
+            tr!(
+                "the old key is public, and no cluster uses an agent",
+                "原来的密钥是公开的，而且没有集群使用 agent"
+            )
+        } else {
+            tr!("a new value was requested", "你要求轮换这个值")
+        });
+        // Agents lose their connection. Without agents, only the restart of a single replica interrupts anybody.
+        let interrupts = is_agent_key && (!is_unused || hosts.len() == 1);
+        let risk = if interrupts { Risk::Replace } else { Risk::None };
         job.step(ResourceId::new("secret", id), action, reason, risk, limits::QUICK);
         job.operation(&record.with_state(OperationState::Done));
         Some(job.done())

@@ -12,7 +12,7 @@ use crate::secret::{Fingerprint, SecretId};
 
 impl PlanBuilder<'_> {
     /// The first etcd host that has a copy of a secret, and the copy's fingerprint.
-    pub(super) fn secret_copy(&self, id: &SecretId) -> Option<(HostName, Fingerprint)> {
+    pub(crate) fn secret_copy(&self, id: &SecretId) -> Option<(HostName, Fingerprint)> {
         let copy =
             |host: &HostName| Some((host.clone(), self.facts.host(host)?.secrets.get(&id.copy())?.clone()));
         self.inventory.etcd.hosts.iter().find_map(copy)

@@ -43,6 +43,9 @@ pub fn lint(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<St
 /// The steps that the next plan would still have.
 fn left_undone(inventory: &Inventory, facts: &Facts, planning: &Planning) -> Vec<String> {
     let mut predicted = facts.clone();
+    // A default that this run postpones is left for the next run.
+    predicted.run.postpones_defaults =
+        super::defaults::hold(inventory, facts, &crate::plan::goal::Goal::Converge).postpones_defaults;
     for job in &planning.plan.jobs {
         for step in &job.steps {
             effects(step, &job.host, inventory, &mut predicted);

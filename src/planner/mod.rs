@@ -25,6 +25,7 @@ use crate::plan::model::{Finding, Job, Plan, Planning, Severity, Stage};
 use crate::plan::order::order;
 use crate::resource::HostName;
 use crate::services::common::jobs::misspelt;
+use crate::services::kuboard::public_key;
 use crate::services::{
     Service, access, adoption, backup, clusters, down, etcd, health, monitoring, moving, questdb, recovery,
     sweep, system, tls_change,
@@ -59,6 +60,7 @@ fn plan_known(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Planning {
         return exec::whole(inventory, facts, request);
     }
     let mut builder = new_builder(inventory, facts, goal).with_safeguard(backup::before_change);
+    builder.replaces_public_key = replaces_public_key(&builder, goal);
     for (host, state) in &facts.hosts {
         // `down` has its own finding about an unreachable host.
         if goal.down().is_some() && facts.host(host).is_none() {
@@ -135,6 +137,11 @@ fn report_other_cluster(builder: &mut PlanBuilder<'_>) -> bool {
     blocks
 }
 
+fn replaces_public_key(builder: &PlanBuilder<'_>, goal: &Goal) -> bool {
+    public_key::is_replaceable(builder)
+        && defaults::may_replace_public_key(builder.inventory, builder.observed, goal)
+}
+
 /// Adds these blocking findings; returns whether there are any.
 fn blocks(builder: &mut PlanBuilder<'_>, findings: Vec<Finding>) -> bool {
     let has_any = !findings.is_empty();
@@ -190,6 +197,7 @@ fn check_rest(builder: &mut PlanBuilder<'_>, plan_rest: fn(&mut PlanBuilder<'_>)
     let predicted = builder.facts.clone();
     let mut rest = new_builder(builder.inventory, &predicted, &Goal::Converge);
     rest.only_repairs = builder.only_repairs;
+    rest.replaces_public_key = replaces_public_key(&rest, builder.goal);
     plan_rest(&mut rest);
     let (_, _, mut findings) = rest.into_parts();
     if *builder.goal == Goal::AcceptDataLoss {
@@ -243,6 +251,11 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
         }
     }
     clusters::plan(builder);
+    if public_key::awaits_etcd(builder)
+        && defaults::may_replace_public_key(builder.inventory, builder.observed, builder.goal)
+    {
+        builder.end_part(Rest::CheckedLater);
+    }
     backup::plan(builder);
     let saved = backup::before_retention(builder);
     questdb::plan_retention(builder, saved.as_ref());

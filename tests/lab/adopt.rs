@@ -8,7 +8,7 @@ use crate::etcd::Etcd;
 use crate::inventory::without_tls;
 use crate::lab::{Image, Lab};
 use crate::poll::until;
-use crate::sequences::MANAGED;
+use crate::sequences::{MANAGED, kill_at};
 use crate::tool::Running;
 use crate::writer::{Watch, Writer};
 use crate::{cold, other_etcd, pgwire};
@@ -47,6 +47,7 @@ fn cluster_from_the_manual_is_adopted() {
         "without a terminal, only a saved plan or --yes turns a feature off",
         crate::turned_off::needs_confirmation,
     );
+    course.step("the public agent key is replaced once no cluster uses an agent", replace_public_key);
     course.must(
         "neither down nor a lost role touches the etcd of another installer",
         other_etcd::is_left_alone,
@@ -63,6 +64,13 @@ fn inventory(text: &str) -> String {
     format!(
         "{}\nkuboard:\n  url: http://{NETWORK}.20:80\n{kuboard}load_balancer: {{ address: {NETWORK}.20 }}\n",
         others.replace("host: node-1", "host: node-3")
+    )
+}
+
+/// Stores a cluster that Kuboard reaches in this way.
+fn put_cluster(connection: &str) -> String {
+    format!(
+        r#"etcdctl put /kind/KubernetesCluster/cluster/prod/prod '{{"spec":{{"connectionType":"{connection}"}}}}'"#
     )
 }
 
@@ -83,6 +91,7 @@ fn build(lab: &Lab) {
         cold::wait_for_login(lab.address(replica), 80);
     }
     lab.exec("node-1", "for i in 1 2 3; do etcdctl put /kind/KuboardAuthUser/cluster/GLOBAL/user$i $i; done");
+    lab.exec("node-1", &put_cluster("agent"));
     until("the audit table exists", || query("select * from audit_events"));
 }
 
@@ -201,5 +210,30 @@ fn adopt(lab: &Lab) {
     pgwire::query(lab.address(AUDIT_LOG), &password, "select * from audit_events").unwrap();
     lab.until_status("healthy", is_healthy);
     lab.run(&["status", "-o", "plain"]).exits(0).advises_up("--rotate-secrets=agent-key");
+    converged(lab);
+}
+
+fn replace_public_key(lab: &Lab) {
+    let has_public_key = || agents(lab).iter().map(|known| known.contains(AGENT_KEY)).collect::<Vec<_>>();
+    lab.exec("node-1", &put_cluster("of-a-later-version"));
+    lab.up();
+    assert_eq!(has_public_key(), [true; 2]);
+
+    lab.exec("node-1", &put_cluster("kubeconfig"));
+    lab.run(&["up", "--without", REPLICAS[1]]).exits(0);
+    assert_eq!(has_public_key(), [true; 2]);
+
+    // A run that starts or repairs the cluster leaves the key to the next one.
+    lab.run(&["down", "--yes"]).exits(0);
+    lab.up();
+    assert_eq!(has_public_key(), [true; 2]);
+
+    lab.until_status("healthy", is_healthy);
+    kill_at(lab, &["up"], "secret.agent-key-new");
+    lab.up();
+    assert_eq!(has_public_key(), [false; 2]);
+    assert_eq!(agents(lab)[0], agents(lab)[1]);
+
+    assert!(!lab.status()["findings"].to_string().contains("kuboard.public-agent-key"));
     converged(lab);
 }

@@ -76,6 +76,7 @@ fn one_container_becomes_a_cluster() {
         assert_eq!(now, before);
     });
     course.must("a migration that fails prints the rollback", |lab| fails_and_rolls_back(lab, &before));
+    course.must("a migration without agents replaces the public agent key", without_agents);
     course.end();
 }
 
@@ -96,6 +97,16 @@ fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
 
     cold::wait_for_login(lab.address(OLD), 80);
     assert_eq!(stored(&lab.exec(OLD, "docker exec kuboard etcdctl get --prefix /kind/ -w json")), *before);
+}
+
+fn without_agents(lab: &Lab) {
+    lab.inventory.edit("  env: { STANDIN_MODE: writes-config }\n", "");
+    lab.exec(OLD, "docker exec kuboard etcdctl del /kind/KubernetesCluster/cluster/prod/prod");
+    lab.run(&["up", "--yes", "--again", "--restore", &format!("root@{OLD}")]).exits(0);
+
+    let keys = lab.exec_all(lab.hosts.keys(), "docker cp kuboard:/data/kuboard_agent_key - | tar -xO");
+    assert!(keys.values().all(|key| *key == keys[OLD] && !key.contains("32b7d657")), "{keys:?}");
+    converged(lab);
 }
 
 /// The commands of the manual, with some users and clusters.

@@ -119,6 +119,7 @@ impl World {
             users: Observed::Unknown("nothing listens on the client port".to_owned()),
             kubernetes: Observed::Known(false),
             agents: BTreeMap::new(),
+            has_no_agents: false,
             decoded_tokens: [].into(),
             clusters: Vec::new(),
             answering: BTreeMap::new(),

@@ -12,7 +12,7 @@ use crate::facts::operations::Journal;
 use crate::facts::shutdown::Shutdown;
 use crate::inventory::{Inventory, Origin, Service};
 use crate::plan::availability::Serves;
-use crate::plan::goal::Goal;
+use crate::plan::goal::{Goal, RestoreSource};
 use crate::plan::model::Planning;
 use crate::services::common::placement::{Placement, Presence};
 use crate::services::health;
@@ -42,6 +42,15 @@ pub fn hold(inventory: &Inventory, facts: &Facts, goal: &Goal) -> RunFacts {
 pub(super) fn explain(planning: &mut Planning, inventory: &Inventory, facts: &Facts) {
     etcd_tls::explain(planning, inventory, facts);
     planning.findings.sort();
+}
+
+/// Whether this run may replace the public agent key. An adoption and a migration start new replicas anyway.
+pub(super) fn may_replace_public_key(inventory: &Inventory, facts: &Facts, goal: &Goal) -> bool {
+    let is_migration =
+        goal.restore().is_some_and(|request| matches!(request.source, RestoreSource::Kuboard { .. }));
+    let has_served = facts.reached().any(|observed| observed.manifest.contains_key(SERVED));
+
+    *goal == Goal::Adopt || is_migration || !has_served || may_arrive(inventory, facts, goal)
 }
 
 /// Whether a new default may change a running cluster: the run is a plain `up`, no service moves, and everything works.

@@ -19,14 +19,11 @@ const DECODED_TOKEN: &str = r#""token":"eyJ"#;
 
 /// Continues with the list of all clusters.
 pub(super) fn procedure(inventory: &Inventory) -> Procedure {
-    let key = |name| STANDARD.encode(format!("/kind/KubernetesCluster/cluster/{name}/{name}"));
-    let managed: Vec<String> = inventory.clusters.keys().map(key).collect();
     let direct: Vec<String> =
         DIRECT.iter().flat_map(|kind| encoded(&format!("{CONNECTION}{kind}\""))).collect();
     let [start, end] = ['/', '0'].map(|last| STANDARD.encode(format!("/kind/KubernetesClusterToken{last}")));
     let args = [
         ("port", inventory.etcd.client_port.to_string()),
-        ("managed", managed.join(" ")),
         ("known", encoded(CONNECTION).join("|")),
         ("direct", direct.join("|")),
         ("tokens", format!(r#"{{"key":"{start}","range_end":"{end}","serializable":true}}"#)),

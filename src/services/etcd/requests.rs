@@ -169,6 +169,7 @@ fn read_connections(output: &str, facts: &mut HostFacts) {
     let etcd = etcd_facts(facts);
     etcd.agents = cluster_agents::read(output);
     etcd.decoded_tokens = cluster_agents::decoded_tokens(output);
+    etcd.has_no_agents = output.lines().any(|line| line == "no-agents");
 }
 
 fn etcd_facts(facts: &mut HostFacts) -> &mut EtcdFacts {

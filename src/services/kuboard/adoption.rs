@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::codes::KUBOARD_PUBLIC_AGENT_KEY;
 use crate::facts::HostFacts;
 use crate::facts::manifest::file_entry;
 use crate::facts::service::ManualReplica;
@@ -16,7 +15,7 @@ use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Reason, Risk, Severity};
 use crate::plan::way_out::WayOut;
 use crate::resource::{HostName, ResourceId};
-use crate::secret::{Fingerprint, Secret, SecretId};
+use crate::secret::SecretId;
 use crate::services::Service;
 use crate::services::kuboard::content::{agent_endpoints, etcd_endpoints};
 use crate::services::kuboard::names::{CONTAINER, ENV_FILE, REPLACED, SERVED, folder_key};
@@ -25,8 +24,6 @@ use crate::shell::{Procedure, TITLE};
 
 /// The name of the step that takes a container over.
 pub const ADOPT: &str = "kuboard.adopt";
-/// Every installation has this agent key unless its file existed before the first start.
-const PUBLIC_KEY: &str = "32b7d6572c6255211b4eec9009e4a816";
 
 /// Settings of the manual with values that are replaced, or that only the first start reads.
 const REPLACED_SETTINGS: [&str; 4] = [
@@ -204,27 +201,4 @@ pub fn adopt(builder: &mut PlanBuilder<'_>, host: &HostName, after: &[JobId]) ->
     job.record(SERVED, if works { "yes" } else { REPLACED });
     job.record(&Service::Kuboard.adopted(), "yes");
     job.done()
-}
-
-/// Warns if the agents use the key of Kuboard's image, which anyone can read.
-pub fn public_key(builder: &mut PlanBuilder<'_>) {
-    let id = SecretId::new(SecretId::AGENT_KEY);
-    let public = Fingerprint::of(&builder.inventory.cluster, &id, &Secret::new(PUBLIC_KEY.to_owned()));
-    let hosts = builder.inventory.kuboard.hosts.iter();
-    let is_public = |host: &HostName| {
-        builder.predicted(host).is_some_and(|facts| facts.secrets.get(&id) == Some(&public))
-    };
-    if !hosts.clone().any(is_public) {
-        return;
-    }
-    let message = choose(
-        "The agents of imported clusters use the default key from Kuboard's image, which is public. Anyone \
-         who can reach the agent port can pose as a cluster.",
-        "已导入集群的 agent 使用的是 Kuboard 镜像中公开的密钥。能访问 agent 端口的人都能冒充集群。",
-    );
-    let hint = choose(
-        "rotate the key at a time when you can reapply the agents' YAML:\n  kuboard-ha up --rotate-secrets=agent-key",
-        "在方便重新应用 agent 的 YAML 时轮换密钥：\n  kuboard-ha up --rotate-secrets=agent-key",
-    );
-    builder.find(Finding::cluster(Severity::Warning, KUBOARD_PUBLIC_AGENT_KEY, message).hint(hint));
 }

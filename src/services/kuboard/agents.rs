@@ -81,13 +81,11 @@ fn setting<'f>(observed: &'f HostFacts, name: &str) -> Option<&'f str> {
     file.text.as_ref()?.lines().find_map(|line| line.strip_prefix(name))
 }
 
-/// Whether Kuboard reaches an imported cluster through an agent; `None` if unknown. Clusters of the inventory have none.
+/// Whether Kuboard reaches an imported cluster through an agent; `None` if unknown. `up` imports the inventory's clusters without one.
 pub fn has_agent(inventory: &Inventory, facts: &Facts, cluster: &str) -> Option<bool> {
-    if inventory.clusters.contains_key(cluster) {
-        return Some(false);
-    }
     let mut members = inventory.etcd.hosts.iter().filter_map(|host| facts.host(host)?.etcd.as_ref());
-    members.find_map(|etcd| etcd.agents.get(cluster).copied())
+    let stored = members.find_map(|etcd| etcd.agents.get(cluster).copied());
+    stored.or(inventory.clusters.contains_key(cluster).then_some(false))
 }
 
 /// The imported clusters that have or may have agents.

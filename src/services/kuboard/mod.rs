@@ -30,6 +30,7 @@ mod overlap;
 pub(crate) mod pause;
 mod plan;
 mod profile;
+pub(crate) mod public_key;
 mod read;
 mod replica;
 mod requests;

@@ -16,8 +16,8 @@ use crate::services::kuboard::requests::env_secrets;
 use crate::services::kuboard::state::serves_on_other_ports;
 use crate::services::kuboard::turn::{self, Turn};
 use crate::services::kuboard::{
-    adoption, agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch,
-    first_start, missing_agents, network, no_proxy, overlap, resolver, signs,
+    agents, audit_log, check, content, docker, docker_archive, engine_settings, etcd_watch, first_start,
+    missing_agents, network, no_proxy, overlap, public_key, resolver, signs,
 };
 use crate::services::{Service, etcd, etcd_proxy, load_balancer};
 
@@ -65,7 +65,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let members = etcd::observed_hosts(builder);
     let shared = SharedSettings { env, boot, members };
     let secrets = secrets(builder, &hosts, served);
-    adoption::public_key(builder);
+    public_key::report(builder);
 
     let mut prepared = BTreeMap::new();
     first_start::order(builder, &mut deployable);
