@@ -306,8 +306,7 @@ fn bastion_sample_uses_https_and_ldap() {
 }
 
 /// Invalid cases that the JSON schema accepts, with the reason. Add a new case here only if no schema can reject it.
-const BEYOND_SCHEMA: [(&str, &str); 26] = [
-    ("accept", "needs the list of codes"),
+const BEYOND_SCHEMA: [(&str, &str); 25] = [
     ("misplaced-address-of-host", "compares two addresses"),
     ("agent-at-the-balancer", "compares two addresses"),
     ("balancer-at-loopback", "needs the meaning of an address"),

@@ -198,6 +198,13 @@ fn pasted_inventory_names_each_line() {
 }
 
 #[test]
+fn unknown_code_in_accept_is_a_warning() {
+    let findings = Folder::new(format!("{INVENTORY}accept: [etcd.clients, etcd.retired]\n")).findings(0);
+    let unknown: Vec<_> = findings.iter().filter(|line| line.starts_with("inventory.unknown-code")).collect();
+    assert!(unknown.len() == 1 && unknown[0].contains("`etcd.retired`"), "{findings:#?}");
+}
+
+#[test]
 fn markdown_fence_is_named() {
     Folder::new(format!("```yaml\n{INVENTORY}```\n")).assert_refused(&["Markdown", ":1:1:"]);
     Folder::new(format!("{INVENTORY}```\n")).assert_refused(&["Markdown", ":18:1:"]);

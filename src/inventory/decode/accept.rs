@@ -10,7 +10,7 @@ use crate::language::{choose, tr};
 /// Longer texts are not typing mistakes, and comparing them takes time.
 const LONGEST: usize = 64;
 
-/// Reads the key `accept`. An unknown code is a problem.
+/// Reads the key `accept`. An unknown code is only a warning, because a later release may drop a code.
 pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet<String> {
     let accepted = root.list("accept").unwrap_or_default();
     let known = LazyCell::new(codes::all);
@@ -19,13 +19,17 @@ pub(super) fn accept(reading: Reading<'_>, root: &SectionReader<'_>) -> BTreeSet
         let closest = (code.len() <= LONGEST).then(|| codes::closest(code)).flatten();
         let hint = closest.map_or_else(
             || {
-                choose("`kuboard-ha explain` lists all codes", "`kuboard-ha explain` 会列出所有代码")
-                    .to_owned()
+                choose(
+                    "remove it, or look the code up with `kuboard-ha explain`",
+                    "请删除它，或者用 `kuboard-ha explain` 查找正确的代码",
+                )
+                .to_owned()
             },
             |close| tr!("did you mean `{close}`?", "是不是想写 `{close}`？"),
         );
-        reading.report.problem(
+        reading.report.advise(
             &path,
+            "inventory.unknown-code",
             tr!("{}: unknown code `{code}`", "{}：未知的代码 `{code}`", title(&path)),
             hint,
         );
