@@ -9,6 +9,9 @@
 use crate::language::{Text, choose, tr};
 use crate::resource::{Arch, Sha256Digest};
 
+/// Kuboard's image, unless the inventory names another. Its vendor publishes no digest.
+pub(crate) const DEFAULT_IMAGE: &str = "eipwork/kuboard:v3.5.2.9";
+
 /// The digests of etcd 3.5 as `(patch, amd64, arm64)`.
 #[rustfmt::skip]
 const ETCD: &[(u32, &str, &str)] = &[

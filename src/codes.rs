@@ -64,7 +64,6 @@ pub(crate) const KUBOARD_PUBLIC_PASSWORD: &str = "kuboard.public-password";
 pub(crate) const KUBOARD_UNREACHABLE_NEIGHBOUR: &str = "kuboard.unreachable-neighbour";
 pub(crate) const KUBOARD_URL_CHANGED: &str = "kuboard.url-changed";
 pub(crate) const LIFTED_BLOCK: &str = "inventory.lifted-block";
-pub(crate) const LOAD_BALANCER_ROUTER_ID_DERIVED: &str = "load_balancer.router-id-derived";
 pub(crate) const MOVING_DONE: &str = "moving.done";
 pub(crate) const MOVING_PLAN: &str = "moving.plan";
 pub(crate) const MOVING_UNFINISHED: &str = "moving.unfinished";

@@ -19,7 +19,7 @@ use crate::cli::output::report::{MOST, problems_report};
 use crate::cli::output::text::Canvas;
 use crate::cli::secrets::ThisMachine;
 use crate::cli::{files, missing_files, secrets};
-use crate::codes::{LOAD_BALANCER_ROUTER_ID_DERIVED, NOT_COMPARED};
+use crate::codes::NOT_COMPARED;
 use crate::facts::Facts;
 use crate::inventory::import::is_installers_file;
 use crate::inventory::{Inventory, LARGEST};
@@ -314,9 +314,7 @@ fn refused(name: &str, problem: &Problem) -> Finding {
 /// Advice with its position in the hint: a message is only new if the text itself changes.
 fn finding(name: &str, advice: Advice) -> Finding {
     let Advice { line, code, message, hint } = advice;
-    // `check` listens for other routers with this id, so most users have nothing to do.
-    let severity = if code == LOAD_BALANCER_ROUTER_ID_DERIVED { Severity::Note } else { Severity::Warning };
-    Finding::cluster(severity, code, message).hint(tr!(
+    Finding::cluster(Severity::Warning, code, message).hint(tr!(
         "{name}:{line}: {}",
         "{name}:{line}：{}",
         hint.as_deref().unwrap_or(choose("see this line", "见这一行"))

@@ -91,9 +91,9 @@ pub fn fresh() -> Planning {
     let findings = vec![
         Finding::cluster(
             Severity::Note,
-            "kuboard.licence",
-            "High availability, more than three clusters and an audit history are features of Kuboard's paid \
-             licence; without one they end after the trial.",
+            "kuboard.image-unpinned",
+            "kuboard.image is registry.example.com/kuboard:v3, without a digest. Anyone who can move this tag in the \
+             registry can replace the program.",
         ),
         Finding::cluster(
             Severity::Warning,

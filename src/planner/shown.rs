@@ -208,7 +208,7 @@ mod tests {
         assert_eq!((last.id.as_str(), last.after.len()), ("findings.record@etcd3", own));
 
         let facts = applied(&planning, facts);
-        let codes = ["etcd.version-advised-against", "kuboard.licence"].map(str::to_owned);
+        let codes = ["etcd.version-advised-against", "kuboard.image-unpinned"].map(str::to_owned);
         assert_eq!(known_codes(&planning.findings, &facts), codes.into());
         let mut findings = planning.findings.clone();
         findings[0].hint = Some("write the digest".to_owned());

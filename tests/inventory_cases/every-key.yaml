@@ -101,5 +101,5 @@ backup:
 monitoring: { from: [10.99.16.9, 10.99.18.0/24], port: 9381 }
 transfer: push
 firewall: check
-accept: [etcd.clients, kuboard.licence]
+accept: [etcd.clients, kuboard.image-unpinned]
 mirror: cn

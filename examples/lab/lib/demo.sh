@@ -3,7 +3,7 @@
 # Sourced by ../lab.
 
 # The warnings about what the demo itself has chosen.
-own_choices='etcd.own-build, etcd.version-advised-against, kuboard.http-in-the-clear, load_balancer.router-id-derived'
+own_choices='etcd.own-build, etcd.version-advised-against, kuboard.http-in-the-clear'
 
 demo() {
     local cargo_target=${CARGO_TARGET_DIR:-target} demo_subnet=${SUBNET:-$default_subnet} file binary

@@ -377,7 +377,8 @@ mod tests {
         effects(&last.steps[0], &last.host, &inventory, &mut facts);
         let known = notices(&facts, &planning, Detail::Normal);
         expect_test::expect![[r#"
-            known: etcd.version-advised-against, kuboard.licence (kuboard-ha explain CODE)
+            known: etcd.version-advised-against, kuboard.image-unpinned
+            (kuboard-ha explain CODE)
         "#]]
         .assert_eq(&known);
         assert_eq!(notices(&facts, &planning, Detail::Verbose), new);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::{PACKAGES, download, hosts};
-use crate::catalog::{DOCKER_VERSION, UNNAMED_DOCKER};
+use crate::catalog::{DEFAULT_IMAGE, DOCKER_VERSION, UNNAMED_DOCKER};
 use crate::inventory::model::{
     Audit, DockerArchive, EnvValue, Host, Kuboard, LoadBalancer, Packages, Registry,
 };
@@ -31,7 +31,7 @@ pub(super) fn kuboard(
 
     let kuboard = Kuboard {
         url: url.unwrap_or_else(|| default_url(&replicas, all, balancer, http_port)),
-        image: section.value_or("image", scalar::line, "eipwork/kuboard:v3.5.2.9".to_owned()),
+        image: section.value_or("image", scalar::line, DEFAULT_IMAGE.to_owned()),
         registry: section.section("registry").and_then(registry),
         image_archive: section.section("image_archive").map(|below| download::download(reading, below)),
         http_port,

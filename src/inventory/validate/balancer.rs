@@ -1,7 +1,6 @@
 //! The balancer in front of the replicas.
 
 use super::forward;
-use crate::codes::LOAD_BALANCER_ROUTER_ID_DERIVED;
 use crate::inventory::model::{Inventory, LoadBalancer};
 use crate::inventory::problem::Report;
 use crate::language::{choose, tr};
@@ -179,15 +178,6 @@ fn check_hosts(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) 
                 "add a second host; it can be one of the Kuboard hosts",
                 "请再加一台主机，可以是 Kuboard 主机之一",
             ),
-        );
-    }
-
-    if managed && !report.is_set("load_balancer/virtual_router_id") {
-        report.advise(
-            ADDRESS_KEY,
-            LOAD_BALANCER_ROUTER_ID_DERIVED,
-            tr!("virtual_router_id {} was derived from the address", "virtual_router_id {} 是根据地址推算的", balancer.virtual_router_id),
-            choose("set `virtual_router_id`, and check that no other VRRP router in this network uses the same number", "请填写 `virtual_router_id`，并确认本网段没有其他 VRRP 路由器使用同一编号"),
         );
     }
 }

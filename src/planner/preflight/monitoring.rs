@@ -2,14 +2,12 @@
 
 use crate::diagnosis::port::{taken_with_key, unknown_process};
 use crate::facts::model::{HostFacts, Listener};
-use crate::inventory::model::Firewall;
 use crate::inventory::{Inventory, Service};
-use crate::language::{choose, tr};
+use crate::language::choose;
 use crate::plan::model::{Finding, Severity};
 use crate::profile::{METRICS_PROCESS, is_process, overlap};
 use crate::resource::HostName;
 use crate::services::monitoring::{CONFIGURATION, PROXY};
-use crate::services::network::allow_port;
 
 pub(super) fn find(
     inventory: &Inventory,
@@ -19,7 +17,6 @@ pub(super) fn find(
 ) {
     let Some(port) = inventory.metrics_port(host) else { return };
     findings.extend(taken_port(inventory, host, observed, port));
-    findings.extend(firewall(inventory, host, observed, port));
     findings.extend(missing_exporter(inventory, host, observed));
 }
 
@@ -39,26 +36,6 @@ fn taken_port(inventory: &Inventory, host: &HostName, observed: &HostFacts, port
 fn is_own_proxy(observed: &HostFacts, address: std::net::IpAddr, listener: &Listener) -> bool {
     let is_proxy = listener.process.as_ref().is_none_or(|process| is_process(process, METRICS_PROCESS));
     is_proxy && listener.ip == address && observed.has_written(CONFIGURATION)
-}
-
-/// kuboard-ha cannot connect from the addresses of Prometheus, so it does not know whether the firewall admits them.
-fn firewall(inventory: &Inventory, host: &HostName, observed: &HostFacts, port: u16) -> Option<Finding> {
-    if inventory.firewall != Firewall::Check {
-        return None;
-    }
-
-    let firewall = observed.system.firewall.as_deref()?;
-    let sources = inventory.scrapers(host).into_iter().collect();
-    let message = tr!(
-        "{firewall} is active on this host and may block port {port} for monitoring.from.",
-        "这台主机启用了 {firewall}，它可能阻止 monitoring.from 访问端口 {port}。"
-    );
-    let commands = allow_port(observed, port, sources).join("\n  ");
-    let hint = tr!(
-        "if Prometheus cannot connect, run on {host}:\n  {commands}",
-        "如果 Prometheus 无法连接，在 {host} 上执行：\n  {commands}"
-    );
-    Some(Finding::on(host, Severity::Note, "monitoring.firewall", message).hint(hint))
 }
 
 fn missing_exporter(inventory: &Inventory, host: &HostName, observed: &HostFacts) -> Option<Finding> {

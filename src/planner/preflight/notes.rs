@@ -19,18 +19,6 @@ pub const EXPOSED: &str = crate::codes::ETCD_EXPOSED;
 const DIRECT_PORT: &str = "kuboard.direct-port";
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
-    if inventory.kuboard.hosts.len() > 1 {
-        let message = choose(
-            "High availability, more than three clusters and the audit log history are paid features of \
-             Kuboard. kuboard-ha does not include a licence.",
-            "高可用、管理三个以上的集群和查看历史审计日志是 Kuboard 的付费功能。kuboard-ha 不包含授权。",
-        );
-        let hint = choose(
-            "see https://kuboard.cn/support/; one replica works without a licence",
-            "见 https://kuboard.cn/support/ ；单个副本无需授权",
-        );
-        findings.push(Finding::cluster(Severity::Note, "kuboard.licence", message).hint(hint));
-    }
     findings.extend(direct_port(inventory));
     for host in inventory.hosts.keys() {
         findings.extend(facts.host(host).and_then(|observed| exposed(inventory, host, observed)));

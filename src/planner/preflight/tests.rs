@@ -84,13 +84,13 @@ fn recorded(observed: &mut HostFacts, path: &str) {
 }
 
 #[test]
-fn good_hosts_only_get_notes() {
+fn good_hosts_get_no_finding() {
     let inventory = manual();
     let codes: Vec<String> = preflight(&inventory, &good(&inventory), &everywhere(&inventory))
         .into_iter()
         .map(|finding| finding.code)
         .collect();
-    assert_eq!(codes, ["kuboard.licence"]);
+    assert_eq!(codes, [""; 0]);
 }
 
 #[test]

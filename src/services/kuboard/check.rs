@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::catalog::DEFAULT_IMAGE;
 use crate::codes::{
     KUBOARD_FOREIGN_AGENT_KEY, KUBOARD_FOREIGN_CONTAINER, KUBOARD_UNREACHABLE_NEIGHBOUR,
     SECRET_AGENT_KEY_ROTATION, SECRET_ROTATION,
@@ -97,10 +98,10 @@ pub fn images(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
     }
 }
 
-/// Reports an image without a digest.
+/// Reports an image that the user has chosen without a digest.
 pub fn unpinned(builder: &mut PlanBuilder<'_>, hosts: &[HostName]) {
     let Kuboard { image, image_archive, .. } = &*builder.inventory.kuboard;
-    if image.contains('@') || image_archive.is_some() {
+    if image == DEFAULT_IMAGE || image.contains('@') || image_archive.is_some() {
         return;
     }
     let message = tr!(

@@ -188,16 +188,6 @@ fn any_host(facts: &Facts, test: impl Fn(&Network) -> bool) -> bool {
 pub(crate) fn findings(inventory: &Inventory, facts: &Facts) -> Vec<Finding> {
     let problems = problems(inventory, facts);
     let mut findings = Vec::new();
-    if any_host(facts, |network| network.answer_to_user.is_some()) {
-        let paths = Paths::new(inventory, facts);
-        let open = inventory.hosts.keys().filter(|host| {
-            problems.iter().all(|problem| problem.host != **host || !problem.closes_public_port)
-        });
-        let public_ports = open
-            .flat_map(|host| table::to_host(inventory, host))
-            .filter(|connection| connection.is_public_port(inventory));
-        findings.extend(public_ports.filter_map(|public_port| public_port::untested(&paths, &public_port)));
-    }
 
     for Problem { host, cause, harm, .. } in problems {
         match harm {

@@ -4,16 +4,12 @@ use std::net::SocketAddr;
 
 use url::Url;
 
-use super::evidence::stands_for;
-use super::path::{Passage, Paths};
 use super::table::{floating_hosts, to_host};
 use super::{Connection, Problem};
 use crate::facts::traffic::Answer;
 use crate::facts::{Facts, HostFacts, Observed};
 use crate::inventory::Inventory;
 use crate::inventory::model::Firewall;
-use crate::language::{choose, tr};
-use crate::plan::model::{Finding, Severity};
 use crate::resource::HostName;
 
 /// Returns where the machine that runs kuboard-ha should open Kuboard on this host.
@@ -65,34 +61,4 @@ pub(super) fn has_foreign_listener(
     observed.capabilities.network.answer_to_user == Some(Answer::Other)
         && connection.is_public_port(inventory)
         && answers_locally(observed, connection)
-}
-
-/// The note about a public port that no machine could test, although the rules of its host leave it open.
-pub(super) fn untested<'f>(paths: &'f Paths<'f>, public_port: &Connection<'f>) -> Option<Finding> {
-    let (_, host) = public_port.to?;
-    let observed = paths.facts.host(host)?;
-    let tests = &paths.facts.connections;
-    let has_passed = observed.capabilities.network.answer_to_user? == Answer::Ours
-        || tests.iter().any(|test| test.works && stands_for(test, public_port));
-    // Otherwise nothing has listened, and that has its own finding.
-    let could_answer = answers_locally(observed, public_port) || !tests.is_empty();
-    if has_passed || !could_answer {
-        return None;
-    }
-
-    let socket = SocketAddr::new(public_port.address, public_port.port?);
-    let rules = if paths.passages(public_port).iter().all(Passage::passes_for_certain) {
-        choose("The host's firewall rules allow them", "主机的规则允许用户访问")
-    } else {
-        choose("The host's firewall rules may allow only some of them", "主机的规则可能只允许部分用户访问")
-    };
-    let message = tr!(
-        "No machine could test whether users can reach {socket}. {rules}, but it is unknown whether a firewall in the network is blocking them.",
-        "没有机器能测试用户是否能访问 {socket}。{rules}，网络中的防火墙情况未知。"
-    );
-    let hint = tr!(
-        "while Kuboard is running, test it from a user's machine:\n  curl -i http://{socket}/",
-        "Kuboard 运行时，请在用户的机器上测试：\n  curl -i http://{socket}/"
-    );
-    Some(Finding::on(host, Severity::Note, "firewall.untested", message).hint(hint))
 }

@@ -174,17 +174,6 @@ fn foreign_answer_is_blamed_only_on_a_host_that_may_translate() {
 }
 
 #[test]
-fn public_port_that_no_machine_reaches_gets_a_note() {
-    let mut facts = with_rules(&single(), "box", "");
-    let mut codes = |answer| {
-        facts.host_mut(&host("box")).unwrap().capabilities.network.answer_to_user = Some(answer);
-        findings(&single(), &facts).into_iter().map(|finding| finding.code).collect::<Vec<_>>()
-    };
-    assert_eq!(codes(Answer::Nothing), ["firewall.untested"]);
-    assert_eq!(codes(Answer::Ours), [""; 0]);
-}
-
-#[test]
 fn small_mtu_is_reported_on_the_host_that_all_paths_share() {
     let (inventory, mut facts) = (manual(), with_rules(&manual(), "etcd1", ""));
     for (from, to) in [("etcd1", "etcd2"), ("etcd2", "etcd1"), ("etcd3", "etcd2"), ("kuboard-1", "etcd2")] {

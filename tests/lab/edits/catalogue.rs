@@ -90,7 +90,7 @@ fn installations(values: &Values) -> Vec<Edit> {
     });
     let checks = json!({
         "firewall": "off",
-        "accept": ["kuboard.licence"],
+        "accept": ["kuboard.image-unpinned"],
         "kuboard": { "docker": "present" },
         "load_balancer": { "packages": "present" },
     });

@@ -34,8 +34,7 @@ pub fn upgrade(lab: &Lab) {
     let cluster = lab.etcd(&NODES).cluster_id();
     std::fs::write(lab.file(OLD_BACKUP), back_up(lab, NODES[0])).unwrap();
     let version = lab.inventory.use_etcd_3_6();
-    let (via, _) = lab.inventory.newest_etcd();
-    lab.run(&["up", "--dry-run"]).says(&format!("etcd 3.5.6 will be upgraded to {via} first"));
+    lab.run(&["up", "--dry-run", "-o", "json"]).says("etcd.roll-via@");
     change(lab, "upgrade", "etcd.roll@", 2);
     assert_eq!(of_members(lab, "version"), [version.as_str(); 3]);
     assert_eq!(of_members(lab, "storageVersion"), ["3.6.0"; 3]);

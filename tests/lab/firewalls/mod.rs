@@ -184,7 +184,7 @@ fn await_balancers(lab: &Lab) {
 fn hints(document: &Value, round: &[Closed]) -> BTreeMap<&'static str, String> {
     let is_about_network = |finding: &&Value| {
         let code = finding["code"].as_str().unwrap();
-        code.contains("firewall") && code != "firewall.untested"
+        code.contains("firewall")
             || ["unreachable", "unused", "vip.no-"].iter().any(|part| code.contains(part))
     };
     let findings: Vec<&Value> =

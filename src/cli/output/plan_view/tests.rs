@@ -42,9 +42,9 @@ fn hosts_with_the_same_steps_share_a_group() {
         warning  inventory.yaml:12: etcd 3.5.6 has known defects that can lose data.
                  [etcd.version-advised-against]
                  hint: 3.5.21 is the latest of its line
-        note     High availability, more than three clusters and an audit history are
-                 features of Kuboard's paid licence; without one they end after the
-                 trial. [kuboard.licence]
+        note     kuboard.image is registry.example.com/kuboard:v3, without a digest.
+                 Anyone who can move this tag in the registry can replace the program.
+                 [kuboard.image-unpinned]
     "#]]
     .assert_eq(&shown(&fresh(), 80, false));
     expect_test::expect![[r#"
@@ -71,8 +71,8 @@ fn hosts_with_the_same_steps_share_a_group() {
 
         warning  inventory.yaml:12: etcd 3.5.6 has known defects that can lose data. [etcd.version-advised-against]
                  hint: 3.5.21 is the latest of its line
-        note     High availability, more than three clusters and an audit history are features of Kuboard's paid licence; without one they end after
-                 the trial. [kuboard.licence]
+        note     kuboard.image is registry.example.com/kuboard:v3, without a digest. Anyone who can move this tag in the registry can replace the
+                 program. [kuboard.image-unpinned]
     "#]].assert_eq(&shown(&fresh(), 140, false));
 }
 

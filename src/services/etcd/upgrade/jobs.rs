@@ -125,8 +125,7 @@ impl EtcdPlanner<'_, '_> {
             Some(leader) if intermediate.contains_key(leader) => self.next_leader(),
             leader => leader.clone(),
         };
-        if let Some(artifact) = intermediate.values().next() {
-            self.builder.find(explain_stop(versions, artifact));
+        if !intermediate.is_empty() {
             let wanted = std::mem::replace(&mut self.artifacts, intermediate);
             last = self.restart_members(&Round { name: "etcd.roll-via", guard: None }, last);
             self.artifacts = wanted;
@@ -264,23 +263,6 @@ impl EtcdPlanner<'_, '_> {
         ];
         Procedure::new(question.name, include_str!("../sh/versions.sh"), args).read_by(question.reader)
     }
-}
-
-fn explain_stop(versions: &Versions<'_>, intermediate: &Artifact) -> Finding {
-    let oldest = versions.members.iter().map(|(_, version)| *version).min().unwrap_or(versions.wanted);
-    let message = tr!(
-        "etcd {oldest} will be upgraded to {} first, and then to {}. Releases before {} store the member list in a form that 3.6 may misread: removed members could reappear, or members could stop voting.",
-        "etcd {oldest} 会先升级到 {}，再升级到 {}。{} 之前的版本保存的成员列表可能被 3.6 误读：已移除的成员会重新出现，或者成员不再投票。",
-        intermediate.version,
-        versions.wanted,
-        EtcdVersion::OLDEST_BESIDE_3_6
-    );
-    let hint = tr!(
-        "to roll back afterwards, set etcd.version to {}",
-        "之后如需回滚，把 etcd.version 设为 {}",
-        intermediate.version
-    );
-    Finding::cluster(Severity::Note, "etcd.upgrade-via", message).hint(hint)
 }
 
 /// Applies the effects of a step.
