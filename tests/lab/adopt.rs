@@ -228,7 +228,7 @@ fn replace_public_key(lab: &Lab) {
     lab.up();
     assert_eq!(has_public_key(), [true; 2]);
 
-    lab.until_status("healthy", is_healthy);
+    lab.until_status("the rotation is due", |status| status["drift"].to_string().contains("agent-key"));
     kill_at(lab, &["up"], "secret.agent-key-new");
     lab.up();
     assert_eq!(has_public_key(), [false; 2]);
