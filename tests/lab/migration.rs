@@ -101,6 +101,7 @@ fn fails_and_rolls_back(lab: &Lab, before: &BTreeMap<String, String>) {
 
 fn without_agents(lab: &Lab) {
     lab.inventory.edit("  env: { STANDIN_MODE: writes-config }\n", "");
+    lab.exec(OLD, "docker rm -f kuboard-ha");
     lab.exec(OLD, "docker exec kuboard etcdctl del /kind/KubernetesCluster/cluster/prod/prod");
     lab.run(&["up", "--yes", "--again", "--restore", &format!("root@{OLD}")]).exits(0);
 
