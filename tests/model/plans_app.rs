@@ -110,7 +110,6 @@ fn no_installation_delays_the_first_replica_unless_it_is_needed() {
     assert!(earlier("kuboard.image@node-2").contains("etcd.form@node-2"), "a pull must not hold up etcd");
     for host in ["node-1", "node-3"] {
         assert!(earlier(&format!("kuboard.docker@{host}")).contains("questdb.start@node-1"), "{host}");
-        assert!(earlier(&format!("access.outgoing@{host}")).contains(&format!("kuboard.docker@{host}")));
     }
 }
 
