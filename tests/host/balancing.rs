@@ -65,6 +65,7 @@ impl Replica {
                     reader.read_line(&mut String::new()).ok()?;
                     return None;
                 }
+                _ if path == format!("/sso/auth?fails-on={}", self.port) => (FAILS, "error"),
                 "/sso/auth?invalid" => (400, "error"),
                 "/sso/auth" | "/k8s-api" => (FAILS, "error"),
                 "/drop" => {
@@ -285,9 +286,19 @@ fn failed_login_moves_clients_and_other_errors_do_not() {
     assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(0)));
     assert_eq!(balancer.serving(), [0, 1]);
 
-    assert_eq!(balancer.ask("GET", "/sso/auth", Some(0)), (FAILS, Some(0)));
+    assert_eq!(balancer.ask("POST", "/sso/auth", Some(0)), (FAILS, Some(0)));
     assert_eq!(balancer.ask("GET", "/k8s-api", Some(0)), (FAILS, Some(1)));
     assert_eq!(balancer.serving(), [1]);
+}
+
+#[test]
+#[ignore = "needs HAProxy"]
+fn login_that_etcd_did_not_store_begins_again_on_another_replica() {
+    let balancer = Balancer::start();
+    until("both replicas serve", || balancer.serving() == [0, 1]);
+
+    let login = format!("/sso/auth?fails-on={}", balancer.replicas[0].port);
+    assert_eq!(balancer.ask("GET", &login, Some(0)), (200, Some(1)));
 }
 
 #[test]
@@ -324,9 +335,9 @@ fn failed_logins_do_not_exclude_most_replicas() {
     let printed = printed.replace("10.99.16.19:80", &format!("127.0.0.1:{}", third.port));
     let balancer = Balancer::run(&printed.replace("rise 24", "rise 100000"), "-db");
 
-    assert_eq!(balancer.ask("GET", "/sso/auth", Some(0)), (FAILS, Some(0)));
+    assert_eq!(balancer.ask("POST", "/sso/auth", Some(0)), (FAILS, Some(0)));
     assert_eq!(balancer.serving(), [1]);
-    assert_eq!(balancer.ask("GET", "/sso/auth", Some(1)), (FAILS, Some(1)));
+    assert_eq!(balancer.ask("POST", "/sso/auth", Some(1)), (FAILS, Some(1)));
     assert_eq!(balancer.ask("GET", "/", Some(0)), (200, Some(0)));
     assert_eq!(balancer.ask("GET", "/", Some(1)), (200, Some(1)));
 
