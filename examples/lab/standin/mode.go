@@ -22,6 +22,7 @@ type mode struct {
 	noTable      bool
 	start        time.Duration
 	writesConfig bool
+	noHTTPS      bool
 }
 
 var modes = map[string]mode{
@@ -35,6 +36,7 @@ var modes = map[string]mode{
 	"other-table":       {statuses: map[string]int{healthPath: 404}, otherTable: true},
 	"slow-start":        {start: 240 * time.Second},
 	"no-login":          {statuses: map[string]int{loginPath: 400}},
+	"no-https":          {noHTTPS: true},
 	"writes-config":     {writesConfig: true},
 }
 
@@ -59,6 +61,9 @@ func (m mode) wrap(site http.Handler) http.Handler {
 		status := m.statuses[r.URL.Path]
 		if m.needsHost && r.Host == "" {
 			status = http.StatusInternalServerError
+		}
+		if m.noHTTPS && r.URL.Path == loginPath && r.Header.Get("X-Forwarded-Proto") == "https" {
+			status = http.StatusBadRequest
 		}
 
 		switch status {

@@ -47,8 +47,9 @@ func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 			return
 		}
 		audit.record(id)
-		http.Redirect(w, r, "/sso/auth/default?req="+url.QueryEscape(id), http.StatusFound)
+		http.Redirect(w, r, formPath+"?req="+url.QueryEscape(id), http.StatusFound)
 	})
+	mux.HandleFunc(formPath, serveForm(etcd))
 	mux.Handle(healthPath, watchStorage(etcd))
 	mux.HandleFunc("/k8s-api/", serveClusters(etcd))
 	mux.HandleFunc("/terminal", serveTerminal)
@@ -62,6 +63,7 @@ func newSite(config config, etcd *etcd, audit auditLog) http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		fmt.Fprintf(w, page, tag, rows(
 			"replica", host,
+			"user", userOf(r),
 			"client address", r.RemoteAddr,
 			"X-Forwarded-For", r.Header.Get("X-Forwarded-For"),
 			"KUBOARD_ENDPOINT", config.endpoint,
