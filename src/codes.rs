@@ -11,6 +11,8 @@ pub(crate) use table::Treatment;
 pub(crate) const BACKUP_RESTORE: &str = "backup.restore";
 pub(crate) const BACKUP_RESTORED_BEFORE: &str = "backup.restored-before";
 pub(crate) const BACKUP_SECRETS: &str = "backup.secrets";
+pub(crate) const BALANCER_NO_HTTPS: &str = "balancer.no-https";
+pub(crate) const BALANCER_NO_REDIRECT: &str = "balancer.no-redirect";
 pub(crate) const BALANCER_PACKET_LOSS: &str = "balancer.packet-loss";
 pub(crate) const BALANCER_REPLICA_UNUSED: &str = "balancer.replica-unused";
 pub(crate) const CONTAINER_CRASH_LOOP: &str = "container.crash-loop";
@@ -55,6 +57,7 @@ pub(crate) const KUBERNETES_CLIENT_CERTIFICATE: &str = "kubernetes.client-certif
 pub(crate) const KUBERNETES_TOKEN_REFUSED: &str = "kubernetes.token-refused";
 pub(crate) const KUBOARD_FOREIGN_AGENT_KEY: &str = "kuboard.foreign-agent-key";
 pub(crate) const KUBOARD_FOREIGN_CONTAINER: &str = "kuboard.foreign-container";
+pub(crate) const KUBOARD_DIRECT_PORT: &str = "kuboard.direct-port";
 pub(crate) const KUBOARD_LOST_SIGN: &str = "kuboard.lost-sign";
 pub(crate) const KUBOARD_MISSING_SIGN: &str = "kuboard.missing-sign";
 pub(crate) const KUBOARD_NAME: &str = "kuboard.name";

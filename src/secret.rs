@@ -78,6 +78,8 @@ impl SecretId {
     pub const REGISTRY_PASSWORD: &'static str = "registry-password";
     /// The private key of the balancer's certificate.
     pub const TLS_KEY: &'static str = "tls-key";
+    /// The key and the certificate that are generated for the balancers.
+    pub const HTTPS_CERTIFICATE: &'static str = "https-certificate";
     /// The private key with which the proxies log in to an external etcd.
     pub const ETCD_CLIENT_KEY: &'static str = "etcd-client-key";
     /// The key and the certificate of the CA of the managed etcd, stored only on etcd hosts.
@@ -164,7 +166,7 @@ impl SecretId {
                 Some(choose("is not 32 letters and digits", "不是 32 个字母或数字"))
             }
             None if value.is_empty() => Some(choose("is empty", "是空的")),
-            None if self.as_str() == Self::ETCD_CA => {
+            None if [Self::ETCD_CA, Self::HTTPS_CERTIFICATE].contains(&self.as_str()) => {
                 let is_pem = value.chars().all(|c| c.is_ascii_alphanumeric() || "+/=- \n".contains(c));
                 (!is_pem).then_some(choose("is not in PEM", "不是 PEM 格式"))
             }

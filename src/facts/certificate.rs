@@ -1,4 +1,4 @@
-//! The certificate with which a host takes part in etcd's TLS.
+//! The certificates that kuboard-ha generates: those for etcd's TLS, and the one for browsers.
 
 use std::net::IpAddr;
 
@@ -16,6 +16,8 @@ use crate::secret::Fingerprint;
 pub(crate) const DAY: u64 = 86_400;
 /// How long a new certificate is valid, in seconds.
 pub(crate) const LIFETIME: u64 = 3650 * DAY;
+/// The same for browsers. Apple accepts at most 825 days: <https://support.apple.com/103769>.
+pub(crate) const HTTPS_LIFETIME: u64 = 820 * DAY;
 /// The start of the first line of the secret. The fingerprint of the CA follows, then the key, the certificate and that of the CA.
 pub(crate) const AUTHORITY: &str = "authority ";
 
@@ -64,6 +66,25 @@ impl CertificateFacts {
     /// The whole days until it expires.
     pub(crate) fn days_left(&self) -> u64 {
         self.not_after.saturating_sub(self.now) / DAY
+    }
+}
+
+/// The public part of the secret `https-certificate`. Times are seconds since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GeneratedCertificate {
+    /// The host names and addresses that it is valid for.
+    pub names: Vec<String>,
+    /// The fingerprint that browsers show.
+    pub sha256: String,
+    pub expires: u64,
+    /// The time of the observation.
+    pub now: u64,
+}
+
+impl GeneratedCertificate {
+    /// `None` if it has expired.
+    pub fn days_left(&self) -> Option<u64> {
+        self.expires.checked_sub(self.now).map(|left| left / DAY)
     }
 }
 

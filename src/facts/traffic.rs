@@ -5,8 +5,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
+use super::certificate::GeneratedCertificate;
 use super::probe::routes::Route;
 use super::rules::Ruleset;
+use crate::secret::SecretId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -59,6 +61,12 @@ pub(crate) struct Balancer {
     /// Observed only if the inventory has another address or port.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_entrance: Option<PublicPort>,
+    /// By the name of the secret: the generated certificate, and its copy for backups.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub generated_certificates: BTreeMap<SecretId, GeneratedCertificate>,
+    /// What a login over HTTPS got, in the words of `https_login.sh`. It is tried only while the redirect waits for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_https_login: Option<String>,
 }
 
 /// The address and the port in the configuration of a balancer, and the result of a request to them.

@@ -10,7 +10,7 @@ use serde::Serialize;
 pub use super::kubeconfig::KubernetesCluster;
 pub use super::optional::Optional;
 pub use super::sources::{BundleSource, DockerArchive, Mirror, UpgradeVia};
-use super::{BackupSettings, EtcdTls, Monitoring, Origin};
+use super::{BackupSettings, EtcdTls, GeneratedHttps, Monitoring, Origin};
 use crate::resource::{Arch, HostName, Network, Sha256Digest};
 use crate::secret::SecretId;
 
@@ -50,6 +50,9 @@ pub struct Inventory {
     /// The file of `--bundle`, which then is the source of all archives.
     #[serde(skip)]
     pub bundle: Option<BundleSource>,
+    /// Whether the command can neither ask nor has been told yes. A default that needs a confirmation then waits.
+    #[serde(skip)]
+    pub is_unattended: bool,
 }
 
 impl Inventory {
@@ -310,8 +313,12 @@ pub struct LoadBalancer {
     pub hosts: Vec<HostName>,
     /// Ports with other machines behind them, by port.
     pub forward: BTreeMap<u16, Vec<Machine>>,
-    /// The certificate for HTTPS on port 443.
+    /// The user's own certificate for HTTPS on port 443.
     pub tls: Option<Tls>,
+    /// HTTPS without one.
+    pub generated_https: GeneratedHttps,
+    /// Whether only these balancers may connect to the HTTP port of the replicas. `planner::defaults` may still turn it off.
+    pub guards_replicas: bool,
     /// The VRRP router id, 1 to 255.
     pub virtual_router_id: u8,
     /// Whether HAProxy and Keepalived may be installed.

@@ -70,6 +70,13 @@ impl Port {
         (self.name.is_none() || self.key == METRICS_KEY).then(|| self.key.replace('/', "."))
     }
 
+    /// Whether it serves the generated certificate. The cluster works without such a port.
+    pub(crate) fn is_generated_https(&self, inventory: &Inventory) -> bool {
+        self.service == Service::LoadBalancer
+            && self.number == TLS_PORT
+            && inventory.generated_https().is_served()
+    }
+
     /// The other hosts that connect to this port of `host`; empty if anyone may.
     pub fn calling_hosts<'i>(&self, inventory: &'i Inventory, host: &HostName) -> BTreeSet<&'i HostName> {
         let Callers::Services(services) = self.callers else { return BTreeSet::new() };
@@ -185,7 +192,7 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             let mut ports = Vec::new();
             if inventory.kuboard.is_present() {
                 ports.push(public(balancer.port, "load_balancer/port"));
-                ports.extend(balancer.tls.as_ref().map(|_| Port {
+                ports.extend(balancer.serves_https().then(|| Port {
                     name: Some("load_balancer.tls"),
                     ..public(TLS_PORT, "load_balancer/port")
                 }));

@@ -299,6 +299,11 @@ pub enum SecretChange {
         /// The address of its member; `None` for a client.
         address: Option<IpAddr>,
     },
+    /// A new key and a self-signed certificate for browsers, created in the memory of this machine.
+    SelfSigned {
+        /// The host names and addresses that it is valid for.
+        names: Vec<String>,
+    },
 }
 
 impl SecretChange {
@@ -308,7 +313,7 @@ impl SecretChange {
             Self::Copy { from } => Some((from, id.original())),
             Self::Restore { from } => Some((from, id.original().copy())),
             Self::Issue { from, .. } => Some((from, SecretId::new(SecretId::ETCD_CA))),
-            Self::Generate { .. } | Self::Supply | Self::Authority => None,
+            Self::Generate { .. } | Self::Supply | Self::Authority | Self::SelfSigned { .. } => None,
         }
     }
 }

@@ -47,8 +47,12 @@ impl HostFacts {
     /// Whether a unit runs with the present content of these files.
     pub(crate) fn runs_with(&self, unit: &str, files: &[&str]) -> bool {
         let paths: Vec<String> = files.iter().map(|path| (*path).to_owned()).collect();
-        let present = Observed::Known(Some(stamp_key(&paths, self)));
-        let has_stamp = matches!(self.units.get(unit), Some(Some(state)) if state.running == present);
+        let present = stamp_key(&paths, self);
+        let running = self.units.get(unit).and_then(|state| state.as_ref()?.running.known()?.as_ref());
+        // After a boot, the stamp lists every file that a default may add.
+        let has_stamp = running.is_some_and(|running| {
+            running.as_str().trim_end_matches("+absent") == present.as_str().trim_end_matches("+absent")
+        });
 
         has_stamp && !files.iter().any(|path| self.may_use_edit(path))
     }

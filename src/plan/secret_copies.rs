@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::inventory::GeneratedHttps;
 use crate::language::tr;
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
@@ -64,10 +65,14 @@ impl JobBuilder<'_, '_> {
         }
     }
 
-    /// The secrets of the services, except those from the user's machine that the inventory no longer names. The sweep deletes these.
+    /// The secrets of the services, except those that the inventory no longer asks for. The sweep deletes these.
     fn belongs_in_backup(&self) -> impl Fn(&SecretId) -> bool + use<> {
         let named: BTreeSet<SecretId> = self.inventory().supplied_secrets().into_keys().collect();
-        move |id| id.belongs_to_services() && (!id.is_never_generated() || named.contains(id))
+        let has_certificate = *self.inventory().generated_https() != GeneratedHttps::Off;
+        move |id| match id.as_str() {
+            SecretId::HTTPS_CERTIFICATE => has_certificate,
+            _ => id.belongs_to_services() && (!id.is_never_generated() || named.contains(id)),
+        }
     }
 
     fn secret(&mut self, id: SecretId, change: SecretChange, reason: Reason, risk: Risk) {

@@ -98,6 +98,9 @@ pub fn step_title(step: &Step) -> String {
         Action::Secret { change: SecretChange::Issue { .. }, .. } => {
             choose("issue a certificate for etcd", "为 etcd 签发证书").to_owned()
         }
+        Action::Secret { change: SecretChange::SelfSigned { names }, .. } => {
+            tr!("generate an HTTPS certificate for {}", "为 {} 生成 HTTPS 证书", names.join(", "))
+        }
 
         Action::Record { entries } => match entries.iter().next() {
             Some((entry, value)) if entries.len() == 1 => record_title(entry, value),
@@ -135,6 +138,16 @@ fn record_title(entry: &str, value: &str) -> String {
         ("etcd disk", _) => choose("record which disk holds the etcd data", "记录 etcd 数据所在的磁盘"),
         ("questdb claimed", _) => choose("record QuestDB's data directory", "记录 QuestDB 的数据目录"),
         ("questdb served", _) => choose("record that QuestDB works", "记录 QuestDB 已可用"),
+        ("balancer redirect", "confirmed") => {
+            choose("record that browsers may be redirected to HTTPS", "记录可以把浏览器重定向到 HTTPS")
+        }
+        ("balancer redirect", _) => {
+            choose("record that a login begins over HTTPS", "记录可以通过 HTTPS 开始登录")
+        }
+        ("balancer direct-port", _) => choose(
+            "record that only the balancers may connect to the replicas",
+            "记录只有负载均衡可以连接副本",
+        ),
         ("stopped by", _) => choose("record who stopped the cluster", "记录是谁停止了集群"),
         ("adoption begun", _) => choose("record that the adoption has begun", "记录接管已开始"),
         ("adopted etcd", _) => {

@@ -27,8 +27,8 @@ use crate::resource::HostName;
 use crate::services::common::jobs::misspelt;
 use crate::services::kuboard::public_key;
 use crate::services::{
-    Service, access, adoption, backup, clusters, down, etcd, health, monitoring, moving, questdb, recovery,
-    sweep, system, tls_change,
+    Service, access, adoption, backup, clusters, down, etcd, health, load_balancer, monitoring, moving,
+    questdb, recovery, sweep, system, tls_change,
 };
 
 pub(crate) use prepare::is_conflict;
@@ -266,6 +266,7 @@ fn deploy(builder: &mut PlanBuilder<'_>) {
     recovery::plan(builder);
     sweep::plan(builder);
     clear_stages(builder);
+    load_balancer::turn_on_redirect(builder);
     for finding in preflight::preflight(builder.inventory, builder.observed, &builder.busy()) {
         builder.find(finding);
     }

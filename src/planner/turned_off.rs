@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::codes::TURNS_OFF;
 use crate::facts::model::{Facts, HostFacts};
+use crate::inventory::model::LoadBalancer;
 use crate::inventory::{EtcdTls, Inventory};
 use crate::language::{choose, tr};
 use crate::plan::model::{Finding, Severity};
@@ -79,10 +80,16 @@ fn switches(inventory: &Inventory, facts: &Facts) -> Vec<String> {
             is_wanted: inventory.monitoring.is_some(),
         },
         Switch {
-            title: "HTTPS",
+            title: choose("HTTPS with your certificate", "使用你的证书的 HTTPS"),
             key: "load_balancer.tls",
             is_on: has_file(owners::CERTIFICATE),
             is_wanted: balancer.is_some_and(|balancer| balancer.tls.is_some()),
+        },
+        Switch {
+            title: "HTTPS",
+            key: "load_balancer.tls",
+            is_on: has_file(owners::GENERATED_CERTIFICATE),
+            is_wanted: balancer.is_some_and(LoadBalancer::serves_https),
         },
         Switch {
             title: choose("TLS for etcd", "etcd 的 TLS"),

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::apply::{ApplyOutcome, FailedStep};
 use super::outcome::{Outcome, RunError, RunResult, losses};
-use crate::codes::ETCD_AMNESIAC;
+use crate::codes::{BALANCER_NO_HTTPS, BALANCER_NO_REDIRECT, ETCD_AMNESIAC};
 use crate::facts::Facts;
 use crate::host::cancel::Cancel;
-use crate::plan::model::{Plan, Planning, Risk};
+use crate::plan::model::{Finding, Plan, Planning, Risk};
 use crate::planner::shown::doubts;
 use crate::planner::urgent;
 use crate::resource::HostName;
@@ -67,7 +67,8 @@ pub async fn converge(
             facts = cluster.observe() => facts,
             () = cancel.cancelled() => return Ok(outcome),
         };
-        outcome.planning = cluster.plan(&outcome.facts);
+        let previous = std::mem::replace(&mut outcome.planning, cluster.plan(&outcome.facts));
+        expects_empty_plan &= https_obstacles(&previous).eq(https_obstacles(&outcome.planning));
         operator.planned(outcome.rounds, &outcome.planning, &outcome.facts);
 
         let plan = &outcome.planning.plan;
@@ -126,6 +127,12 @@ pub async fn converge(
     }
 }
 
+/// What is in the way of the default HTTPS. A plan can change that, for example with another image, and one more plan then follows.
+fn https_obstacles(planning: &Planning) -> impl Iterator<Item = &Finding> {
+    let codes = [BALANCER_NO_HTTPS, BALANCER_NO_REDIRECT];
+    planning.findings.iter().filter(move |finding| codes.contains(&finding.code.as_str()))
+}
+
 /// Only its start shows that a member has returned with older data, as from a snapshot of its host. The next plan replaces it.
 fn shows_lost_log(failed: &FailedStep) -> bool {
     failed.cause.as_ref().is_some_and(|cause| cause.code == ETCD_AMNESIAC)
@@ -141,6 +148,7 @@ impl Outcome {
 mod tests {
     use super::*;
     use crate::host::{HostError, HostErrorKind};
+    use crate::plan::model::Severity;
     use crate::plan::samples::{blocked, fresh, replacing, rolling, waiting};
     use crate::resource::HostName;
     use crate::run::outcome::RunErrorKind;
@@ -218,6 +226,19 @@ mod tests {
         let (outcome, _) = run(vec![fresh(), rolling()], vec![complete(22)], Risk::Restart).await;
         assert_eq!(outcome.result, RunResult::NotConverged);
         assert!(!outcome.planning.plan.is_empty());
+    }
+
+    #[tokio::test]
+    async fn one_more_plan_follows_if_an_obstacle_to_https_has_gone() {
+        let mut hindered = rolling();
+        hindered.findings.push(Finding::cluster(Severity::Warning, BALANCER_NO_REDIRECT, "a login fails"));
+
+        for (second, result) in
+            [(rolling(), RunResult::Converged), (hindered.clone(), RunResult::NotConverged)]
+        {
+            let applied = vec![complete(4), complete(2)];
+            assert_eq!(run(vec![hindered.clone(), second], applied, Risk::Restart).await.0.result, result);
+        }
     }
 
     #[tokio::test]

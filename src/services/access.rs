@@ -9,6 +9,7 @@ pub(crate) mod networks;
 pub(crate) mod outgoing;
 mod outgoing_rules;
 mod plan;
+mod replica_port;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -156,6 +157,11 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     }
     let used =
         Service::RESTRICTED.into_iter().filter(|service| service.client_hosts(inventory).contains(&host));
+    let guards_replicas = inventory
+        .load_balancer
+        .as_ref()
+        .is_some_and(|balancer| balancer.guards_replicas && balancer.hosts.contains(host));
+    let used = used.chain(guards_replicas.then_some(Service::Kuboard));
     let servers = used.flat_map(|service| service.hosts(inventory)).filter(|server| *server != host);
     let servers: BTreeSet<IpAddr> = servers.map(|server| inventory.address(server)).collect();
     if !servers.is_empty() {

@@ -19,7 +19,7 @@ is_own_name() {
 	state/originals | state/old-kuboard | state/.*.kuboard-ha.new) ;;
 	secrets/etcd-token | secrets/etcd-ca | secrets/etcd-certificate | secrets/etcd-client-key | secrets/tls-key | secrets/agent-key) ;;
 	secrets/sso-secret | secrets/admin-password | secrets/questdb-password | secrets/registry-password | secrets/rclone-config) ;;
-	secrets/env.* | secrets/copy.* | secrets/.*.new) ;;
+	secrets/https-certificate | secrets/env.* | secrets/copy.* | secrets/.*.new) ;;
 	history/[0-9]*T[0-9]*Z-*.json | history/new.record | history/new.inventory) ;;
 	stage/????????????????????????????????????????????????????????????????*) ;;
 	*) return 1 ;;

@@ -13,7 +13,7 @@ use crate::facts::Facts;
 use crate::facts::chain::chain_expiry;
 use crate::inventory::Inventory;
 use crate::services::clusters::login_expiry;
-use crate::services::load_balancer::served_expiry;
+use crate::services::load_balancer::{served_expiry, served_generated};
 use crate::status::{ClusterState, Status, Verdict};
 
 const VERDICTS: [(Verdict, &str); 4] = [
@@ -157,6 +157,11 @@ fn certificates(inventory: &Inventory, facts: &Facts, status: &Status) -> Vec<(S
     let mut all = Vec::new();
     if let Some(tls) = inventory.load_balancer.as_ref().and_then(|balancer| balancer.tls.as_ref()) {
         let expiry = served_expiry(inventory, facts).or_else(|| chain_expiry(&tls.certificate_pem));
+        all.push(("load_balancer.tls".to_owned(), expiry));
+    }
+    if inventory.generated_https().is_served() {
+        let expiry =
+            served_generated(inventory, facts).map(|certificate| Duration::from_secs(certificate.expires));
         all.push(("load_balancer.tls".to_owned(), expiry));
     }
     if let Some(tls) = inventory.external_etcd.as_ref().and_then(|etcd| etcd.tls.as_ref()) {

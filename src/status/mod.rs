@@ -32,7 +32,7 @@ use crate::resource::{Arch, HostName, ResourceId};
 use crate::services::{health, load_balancer, tls_change};
 pub(crate) use crate::status::backup::NONE_REACHED;
 pub use crate::status::backup::{BackupStatus, FurtherBackups, backup_status};
-pub(crate) use crate::status::certificate::CertificateStatus;
+pub(crate) use crate::status::certificate::{CertificateStatus, GeneratedStatus};
 pub use crate::status::clusters::KubernetesStatus;
 pub use crate::status::etcd::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Quorum};
 pub use crate::status::external_etcd::{ExternalEtcdStatus, ExternalMemberStatus};
@@ -221,6 +221,7 @@ pub fn drift(planning: &Planning) -> Vec<Drift> {
                 && !load_balancer::ends_drain(job)
                 && !matches!(step.action, Action::Unstage { .. })
                 && !tls_change::only_renews(&planning.plan, job, step)
+                && !load_balancer::only_renews(&planning.plan, step)
         })
     };
     let nothing_else = steps().all(|(_, step)| step.is_minor());

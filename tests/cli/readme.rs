@@ -331,6 +331,8 @@ fn all_inventory_keys_are_documented() {
         for key in written {
             // The file has the keys of one architecture only.
             let known = all.contains(&key.replace("arm64", "amd64")) || sections.contains(&key);
+            // `load_balancer.tls` is either a word or a mapping.
+            let known = known || all.iter().any(|other| other.starts_with(&format!("{key}.")));
             assert!(known, "{path}: unknown key {key}");
         }
     }

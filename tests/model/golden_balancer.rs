@@ -9,7 +9,7 @@ use expect_test::expect_file;
 use kuboard_ha::facts::model::{Address, Facts, HostFacts, HostState, Observed};
 use kuboard_ha::facts::service::BalancerFacts;
 use kuboard_ha::inventory::model::{SecretSource, Tls};
-use kuboard_ha::inventory::{Context, Inventory, load};
+use kuboard_ha::inventory::{Context, GeneratedHttps, Inventory, load};
 use kuboard_ha::plan::builder::PlanBuilder;
 use kuboard_ha::plan::model::Action;
 use kuboard_ha::resource::{Content, HostName, Part};
@@ -65,6 +65,7 @@ fn forward(address: &str, forward: &str) -> Inventory {
 fn with_tls(mut inventory: Inventory) -> Inventory {
     "https://kuboard.example.com".clone_into(&mut inventory.kuboard.url);
     if let Some(balancer) = &mut inventory.load_balancer {
+        balancer.generated_https = GeneratedHttps::Off;
         balancer.tls = Some(Tls {
             certificate: PathBuf::from("chain.pem"),
             certificate_pem: "-----BEGIN CERTIFICATE-----\nMII=\n-----END CERTIFICATE-----\n".to_owned(),
@@ -74,11 +75,16 @@ fn with_tls(mut inventory: Inventory) -> Inventory {
     inventory
 }
 
+/// Without HTTPS, so that tests can run this configuration without a certificate.
 fn with_strict_audit(network: &str) -> Inventory {
-    load_inventory(
+    let mut inventory = load_inventory(
         &inventory_text(network, &["lb-1", "lb-2"])
             .replace("audit: disabled }", "audit: strict }\n        questdb: { host: kuboard-1 }"),
-    )
+    );
+    if let Some(balancer) = &mut inventory.load_balancer {
+        balancer.generated_https = GeneratedHttps::Off;
+    }
+    inventory
 }
 
 fn facts(inventory: &Inventory, prefix: u8) -> Facts {
@@ -139,6 +145,7 @@ const CONF: &str = "/etc/keepalived/keepalived.conf";
 const SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serves";
 const PEM: &str = "/etc/haproxy/kuboard-ha.pem";
+const GENERATED_PEM: &str = "/etc/haproxy/kuboard-ha-generated.pem";
 
 #[test]
 fn haproxy_files() {
@@ -152,6 +159,21 @@ fn haproxy_files() {
     golden("haproxy/haproxy-ipv6.cfg", &six[CFG].masked());
     let strict = files(&with_strict_audit("10.99.16."), 24, "lb-1");
     golden("haproxy/haproxy-strict-audit.cfg", &strict[CFG].masked());
+}
+
+#[test]
+fn redirect_names_each_address_of_the_balancer() {
+    let mut inventory = inventory("fd00::", &["lb-1", "lb-2"]);
+    "http://Kuboard.example.com:8080".clone_into(&mut inventory.kuboard.url);
+    inventory.load_balancer.as_mut().unwrap().port = 8080;
+
+    let mut facts = facts(&inventory, 64);
+    let file = format!("file {GENERATED_PEM}");
+    let has_seen_login = [("balancer redirect", "0123"), (file.as_str(), "4567")];
+    let manifest = &mut facts.host_mut(&name("lb-2")).unwrap().manifest;
+    manifest.extend(has_seen_login.map(|(entry, value)| (entry.to_owned(), value.to_owned())));
+
+    golden("haproxy/haproxy-redirect.cfg", &files_for(&inventory, &facts, "lb-1")[CFG].masked());
 }
 
 #[test]
@@ -226,7 +248,8 @@ fn keepalived_files() {
 #[test]
 fn configuration_for_an_external_balancer() {
     let mut wanted = inventory("10.99.16.", &["lb-1"]);
-    wanted.load_balancer.as_mut().unwrap().hosts.clear();
+    let balancer = wanted.load_balancer.as_mut().unwrap();
+    (balancer.hosts, balancer.generated_https) = (Vec::new(), GeneratedHttps::Off);
     golden("haproxy/external.txt", &load_balancer::external_configuration(&wanted));
     wanted.kuboard.hosts.push(name("lb-2"));
     let three = load_balancer::external_configuration(&wanted);
@@ -236,15 +259,23 @@ fn configuration_for_an_external_balancer() {
 #[test]
 #[ignore = "needs HAProxy"]
 fn haproxy_accepts_its_configuration() {
+    let folder = tempfile::tempdir().unwrap();
+    let (pem, path) = (folder.path().join("generated.pem"), folder.path().join("haproxy.cfg"));
+    let parts =
+        [include_str!("../certificates/self-signed.key"), include_str!("../certificates/self-signed.pem")];
+    fs::write(&pem, parts.concat()).unwrap();
+
     for file in [
         "haproxy.cfg",
         "haproxy-1.8.cfg",
         "haproxy-ipv6.cfg",
+        "haproxy-redirect.cfg",
         "haproxy-strict-audit.cfg",
         "forward.cfg",
         "forward-local.cfg",
     ] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/haproxy").join(file);
+        let text = fs::read_to_string(Path::new("tests/golden/haproxy").join(file)).unwrap();
+        fs::write(&path, text.replace(GENERATED_PEM, pem.to_str().unwrap())).unwrap();
         let output = Command::new("haproxy").arg("-c").arg("-f").arg(&path).output().unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         let warns = stderr.contains("WARNING");

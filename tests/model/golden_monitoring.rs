@@ -38,7 +38,8 @@ fn golden(name: &str, text: &str) {
 
 #[test]
 fn services_serve_metrics_only_on_loopback() {
-    let files = files(&json!({}), &json!({}));
+    // Without HTTPS, so that HAProxy can check the result without a certificate.
+    let files = files(&json!({ "load_balancer": { "tls": "none" } }), &json!({}));
     golden("proxy.cfg", &files[PROXY]);
     golden("kuboard-ha-metrics.service", &files[UNIT]);
     golden("balancer.cfg", &files[BALANCER]);

@@ -11,6 +11,7 @@ mod golden_balancer;
 mod golden_etcd;
 mod golden_monitoring;
 mod histories;
+mod https;
 mod interleaving;
 mod late_answers;
 mod layouts;

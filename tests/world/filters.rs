@@ -164,6 +164,18 @@ impl World {
         !script.contains(&rule) || users.split(['\'', ' ']).any(|name| name == user)
     }
 
+    /// Whether the rules on the host of a replica let a balancer connect to its HTTP port.
+    pub(super) fn replica_admits(&self, host: &HostName, to: SocketAddr, balancer: &HostName) -> bool {
+        let script =
+            self.facts.host(host).and_then(|observed| text(observed, OUTGOING_SCRIPT)).unwrap_or_default();
+        let rule = format!("tcp dport {} ip daddr {}", to.port(), to.ip());
+        let is_listed = |source| script.contains(&format!("{rule} ip saddr {source} accept"));
+
+        host == balancer
+            || !script.contains(&format!("{rule} iifname != lo drop"))
+            || self.source_of(balancer).is_some_and(is_listed)
+    }
+
     fn address_of(&self, host: &HostName) -> Option<IpAddr> {
         let of_member =
             self.urls.get(host).and_then(|url| url.strip_prefix("http://")?.parse::<SocketAddr>().ok());

@@ -2,8 +2,10 @@
 
 use std::net::SocketAddr;
 
+use kuboard_ha::facts::model::HostFacts;
 use kuboard_ha::resource::HostName;
 use kuboard_ha::shell::Procedure;
+use serde_json::json;
 
 use super::filters::QUESTDB;
 use super::hosts::World;
@@ -35,7 +37,11 @@ impl World {
         let mut all = servers(self.configuration(balancer, HAPROXY).unwrap_or_default(), "logins");
         all.retain(|(_, socket)| {
             let mut hosts = self.processes.keys();
-            hosts.any(|host| self.published(host).first() == Some(socket) && self.accepts_logins(host))
+            hosts.any(|host| {
+                self.published(host).first() == Some(socket)
+                    && self.accepts_logins(host)
+                    && self.replica_admits(host, *socket, balancer)
+            })
         });
         all.into_iter().map(|(name, _)| name).collect()
     }
@@ -74,6 +80,29 @@ impl World {
         }
         let has_replica = self.processes.keys().any(|host| self.accepts_logins(host));
         if has_replica { Ok(()) } else { Err("no replica accepts logins".to_owned()) }
+    }
+
+    /// What a login over HTTPS from this balancer gets, in the words of `https_login.sh`; `None` if it begins.
+    pub(super) fn https_login_answer(&self, host: &HostName) -> Option<&'static str> {
+        let listens = self.configuration(host, HAPROXY).is_some_and(|text| text.contains(":443 ssl crt "));
+        let is_closed = self.filters.closed.iter().any(|(other, port)| other != host && *port == 443);
+
+        if !listens || is_closed { Some("none") } else { self.refuses_https.then_some("400") }
+    }
+
+    /// Adds that answer to the facts of a balancer that waits for the redirect.
+    pub(super) fn observe_https_login(&self, host: &HostName, observed: &mut HostFacts) {
+        let is_waiting = observed.manifest.get("balancer redirect").is_some_and(|value| value == "confirmed");
+        let has_certificate = observed.manifest.contains_key("file /etc/haproxy/kuboard-ha-generated.pem");
+        let Some(answer) = self.https_login_answer(host).filter(|_| is_waiting && has_certificate) else {
+            return;
+        };
+
+        if self.log_in_through(host).is_ok() {
+            let mut all = json!(observed.capabilities);
+            all["failed_https_login"] = json!(answer);
+            observed.capabilities = serde_json::from_value(all).expect("the answer is a fact");
+        }
     }
 
     /// Fails as `drain.sh` does, if the plan counts on another replica and HAProxy has none.

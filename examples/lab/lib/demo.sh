@@ -3,7 +3,7 @@
 # Sourced by ../lab.
 
 # The warnings about what the demo itself has chosen.
-own_choices='etcd.own-build, etcd.version-advised-against, kuboard.http-in-the-clear'
+own_choices='etcd.own-build, etcd.version-advised-against'
 
 demo() {
     local cargo_target=${CARGO_TARGET_DIR:-target} demo_subnet=${SUBNET:-$default_subnet} file binary
@@ -77,7 +77,7 @@ demo_next_steps() {
 
     cat <<TEXT
 
-Open http://$(sed -n 's/^  address: //p' "$1")/ ($server answers there).
+Open https://$(sed -n 's/^  address: //p' "$1")/ ($server answers there; your browser warns once).
 Next:         $2 plan $1
               examples/lab/lab help
 To remove it: make demo-down

@@ -35,6 +35,7 @@ load_balancer:
   address: 192.0.2.10               # CHANGE to a free IP address in the network of the hosts
   hosts: [host-1, host-2, host-3]
   # virtual_router_id: 10           # unique among the VRRP routers in this network
+  # Without `tls`, browsers use HTTPS with a generated certificate.
   # tls: { certificate: kuboard.pem, key: { file: kuboard.key } }
 
 kuboard:

@@ -77,7 +77,9 @@ impl StatusArgs {
 }
 
 pub(super) async fn run(args: &StatusArgs, global: &Global, console: &Console) -> Result<Exit, CliError> {
-    let site = Site::load_available(&args.inventory, console)?;
+    let mut site = Site::load_available(&args.inventory, console)?;
+    // A default that waits for a confirmation is no drift.
+    site.inventory.is_unattended = true;
     if args.watch {
         Stream::Stdout.select_language();
         return watch(site, global, console).await;
@@ -154,7 +156,7 @@ fn print(
     let status = status_with(&site.inventory, facts, planning, contact);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let certificate = CertificateStatus::of(&site.inventory, facts, now);
-    let document = StatusDocument { status: &status, certificate, facts: Some(facts) };
+    let document = StatusDocument { status: &status, certificate: certificate.as_ref(), facts: Some(facts) };
 
     if console.is_json() {
         console.document_with_findings(&document, &site.inventory)?;

@@ -146,10 +146,12 @@ pub(super) async fn run(args: &UpArgs, global: &Global, console: &Console) -> Re
     let without = args.without.iter().map(|name| site.host(name)).collect::<Result<Vec<_>, _>>()?;
 
     let mut reviewed = args.plan.as_deref().map(saved_plan::load).transpose()?;
-    let site = args.bundle.open(site, console)?;
+    let mut site = args.bundle.open(site, console)?;
     if let Some(reviewed) = &mut reviewed {
         saved_plan::prepare(reviewed, &site).await?;
     }
+    let can_confirm = args.yes || console.is_interactive();
+    site.inventory.is_unattended = !can_confirm && !args.dry_run;
 
     Stream::Stdout.select_language();
     if args.dry_run || args.saved.facts.is_some() {

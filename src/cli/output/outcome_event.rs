@@ -19,6 +19,7 @@ use crate::run::apply::FailedStep;
 use crate::run::{Outcome, ReplanReason, RunResult, losses};
 use crate::secret::SecretId;
 use crate::services::kuboard::{Rollback, login_type};
+use crate::status::GeneratedStatus;
 
 /// The last event of `up`.
 #[derive(Serialize)]
@@ -30,6 +31,8 @@ pub struct OutcomeEvent<'a> {
     elapsed: f64,
     cluster: Option<&'a str>,
     url: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    certificate: Option<GeneratedStatus>,
     first_password: Option<FirstPassword<'a>>,
     error: Option<String>,
     hints: Vec<String>,
@@ -106,6 +109,7 @@ impl<'a> OutcomeEvent<'a> {
             elapsed,
             cluster: Some(&site.inventory.cluster),
             url: kuboard.is_present().then_some(kuboard.url.as_str()),
+            certificate: GeneratedStatus::of(&site.inventory, &outcome.facts),
             first_password,
             error: error(outcome),
             hints: hints(site, outcome),
@@ -143,6 +147,7 @@ impl<'a> OutcomeEvent<'a> {
             elapsed,
             cluster: None,
             url: None,
+            certificate: None,
             first_password: None,
             error: Some(text),
             hints: error.hints.iter().map(|hint| with_options(hint)).collect(),

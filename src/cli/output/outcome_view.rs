@@ -27,6 +27,7 @@ use crate::run::apply::{FailedStep, FailureKind};
 use crate::run::{Outcome, RunResult, losses};
 use crate::services::backup::{lacks_undo, undo};
 use crate::services::kuboard::{SERVED, login_type};
+use crate::status::GeneratedStatus;
 
 /// The most remaining steps that are listed.
 const REMAINING_STEPS: usize = 10;
@@ -328,7 +329,17 @@ fn next_steps(site: &Site, facts: &Facts, login: Login, canvas: &Canvas) -> Stri
     };
 
     if site.inventory.kuboard.is_present() {
-        row(&tr!("open", "访问"), &site.inventory.kuboard.url);
+        row(&tr!("open", "访问"), &site.inventory.browser_url());
+        if let Some(generated) = GeneratedStatus::of(&site.inventory, facts)
+            && generated.https_url == site.inventory.browser_url()
+        {
+            let warning = tr!(
+                "your browser will warn once about the generated certificate. Accept it if its SHA-256 fingerprint is\n{}",
+                "浏览器会对生成的证书警告一次。如果它的 SHA-256 指纹如下，请接受：\n{}",
+                generated.sha256
+            );
+            row("HTTPS", &warning);
+        }
         // A restore also brings back the passwords of its time.
         if login == Login::New || site.goal.restore().is_some() {
             row(&tr!("sign in", "登录"), &sign_in(site, &facts.without));

@@ -90,8 +90,8 @@ impl PlanSummary<'_> {
 
     /// `None` if the plan changes nothing there.
     fn of_host(&self, host: &HostName) -> Option<String> {
-        let jobs =
-            self.plan.jobs.iter().filter(|job| job.host == *host && !job.steps.iter().all(Step::is_minor));
+        let matters = |step: &Step| !step.is_minor() || step.risk == Risk::Replace;
+        let jobs = self.plan.jobs.iter().filter(|job| job.host == *host && job.steps.iter().any(matters));
         let jobs: Vec<&Job> = jobs.collect();
 
         let mut subjects: BTreeMap<Change, Vec<String>> = BTreeMap::new();

@@ -55,7 +55,7 @@ pub(crate) struct StatusDocument<'a> {
     #[serde(flatten)]
     pub status: &'a Status,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub certificate: Option<CertificateStatus>,
+    pub certificate: Option<&'a CertificateStatus>,
     /// For the details that only the text has.
     #[serde(skip)]
     pub facts: Option<&'a Facts>,
@@ -110,7 +110,7 @@ fn render(view: &View<'_>) -> String {
 
 struct View<'a> {
     status: &'a Status,
-    certificate: Option<CertificateStatus>,
+    certificate: Option<&'a CertificateStatus>,
     facts: Option<&'a Facts>,
     notices: &'a Notices,
     canvas: &'a Canvas,

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::{PACKAGES, forward, hosts, tls};
-use crate::inventory::model::{Host, LoadBalancer, Packages};
+use crate::codes::KUBOARD_DIRECT_PORT;
+use crate::inventory::model::{Host, LoadBalancer, Packages, Tls};
+use crate::inventory::ports::TLS_PORT;
 use crate::inventory::private_settings::Failover;
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
-use crate::inventory::scalar;
-use crate::language::choose;
+use crate::inventory::{GeneratedHttps, Inventory, WebUrl, scalar};
+use crate::language::{choose, tr};
 use crate::resource::HostName;
 
 /// Reads the section.
@@ -33,17 +35,66 @@ pub(super) fn balancer(
             .section("forward")
             .map(|below| forward::forward(reading, &below, all))
             .unwrap_or_default(),
-        tls: section.section("tls").and_then(|below| {
-            let tls = tls::tls(reading, &below);
-            below.report_unknown_keys();
-            tls
-        }),
+        tls: own_certificate(reading, &section),
+        generated_https: if section.node("tls").is_some() {
+            GeneratedHttps::Off
+        } else {
+            GeneratedHttps::Redirect
+        },
+        guards_replicas: false,
         virtual_router_id: section.value_or("virtual_router_id", scalar::router_id, router_id_of(address)),
         packages: section.choice("packages", &PACKAGES, Packages::Install),
     };
 
     section.report_unknown_keys();
     balancer
+}
+
+/// Sets the defaults that depend on other sections.
+pub(super) fn complete(inventory: &mut Inventory) {
+    let kuboard = &inventory.kuboard;
+    let Ok(url) = WebUrl::parse(&kuboard.url) else { return };
+    let url_is_replica = kuboard.hosts.iter().any(|host| Some(inventory.address(host)) == url.address);
+    let keeps_port_open = url_is_replica || inventory.accept.contains(KUBOARD_DIRECT_PORT);
+    let is_strict = inventory.strict_audit_log().is_some();
+
+    let Some(balancer) = &mut inventory.load_balancer else { return };
+    let serves_kuboard = kuboard.is_present() && !balancer.hosts.is_empty();
+    let uses_tls_port = balancer.port == TLS_PORT || balancer.forward.contains_key(&TLS_PORT);
+    if !serves_kuboard || url.is_https || uses_tls_port {
+        balancer.generated_https = GeneratedHttps::Off;
+    }
+    balancer.guards_replicas = serves_kuboard && (balancer.tls.is_some() || is_strict) && !keeps_port_open;
+}
+
+/// `tls` is a certificate with its key, or the word `none`.
+fn own_certificate(reading: Reading<'_>, section: &SectionReader<'_>) -> Option<Tls> {
+    if section.node("tls")?.text().is_some() {
+        section.value("tls", parse_none);
+        return None;
+    }
+
+    let below = section.section("tls")?;
+    let tls = tls::tls(reading, &below);
+    below.report_unknown_keys();
+    tls
+}
+
+fn parse_none(text: &str) -> Result<(), ValueError> {
+    if text == "none" {
+        return Ok(());
+    }
+    Err(ValueError::new(
+        tr!(
+            "`{}` is neither `none` nor a certificate with its key",
+            "`{}` 既不是 `none`，也不是证书和私钥",
+            text.escape_debug()
+        ),
+        choose(
+            "use `{ certificate: PATH, key: { file: PATH } }`, or `none` for plain HTTP. Without `tls`, a certificate is generated",
+            "请写 `{ certificate: PATH, key: { file: PATH } }`，或者写 `none` 使用明文 HTTP。不写 `tls` 时会自动生成证书",
+        ),
+    ))
 }
 
 fn parse_address(text: &str) -> Result<IpAddr, ValueError> {

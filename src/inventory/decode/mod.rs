@@ -95,7 +95,9 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
         accept,
         mirror,
         bundle: None,
+        is_unattended: false,
     };
+    balancer::complete(&mut inventory);
     inventory.use_mirror();
     inventory
 }

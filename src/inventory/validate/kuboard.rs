@@ -142,12 +142,13 @@ fn url(inventory: &Inventory, report: &Report) {
     }
 
     port(inventory, report);
-    if url.starts_with("http://") {
+    let redirects_browsers = inventory.generated_https().is_served() && inventory.url_fits_balancer();
+    if url.starts_with("http://") && !redirects_browsers {
         // `tls` works only with a managed balancer.
         let way = match &inventory.load_balancer {
             Some(balancer) if !balancer.hosts.is_empty() => choose(
-                "add `load_balancer.tls`, or terminate TLS in front of the balancer",
-                "请添加 `load_balancer.tls`，或在前端终止 TLS",
+                "set `load_balancer.tls` to a certificate, or terminate TLS in front of the balancer",
+                "请把 `load_balancer.tls` 设为证书，或在前端终止 TLS",
             ),
             Some(_) => choose(
                 "terminate TLS in your balancer and set `kuboard.url` to https://…",

@@ -28,7 +28,8 @@ pub(super) fn check(inventory: &Inventory, report: &Report) {
         |port: &Port| port.service != Service::LoadBalancer || is_readable(port.address) && is_free;
 
     for (host, machine) in inventory.hosts.iter().filter(|(_, machine)| !machine.address.is_unspecified()) {
-        let ports = ports(inventory, host).into_iter().filter(is_known).map(|port| PortUse {
+        let needed = ports(inventory, host).into_iter().filter(|port| !port.is_generated_https(inventory));
+        let ports = needed.filter(is_known).map(|port| PortUse {
             address: port.address,
             port: port.number,
             name: port.name.map_or_else(|| title(port.key), str::to_owned),

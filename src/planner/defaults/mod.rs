@@ -4,6 +4,10 @@
 //! ordinary run, while it is healthy.
 
 mod etcd_tls;
+mod https;
+mod replica_port;
+
+use std::cell::LazyCell;
 
 use crate::facts::Facts;
 use crate::facts::manifest::SERVED;
@@ -20,6 +24,12 @@ use crate::services::health;
 /// The inventory with a value for each setting whose default depends on the hosts. A second call changes nothing.
 pub fn in_effect(inventory: &Inventory, facts: &Facts, goal: &Goal) -> Inventory {
     let mut decided = inventory.clone();
+    if let Some(balancer) = &mut decided.load_balancer {
+        let is_ordinary = LazyCell::new(|| may_arrive(inventory, facts, goal));
+        let can_ask = || !inventory.is_unattended && *is_ordinary;
+        balancer.generated_https = https::decide(inventory, facts, goal, || *is_ordinary);
+        balancer.guards_replicas = replica_port::is_closed(inventory, facts, can_ask);
+    }
     if inventory.etcd.tls_origin == Origin::Undecided {
         decided.etcd.tls_origin = Origin::Default;
         decided.etcd.tls = facts.run.etcd_tls.unwrap_or_else(|| etcd_tls::choose_mode(&decided, facts, goal));

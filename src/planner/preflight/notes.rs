@@ -1,6 +1,7 @@
 //! Says what the user should know before anything is built, and ports that are still open. Advice about
 //! the inventory itself is given with its line in the file.
 
+use crate::codes::KUBOARD_DIRECT_PORT;
 use crate::facts::manifest::REPLICA_NETWORK;
 use crate::facts::model::{Facts, HostFacts};
 use crate::inventory::Inventory;
@@ -16,7 +17,6 @@ use crate::services::network::allow_port;
 
 /// The code of the finding about ports that are open to everyone.
 pub const EXPOSED: &str = crate::codes::ETCD_EXPOSED;
-const DIRECT_PORT: &str = "kuboard.direct-port";
 
 pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Finding>) {
     findings.extend(direct_port(inventory));
@@ -30,7 +30,7 @@ pub(super) fn find(inventory: &Inventory, facts: &Facts, findings: &mut Vec<Find
 
 /// The port of the replicas, if it offers a way around what the balancer enforces.
 fn direct_port(inventory: &Inventory) -> Option<Finding> {
-    let balancer = inventory.load_balancer.as_ref()?;
+    let balancer = inventory.load_balancer.as_ref().filter(|balancer| !balancer.guards_replicas)?;
     let has_https = balancer.tls.is_some() || inventory.kuboard.url.starts_with("https://");
     let bypassed = match (has_https, inventory.strict_audit_log().is_some()) {
         (true, true) => choose("HTTPS and strict auditing", " HTTPS 和严格审计"),
@@ -45,10 +45,10 @@ fn direct_port(inventory: &Inventory) -> Option<Finding> {
         "直接连接 Kuboard 主机的 {port} 端口可以绕过{bypassed}。"
     );
     let hint = tr!(
-        "allow only the load balancers to connect to this port, either in the network's firewall or with the rules that this command prints:\n  kuboard-ha explain {DIRECT_PORT}",
-        "请只允许负载均衡连接这个端口：可以在网络的防火墙中设置，也可以使用下面的命令给出的规则：\n  kuboard-ha explain {DIRECT_PORT}"
+        "allow only the load balancers to connect to this port. To see whether `up` can do that, or how you can:\n  kuboard-ha explain {KUBOARD_DIRECT_PORT}",
+        "请只允许负载均衡连接这个端口。要了解 `up` 能否关闭它，以及如何自行关闭：\n  kuboard-ha explain {KUBOARD_DIRECT_PORT}"
     );
-    Some(Finding::cluster(Severity::Note, DIRECT_PORT, message).hint(hint))
+    Some(Finding::cluster(Severity::Note, KUBOARD_DIRECT_PORT, message).hint(hint))
 }
 
 /// A replica that cannot have its own network.

@@ -343,8 +343,8 @@ fn only_connections_of_new_services_are_tested() {
     assert_eq!(bare.len(), inventory.hosts.len());
     assert_eq!(
         bare[&name("etcd1")].connect.len(),
-        8,
-        "two ports of each member, and port 80 of two balancers"
+        10,
+        "two ports of each member, and ports 80 and 443 of two balancers"
     );
     assert_eq!(bare[&name("kuboard-1")].connect.len(), 4, "three members and QuestDB");
     assert_eq!(bare[&name("lb-1")].vrrp.as_ref().unwrap().1.len(), 1);

@@ -104,6 +104,7 @@ impl<'a> SecretValues<'a> {
         let value = |(id, source): (SecretId, Option<(HostName, SecretId)>)| {
             let value = match (change, source) {
                 (Some(SecretChange::Authority), _) => certificates::authority(),
+                (Some(SecretChange::SelfSigned { names }), _) => certificates::self_signed(names),
                 (Some(SecretChange::Issue { host, address, .. }), Some(key)) => {
                     let authority = self.read.get(&key)?.clone()?;
                     authority

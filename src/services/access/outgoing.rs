@@ -10,6 +10,7 @@ use super::filter_unit::FilterUnit;
 use super::list::AccessList;
 use super::networks;
 use super::outgoing_rules::{HAPROXY_USER, Rules, services_of, sockets};
+use super::replica_port::ReplicaRules;
 use crate::facts::capabilities::Offer;
 use crate::facts::model::{FileFact, FileState, Observed};
 use crate::facts::requests::{FactRequests, FileRequest, Probe};
@@ -24,7 +25,7 @@ use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step};
 use crate::render::RenderError;
 use crate::resource::{HostName, ResourceId};
 use crate::services::common::jobs::{
-    CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, OUTGOING_JOB, PROXY_INSTALL_JOB,
+    CLOSE_JOB, DOCKER_JOB, ETCD_INSTALL_JOB, HAPROXY_JOB, OUTGOING_JOB, PROXY_INSTALL_JOB,
 };
 use crate::services::common::names::{CONTAINER, ETCD_USER, PROXY_HOME, PROXY_USER, proxy_network};
 use crate::services::common::placement::{Placement, Presence};
@@ -50,7 +51,7 @@ pub(super) fn requests(inventory: &Inventory, host: &HostName, requests: &mut Fa
     requests.files.extend(FILES.map(|path| (path.to_owned(), FileRequest::default())));
     requests.units.insert(OUTGOING.name.to_owned(), Vec::new());
     let rules = Rules::wanted(inventory, host, &BTreeSet::new());
-    if rules.admitted.is_empty() {
+    if rules.is_empty() {
         return;
     }
 
@@ -196,12 +197,14 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
     needed.admit_services(|service| service.is_installed(observed));
 
     let present = Rules::parse(observed.own_text(SCRIPT).unwrap_or_default());
+    needed.replica_port = replica_port_during_run(builder, host, observed, &present.replica_port);
     let are_enough = if builder.only_repairs {
         // An urgent repair waits for a host only if it would open a new socket to that host.
         present.know_servers_of(&needed)
     } else {
         present.protect_all_of(&needed)
             && present.users.is_superset(&needed.users)
+            && present.replica_port == needed.replica_port
             && !stops_replica(inventory, facts, host)
     };
     let is_ready = is_loaded(observed) && are_enough;
@@ -224,6 +227,37 @@ pub(crate) fn close(builder: &mut PlanBuilder<'_>, host: &HostName) -> Option<Jo
     job.done();
     builder.require(host, id.clone());
     Some(id)
+}
+
+/// The rules for the replicas' port in the first part. They admit old and new balancers. A port that users may still need closes later.
+fn replica_port_during_run(
+    builder: &PlanBuilder<'_>,
+    host: &HostName,
+    observed: &HostFacts,
+    present: &ReplicaRules,
+) -> ReplicaRules {
+    let inventory = builder.inventory;
+    let gets_replica = inventory.kuboard.hosts.contains(host) && !Service::Kuboard.is_installed(observed);
+    if builder.only_repairs || present.is_empty() && !gets_replica {
+        return present.clone();
+    }
+
+    let leaving = Placement::of(inventory, builder.observed).leaving(Service::LoadBalancer);
+    let wanted =
+        ReplicaRules::admitting(inventory, Service::LoadBalancer.hosts(inventory).iter().chain(leaving));
+    if wanted.is_empty() { wanted } else { wanted.and(present) }
+}
+
+/// Whether the rules of a host keep others from the HTTP port of the replicas.
+pub(crate) fn guards_replicas(observed: &HostFacts) -> bool {
+    observed.own_text(SCRIPT).is_some_and(|script| !ReplicaRules::parse(script).is_empty())
+}
+
+/// Adds the first part for the hosts with such rules. Returns the jobs that must end before the balancers change.
+pub(crate) fn admit_balancers(builder: &mut PlanBuilder<'_>) -> Vec<JobId> {
+    let facts = builder.observed;
+    let hosts = builder.inventory.hosts.keys().filter(|host| facts.host(host).is_some_and(guards_replicas));
+    hosts.filter_map(|host| close(builder, host)).collect()
 }
 
 /// Whether the rules can be loaded before anything else is installed on a host.
@@ -286,8 +320,12 @@ pub(super) fn plan(builder: &mut PlanBuilder<'_>, narrowed: &[JobId]) {
         if !is_awaited && !rules.protect_all_of(&present) {
             job.after(narrowed);
         }
+        if !is_awaited && rules.replica_port != present.replica_port {
+            let balancers = Service::LoadBalancer.hosts(inventory).iter();
+            job.after(&balancers.map(|balancer| JobId::new(HAPROXY_JOB, balancer)).collect::<Vec<_>>());
+        }
 
-        if rules.admitted.is_empty() {
+        if rules.is_empty() {
             remove(&mut job);
         } else if belongs_to_other_cluster(inventory, observed) {
             report_other_cluster(&mut job);

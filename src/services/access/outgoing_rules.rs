@@ -7,6 +7,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 
 use super::forward;
+use super::replica_port::ReplicaRules;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::inventory::{EtcdTls, Inventory, Service};
 use crate::render::{RenderError, render};
@@ -26,6 +27,7 @@ pub(super) struct Rules {
     pub guarded: BTreeSet<SocketAddr>,
     /// The system users of our services that connect to etcd.
     pub users: BTreeSet<String>,
+    pub replica_port: ReplicaRules,
     /// Whether packets for the network of a replica may leave only through its bridge.
     has_replica: bool,
 }
@@ -47,7 +49,12 @@ impl Rules {
     /// The rules of the inventory for a host. `replica` has the networks of its replica, if the inventory gives it one.
     pub fn wanted(inventory: &Inventory, host: &HostName, replica: &BTreeSet<Network>) -> Self {
         let replica = inventory.kuboard.hosts.contains(host).then_some(replica);
-        Self::for_services(inventory, host, &services_of(inventory, host), replica)
+        let rules = Self::for_services(inventory, host, &services_of(inventory, host), replica);
+        Self { replica_port: ReplicaRules::wanted(inventory, host, !rules.is_empty()), ..rules }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.admitted.is_empty() && self.replica_port.is_empty()
     }
 
     /// The rules for the connections to these services. Other hosts are admitted in case this one routes for them.
@@ -134,7 +141,7 @@ impl Rules {
 
     /// Reads the rules for nftables in the text of [`Self::script`].
     pub fn parse(script: &str) -> Self {
-        let mut rules = Self::default();
+        let mut rules = Self { replica_port: ReplicaRules::parse(script), ..Self::default() };
         for line in script.lines() {
             if let Some(users) = line.strip_prefix("users=") {
                 rules.users.extend(users.trim_matches('\'').split_whitespace().map(str::to_owned));
@@ -166,7 +173,7 @@ impl Rules {
         others.admitted.keys().all(|to| self.admitted.contains_key(to))
     }
 
-    /// Rules that protect the sockets of both, and admit the clients of both.
+    /// Rules that protect the sockets of both, and admit the clients of both. Those for the replicas' port stay as they are.
     pub fn and(mut self, others: Self) -> Self {
         for (to, networks) in others.admitted {
             self.admitted.entry(to).or_default().extend(networks);
@@ -188,7 +195,8 @@ impl Rules {
     /// The script that loads them.
     pub fn script(&self) -> Result<Content, RenderError> {
         let family = |to: &SocketAddr| if to.is_ipv4() { "ip" } else { "ip6" };
-        let families = self.admitted.keys().chain(&self.guarded).map(family).chain(["ip"]);
+        let sockets = self.admitted.keys().chain(&self.guarded).chain(&self.replica_port.replicas);
+        let families = sockets.map(family).chain(["ip"]);
         let programs: BTreeSet<String> = families.map(|family| format!("{family}tables")).collect();
 
         let mut rules = Vec::new();
@@ -207,6 +215,9 @@ impl Rules {
             programs => Serde(&programs),
             guarded => Serde(&guarded),
             users => Serde(&self.users),
+            replicas => Serde(self.replica_port.values()),
+            balancers => Serde(&self.replica_port.balancers),
+            haproxy_user => HAPROXY_USER,
             replica_network => if self.has_replica { proxy_network().to_string() } else { String::new() },
             bridge => PROXY_BRIDGE,
         };

@@ -28,6 +28,7 @@ pub(crate) const WATCH_SCRIPT: &str = "/usr/local/libexec/kuboard-etcd-watch";
 pub(crate) const HAPROXY_CFG: &str = "/etc/haproxy/haproxy.cfg";
 pub(crate) const KEEPALIVED_CONF: &str = "/etc/keepalived/keepalived.conf";
 pub(crate) const CERTIFICATE: &str = "/etc/haproxy/kuboard-ha.pem";
+pub(crate) const GENERATED_CERTIFICATE: &str = "/etc/haproxy/kuboard-ha-generated.pem";
 pub(crate) const BALANCER_SYSCTL: &str = "/etc/sysctl.d/90-kuboard-ha-balancer.conf";
 pub(crate) const HAPROXY_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-haproxy-answers";
 pub(crate) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serves";
@@ -167,7 +168,8 @@ impl Belongings {
                 row(&[units::BOOT.name, units::ETCD_WATCH.name], &files, &[], Some(names::SERVED))
             }
             Component::Service(Service::LoadBalancer) => {
-                let files = [CERTIFICATE, BALANCER_SYSCTL, HAPROXY_CFG, KEEPALIVED_CONF];
+                let files =
+                    [CERTIFICATE, GENERATED_CERTIFICATE, BALANCER_SYSCTL, HAPROXY_CFG, KEEPALIVED_CONF];
                 row(
                     &[units::KEEPALIVED.name, units::HAPROXY.name],
                     &files,
@@ -269,7 +271,7 @@ fn owners(inventory: &Inventory, id: &SecretId) -> &'static [Component] {
         SecretId::ETCD_CERTIFICATE => &[Component::HostCertificate],
         SecretId::QUESTDB_PASSWORD => &[Of(Service::Questdb), Of(Service::Kuboard)],
         SecretId::ETCD_CLIENT_KEY => &[Of(Service::EtcdProxy)],
-        SecretId::TLS_KEY => &[Of(Service::LoadBalancer)],
+        SecretId::TLS_KEY | SecretId::HTTPS_CERTIFICATE => &[Of(Service::LoadBalancer)],
         SecretId::RCLONE_CONFIG => &[Component::OffSiteCopies],
         _ if id.original().as_str() == SecretId::ETCD_CA => &[Component::MemberKeys],
         _ if id.is_copy() && inventory.etcd.is_present() => &[Of(Service::Etcd), Component::Backups],

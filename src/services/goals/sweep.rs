@@ -1,6 +1,6 @@
 //! Removes the files and secrets that have no present owner in `common::owners`.
 
-use crate::inventory::Service;
+use crate::inventory::{GeneratedHttps, Service};
 use crate::language::{Text, choose, spaced, tr};
 use crate::limits;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
@@ -207,17 +207,18 @@ fn delete(
     true
 }
 
-/// Deletes the secrets that came from the user's machine and that the inventory no longer names. Earlier backups still have them. A
+/// Deletes the generated certificate and the secrets from the user's machine if the inventory no longer asks for them. Earlier backups still have them. A
 /// secret stays while a file has its value, for example that of a replica which cannot be replaced yet.
 fn unused_secrets(job: &mut JobBuilder<'_, '_>) {
     let named = job.inventory().supplied_secrets();
     let mut secrets = Vec::new();
     for (id, fingerprint) in job.predicted().into_iter().flat_map(|predicted| &predicted.secrets) {
         let original = id.original();
-        if original.is_never_generated()
-            && !named.contains_key(&original)
-            && !is_used(job.facts(), fingerprint)
-        {
+        let is_dropped = match original.as_str() {
+            SecretId::HTTPS_CERTIFICATE => *job.inventory().generated_https() == GeneratedHttps::Off,
+            _ => original.is_never_generated() && !named.contains_key(&original),
+        };
+        if is_dropped && !is_used(job.facts(), fingerprint) {
             secrets.push(id.clone());
         }
     }

@@ -28,7 +28,7 @@ use super::files::{CERTIFICATE, Wanted};
 
 const KEY: &str = "balancer.certificate-key";
 const DATE: &str = "balancer.certificate-date";
-const ENDS: &str = "balancer.certificate-ends";
+pub(super) const ENDS: &str = "balancer.certificate-ends";
 const NAME: &str = "balancer.certificate-name";
 const CHAIN: &str = "balancer.certificate-chain";
 
@@ -79,7 +79,7 @@ pub fn check_certificate(
         }
     };
     let Some(server) = chain.first() else { return Vec::new() };
-    let deployed = is_deployed(Wanted { inventory, balancer, observed: None }, facts);
+    let deployed = is_deployed(Wanted::anywhere(inventory, balancer), facts);
     let incomplete =
         missing_issuer(&chain, file).map(|finding| refuse_if_worse(finding, server, inventory, facts));
 
@@ -255,7 +255,7 @@ fn wrong_name(server: &Certificate, url: &str, file: &Path) -> Option<Finding> {
 }
 
 /// The names and addresses in `subjectAltName`. Browsers ignore the common name.
-fn names(server: &Certificate) -> Vec<String> {
+pub(super) fn names(server: &Certificate) -> Vec<String> {
     let Ok(Some((_, SubjectAltName(names)))) = server.tbs_certificate().get_extension() else {
         return Vec::new();
     };

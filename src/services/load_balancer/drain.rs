@@ -134,7 +134,11 @@ impl Drain<'_> {
 /// Whether HAProxy could use each of the other replicas without a new configuration.
 fn knows_all_replicas(job: &JobBuilder<'_, '_>) -> bool {
     let inventory = job.inventory();
-    let stamps: [&[&str]; 2] = [&[files::HAPROXY_CFG], &[files::HAPROXY_CFG, files::CERTIFICATE]];
+    let stamps: [&[&str]; 3] = [
+        &[files::HAPROXY_CFG],
+        &[files::HAPROXY_CFG, files::CERTIFICATE],
+        &[files::HAPROXY_CFG, files::GENERATED_CERTIFICATE],
+    ];
     // An earlier run may have ended between writing the file and the reload.
     let predicted =
         job.predicted().filter(|predicted| stamps.iter().any(|files| predicted.runs_with(HAPROXY, files)));

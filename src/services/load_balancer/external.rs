@@ -18,7 +18,7 @@ pub fn external_configuration(inventory: &Inventory) -> String {
         replicas => Serde(replicas(inventory)),
         ports => Serde(forwarded_ports(inventory)),
     };
-    let haproxy = Wanted { inventory, balancer, observed: None }.configuration("");
+    let haproxy = Wanted::anywhere(inventory, balancer).configuration("");
     let nginx = render(template!("haproxy/external-nginx.conf"), &values);
     [haproxy, nginx].into_iter().filter_map(|text| Some(text.ok()?.masked())).collect::<Vec<_>>().join("\n")
 }

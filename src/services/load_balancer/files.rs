@@ -11,7 +11,7 @@ use crate::facts::capabilities::ProgramVersion;
 use crate::facts::model::HostFacts;
 use crate::inventory::model::{LoadBalancer, Machine};
 use crate::inventory::ports::metrics_source;
-use crate::inventory::{Inventory, Service};
+use crate::inventory::{Inventory, Service, url_host};
 use crate::plan::diff::FileWanted;
 use crate::plan::model::Check;
 use crate::render::{RenderError, render};
@@ -22,11 +22,11 @@ use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::template;
 
 use super::place::Placement;
-use super::{HEALTH_PORT, TLS_PORT, strict_audit};
+use super::{HEALTH_PORT, TLS_PORT, generated, strict_audit};
 
 pub(super) use crate::services::common::owners::{
-    BALANCER_SYSCTL as SYSCTL, CERTIFICATE, HAPROXY_CFG, HAPROXY_SCRIPT as SCRIPT, KEEPALIVED_CONF,
-    MACHINE_SCRIPT,
+    BALANCER_SYSCTL as SYSCTL, CERTIFICATE, GENERATED_CERTIFICATE, HAPROXY_CFG, HAPROXY_SCRIPT as SCRIPT,
+    KEEPALIVED_CONF, MACHINE_SCRIPT,
 };
 
 /// The port of kube-apiserver, which reports its health at `/readyz`.
@@ -125,16 +125,47 @@ pub(super) struct Wanted<'i> {
     pub balancer: &'i LoadBalancer,
     /// The host, for the versions of its programs. Without one, they count as new.
     pub observed: Option<&'i HostFacts>,
+    /// Whether browsers are sent to the generated certificate.
+    pub redirects: bool,
 }
 
-impl Wanted<'_> {
+/// A `Host` header of a browser that has come straight to the balancer, and the HTTPS address for it.
+#[derive(Serialize)]
+struct BrowserRedirect {
+    header: String,
+    target: String,
+}
+
+impl<'i> Wanted<'i> {
+    /// For what does not depend on a host.
+    pub fn anywhere(inventory: &'i Inventory, balancer: &'i LoadBalancer) -> Self {
+        Self { inventory, balancer, observed: None, redirects: false }
+    }
+
+    fn certificate_path(self) -> Option<&'static str> {
+        match &self.balancer.tls {
+            Some(_) => Some(CERTIFICATE),
+            None => self.balancer.generated_https.is_served().then_some(GENERATED_CERTIFICATE),
+        }
+    }
+
     /// The files that HAProxy reads when it starts or reloads.
     pub fn haproxy_stamp(self) -> Vec<String> {
-        let mut files = vec![HAPROXY_CFG.to_owned()];
-        if self.balancer.tls.is_some() {
-            files.push(CERTIFICATE.to_owned());
-        }
-        files
+        [HAPROXY_CFG].into_iter().chain(self.certificate_path()).map(str::to_owned).collect()
+    }
+
+    fn browser_redirects(self) -> Vec<BrowserRedirect> {
+        let names = if self.redirects { self.inventory.https_names() } else { Vec::new() };
+        let redirect = |name: &String| {
+            let host = url_host(name);
+            let header = if self.balancer.port == 80 {
+                host.clone()
+            } else {
+                format!("{host}:{}", self.balancer.port)
+            };
+            BrowserRedirect { header, target: format!("https://{host}") }
+        };
+        names.iter().map(redirect).collect()
     }
 
     /// HAProxy's configuration.
@@ -153,7 +184,7 @@ impl Wanted<'_> {
 
     /// The text of HAProxy's configuration, without the parts for managed hosts if the inventory has no balancer hosts.
     pub fn configuration(self, digest: &str) -> Result<Content, RenderError> {
-        let Self { inventory, balancer, observed } = self;
+        let Self { inventory, balancer, observed, .. } = self;
         let url = &inventory.kuboard.url;
         let tls = balancer.tls.is_some();
         let values = context! {
@@ -163,7 +194,9 @@ impl Wanted<'_> {
             address => bracketed(balancer.address),
             port => balancer.port,
             tls_port => TLS_PORT,
-            certificate => if tls { CERTIFICATE } else { "" },
+            certificate => self.certificate_path().unwrap_or_default(),
+            generated_for => inventory.https_names().first().filter(|_| balancer.generated_https.is_served()).map(|name| url_host(name)),
+            browser_redirects => Serde(self.browser_redirects()),
             redirect => if tls && url.starts_with("https://") { url.as_str() } else { "" },
             replicas => Serde(replicas(inventory)),
             ports => Serde(forwarded_ports(inventory)),
@@ -185,17 +218,23 @@ impl Wanted<'_> {
 
     /// The private key and the certificate chain in one file, as HAProxy needs them; `None` without TLS.
     pub fn certificate(self) -> Option<FileWanted> {
-        let tls = self.balancer.tls.as_ref()?;
-        let key = Part::Secret { id: SecretId::new(SecretId::TLS_KEY), form: SecretForm::Raw };
-        let chain = format!("\n{}\n", tls.certificate_pem.trim_end());
+        let path = self.certificate_path()?;
+        let secret = |id| Part::Secret { id, form: SecretForm::Raw };
+        let parts = match &self.balancer.tls {
+            Some(tls) => {
+                let chain = format!("\n{}\n", tls.certificate_pem.trim_end());
+                vec![secret(SecretId::new(SecretId::TLS_KEY)), Part::Text(chain)]
+            }
+            None => vec![secret(generated::secret())],
+        };
+
         let check = Check { title: "haproxy -c", text: include_str!("check_certificate.sh") };
-        let content = Content(vec![key, Part::Text(chain)]);
-        Some(FileWanted { check: Some(check), ..FileWanted::new(CERTIFICATE, 0o600, content) })
+        Some(FileWanted { check: Some(check), ..FileWanted::new(path, 0o600, Content(parts)) })
     }
 
     /// Keepalived's configuration on one host.
     pub fn keepalived(self, host: &HostName, place: &Placement) -> Result<FileWanted, RenderError> {
-        let Self { inventory, balancer, observed } = self;
+        let Self { inventory, balancer, observed, .. } = self;
         let peers: Vec<String> = balancer
             .hosts
             .iter()

@@ -53,7 +53,7 @@ impl Wanted<'_> {
         let mut backends = Vec::new();
         if inventory.kuboard.is_present() {
             ports.push(balancer.port);
-            ports.extend(balancer.tls.as_ref().map(|_| TLS_PORT));
+            ports.extend(balancer.serves_https().then_some(TLS_PORT));
             backends.push("replicas".to_owned());
         }
         for (port, _) in inventory.forwarded_ports() {

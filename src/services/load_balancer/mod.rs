@@ -16,15 +16,18 @@ mod address;
 mod adverts;
 mod causes;
 mod certificate;
+mod direct_port;
 mod drain;
 mod external;
 mod files;
 mod foreign;
 mod former_hosts;
+mod generated;
 mod judge;
 mod packages;
 mod place;
 mod profile;
+mod redirect;
 mod requests;
 mod rollout;
 mod running_balancers;
@@ -50,6 +53,7 @@ pub use causes::cause;
 pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
 pub(crate) use certificate::check_served;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
+pub(crate) use direct_port::needs_confirmation as closing_needs_confirmation;
 pub(crate) use drain::{
     Drain, begins_drain, can_take_address, drained, end_drains, ends_drain, hand_over_address, holds_address,
     resume, stands_by,
@@ -57,7 +61,12 @@ pub(crate) use drain::{
 pub use external::external_configuration;
 pub(crate) use files::FULL_HAPROXY;
 pub use files::machine_name;
+pub(crate) use generated::{only_renews, served as served_generated};
 pub use profile::profile;
+pub(crate) use redirect::{
+    needs_confirmation as redirect_needs_confirmation, observed_obstacle as observed_redirect_obstacle,
+    turn_on as turn_on_redirect,
+};
 pub(crate) use requests::uses_replica;
 pub use requests::{SELF, requests};
 pub(crate) use rollout::STAGE;
@@ -78,6 +87,7 @@ const ALONE: &str = "balancer.alone";
 /// Adds jobs and findings.
 pub fn plan(builder: &mut PlanBuilder<'_>) {
     end_drains(builder);
+    let admitted = direct_port::prepare(builder);
     let inventory = builder.inventory;
     let Some(balancer) = &inventory.load_balancer else { return };
     if balancer.hosts.is_empty() {
@@ -89,7 +99,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
         judge::report_lost_beacons(builder, balancer);
     }
     strict_audit::find(builder);
-    rollout::rollout(builder, balancer);
+    rollout::rollout(builder, balancer, admitted);
 }
 
 /// Adds the jobs that stop HAProxy and Keepalived on former balancers if no host is a balancer now. Otherwise [`plan`] has added them.
@@ -119,6 +129,7 @@ fn external_balancer(inventory: &Inventory, balancer: &LoadBalancer) -> Finding 
 /// Applies the effects of a step. Any balancer may take a free floating address, and this predicts the first one.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
     drain::effects(step, host, facts);
+    generated::effects(step, host, facts);
     if let Some(predicted) = facts.host_mut(host) {
         served::effects(step, predicted);
     }

@@ -15,8 +15,8 @@ use crate::limits;
 use crate::resource::HostName;
 use crate::shell::{Procedure, TITLE, perl_or_python};
 
-use super::files::{self, CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
-use super::{HAPROXY, HEALTH_PORT, KEEPALIVED};
+use super::files::{self, CERTIFICATE, GENERATED_CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
+use super::{HAPROXY, HEALTH_PORT, KEEPALIVED, generated, redirect};
 
 /// The balancer host itself among the machines behind a port.
 pub const SELF: &str = "self";
@@ -48,6 +48,9 @@ impl Public {
 /// Adds what to observe.
 pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactRequests) {
     let Some(balancer) = &inventory.load_balancer else { return };
+    if balancer.generated_https.is_served() {
+        requests.probes.push(generated::probe());
+    }
     if !balancer.hosts.contains(host) {
         let configuration =
             if inventory.uses_haproxy() { files::HAPROXY_CFG } else { files::KEEPALIVED_CONF };
@@ -62,14 +65,19 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
     for path in [files::SCRIPT, files::MACHINE_SCRIPT, files::SYSCTL] {
         requests.files.insert(path.to_owned(), FileRequest::default());
     }
-    // This file contains the private key, so its text never leaves the host.
-    requests.files.insert(CERTIFICATE.to_owned(), FileRequest::Hidden);
+    // These files contain a private key, so their text never leaves the host.
+    requests
+        .files
+        .extend([CERTIFICATE, GENERATED_CERTIFICATE].map(|path| (path.to_owned(), FileRequest::Hidden)));
+    if balancer.generated_https.is_served() {
+        requests.probes.push(redirect::probe(inventory, balancer));
+    }
     if balancer.tls.is_some() {
         requests.probes.push(super::served::probe());
     }
     requests.directories.insert(SCRIPT_DIRECTORY.to_owned());
     requests.sysctls.insert(files::nonlocal_bind(balancer.address).to_owned());
-    let wanted = Wanted { inventory, balancer, observed: None };
+    let wanted = Wanted::anywhere(inventory, balancer);
     requests.units.insert(HAPROXY.to_owned(), wanted.haproxy_stamp());
     requests.units.insert(KEEPALIVED.to_owned(), files::keepalived_stamp(inventory));
     requests.probes.push(probe(inventory, balancer, host));

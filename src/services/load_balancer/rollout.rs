@@ -26,14 +26,15 @@ use super::place::{Placement, place};
 use super::requests::{Public, hex};
 use super::{
     ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, foreign, former_hosts,
-    packages, strict_audit, switch,
+    generated, packages, redirect, strict_audit, switch,
 };
 
 pub(crate) const STAGE: &str = "balancer";
 
-/// Adds the jobs for all reachable balancer hosts.
-pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
+/// Adds the jobs for all reachable balancer hosts. They may connect to the replicas after the jobs in `admitted`.
+pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer, admitted: Vec<JobId>) {
     builder.stage(STAGE, choose("Load balancer", "负载均衡"));
+    redirect::prepare(builder, balancer);
     let Some(keys) = keys(builder, balancer) else { return };
     let serving = address::serving(builder.observed, balancer);
     let mut hosts: Vec<HostName> =
@@ -42,8 +43,12 @@ pub(super) fn rollout(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) {
     let leaving =
         placement::Placement::of(builder.inventory, builder.observed).leaving(Service::LoadBalancer);
     let former: Vec<HostName> = leaving.into_iter().cloned().collect();
-    let mut progress =
-        Progress { serving: !serving.is_empty() || !former.is_empty(), former, ..Progress::default() };
+    let mut progress = Progress {
+        serving: !serving.is_empty() || !former.is_empty(),
+        former,
+        admitted,
+        ..Progress::default()
+    };
     let overlaps = can_overlap(builder, balancer, &serving);
     for host in &hosts {
         if overlaps && serving.first() == Some(host) {
@@ -75,6 +80,8 @@ fn can_overlap(builder: &PlanBuilder<'_>, balancer: &LoadBalancer, serving: &[Ho
 struct Progress {
     /// Whether a balancer serves users during the run.
     serving: bool,
+    /// The jobs after which the replicas admit all balancers.
+    admitted: Vec<JobId>,
     /// Every job that changes HAProxy or Keepalived.
     jobs: Vec<JobId>,
     /// Whether any of these jobs has a step.
@@ -89,6 +96,9 @@ struct Progress {
 
 /// Adds the jobs that put the certificate's key on the balancer hosts; reports a missing key and returns `None`.
 fn keys(builder: &mut PlanBuilder<'_>, balancer: &LoadBalancer) -> Option<BTreeMap<HostName, JobId>> {
+    if balancer.generated_https.is_served() {
+        return Some(generated::provide(builder));
+    }
     if balancer.tls.is_none() {
         return Some(BTreeMap::new());
     }
@@ -126,7 +136,8 @@ fn configure(
     progress: &mut Progress,
 ) -> Result<(), RenderError> {
     let inventory = builder.inventory;
-    let wanted = Wanted { inventory, balancer, observed: builder.observed.host(host) };
+    let redirects = redirect::is_on(balancer, builder.observed);
+    let wanted = Wanted { inventory, balancer, observed: builder.observed.host(host), redirects };
     let place = builder
         .observed
         .host(host)
@@ -144,7 +155,7 @@ fn configure(
     let replica = if switch::awaits_replica(builder) { builder.first_replica.clone() } else { None };
 
     let mut job = builder.job(HAPROXY_JOB, STAGE, host);
-    job.after([packages]).after(keys.get(host)).after(&before).after(&replica);
+    job.after([packages]).after(keys.get(host)).after(&before).after(&replica).after(&progress.admitted);
     if inventory.uses_haproxy() {
         strict_audit::prepare(&mut job);
         haproxy(&mut job, wanted)?;
@@ -199,6 +210,12 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
     if wanted.balancer.tls.is_none() {
         job.no_file(files::CERTIFICATE, choose("the inventory has no certificate", "清单中没有证书"));
     }
+    if !wanted.balancer.generated_https.is_served() {
+        job.no_file(
+            files::GENERATED_CERTIFICATE,
+            choose("the inventory no longer needs it", "清单不再需要它"),
+        );
+    }
     job.enabled(HAPROXY);
 
     let predicted = job.predicted().and_then(|predicted| predicted.balancer.as_ref());
@@ -226,19 +243,24 @@ fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), Rende
 
     let changed = run(job, HAPROXY, &wanted.haproxy_stamp(), UnitChange::Reload, repair);
     if changed || live != Some(true) {
-        let args = [
-            ("health", HEALTH_PORT.to_string()),
-            ("digest", digest),
-            (TITLE, tr!("HAProxy answers", "HAProxy 有响应")),
-        ];
-        let probe = Procedure::new(LIVE, include_str!("live.sh"), args);
-        let reason = Reason::Needed(tr!(
-            "only a balancer that answers can hold the address",
-            "只有能响应的负载均衡才能持有地址"
-        ));
-        job.wait(ResourceId::new("unit", HAPROXY), probe, reason, limits::QUICK);
+        await_configuration(job, digest);
     }
     Ok(())
+}
+
+/// Adds the wait until HAProxy runs with the configuration that has this digest.
+pub(super) fn await_configuration(job: &mut JobBuilder<'_, '_>, digest: String) {
+    let args = [
+        ("health", HEALTH_PORT.to_string()),
+        ("digest", digest),
+        (TITLE, tr!("HAProxy answers", "HAProxy 有响应")),
+    ];
+    let probe = Procedure::new(LIVE, include_str!("live.sh"), args);
+    let reason = Reason::Needed(tr!(
+        "only a balancer that answers can hold the address",
+        "只有能响应的负载均衡才能持有地址"
+    ));
+    job.wait(ResourceId::new("unit", HAPROXY), probe, reason, limits::QUICK);
 }
 
 fn keepalived(

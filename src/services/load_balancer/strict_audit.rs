@@ -69,7 +69,7 @@ pub(super) fn find(builder: &mut PlanBuilder<'_>) {
 }
 
 /// The health page that HAProxy on this host checks, as in `10.0.0.1:9003`.
-fn health_page(observed: &HostFacts) -> Option<&str> {
+pub(super) fn health_page(observed: &HostFacts) -> Option<&str> {
     let mut lines = observed.own_text(HAPROXY_CFG)?.lines().skip_while(|line| *line != "backend audit_log");
     lines.find_map(|line| line.trim().strip_prefix("server "))?.split(' ').nth(1)
 }

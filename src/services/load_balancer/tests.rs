@@ -7,6 +7,7 @@ use crate::facts::model::{
 };
 use crate::facts::requests::FileRequest;
 use crate::facts::service::BalancerFacts;
+use crate::inventory::GeneratedHttps;
 use crate::inventory::Inventory;
 use crate::inventory::model::{Packages, SecretSource, Tls};
 use crate::inventory::sample::manual;
@@ -95,7 +96,9 @@ fn codes(planning: &Planning) -> Vec<&str> {
 }
 
 fn tls(mut inventory: Inventory) -> Inventory {
-    inventory.load_balancer.as_mut().unwrap().tls = Some(Tls {
+    let balancer = inventory.load_balancer.as_mut().unwrap();
+    balancer.generated_https = GeneratedHttps::Off;
+    balancer.tls = Some(Tls {
         certificate: PathBuf::from("chain.pem"),
         certificate_pem: "CHAIN\n".to_owned(),
         key: SecretSource::File(PathBuf::from("key.pem")),
@@ -149,8 +152,11 @@ fn first_plan_has_these_steps() {
     assert_eq!(
         of_first,
         [
+            "manifest:balancer/redirect missing",
+            "secret:https-certificate missing",
             "package:haproxy+keepalived they distribute requests and move the floating address",
             "sysctl:/etc/sysctl.d/90-kuboard-ha-balancer.conf net.ipv4.ip_nonlocal_bind unset -> 1",
+            "file:/etc/haproxy/kuboard-ha-generated.pem missing",
             "file:/etc/haproxy/haproxy.cfg missing",
             "unit:haproxy.service so that it starts at boot",
             "unit:haproxy.service not running",
@@ -172,7 +178,10 @@ fn new_balancers_are_set_up_in_parallel_and_serving_ones_one_by_one() {
         job.after.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     let fresh = planned(&manual(), &bare(&manual()));
-    assert_eq!(after(&fresh, "balancer.haproxy@lb-2"), ["balancer.packages@lb-2"]);
+    assert_eq!(
+        after(&fresh, "balancer.haproxy@lb-2"),
+        ["balancer.packages@lb-2", "secret.https-certificate@lb-2"]
+    );
 
     let facts = built(&manual());
     let mut wanted = manual();
@@ -184,12 +193,12 @@ fn new_balancers_are_set_up_in_parallel_and_serving_ones_one_by_one() {
             "balancer.haproxy@lb-2: file:/etc/haproxy/haproxy.cfg its content changed",
             "balancer.haproxy@lb-2: unit:haproxy.service to apply its new configuration",
             "balancer.haproxy@lb-2: unit:haproxy.service only a balancer that answers can hold the address",
-            "balancer.keepalived@lb-2: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
+            "balancer.keepalived@lb-2: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80 443) -> (8080 443)",
             "balancer.keepalived@lb-2: unit:keepalived.service to apply its new configuration",
             "balancer.haproxy@lb-1: file:/etc/haproxy/haproxy.cfg its content changed",
             "balancer.haproxy@lb-1: unit:haproxy.service to apply its new configuration",
             "balancer.haproxy@lb-1: unit:haproxy.service only a balancer that answers can hold the address",
-            "balancer.keepalived@lb-1: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80) -> (8080)",
+            "balancer.keepalived@lb-1: file:/usr/libexec/keepalived/kuboard-ha-haproxy-answers ports (80 443) -> (8080 443)",
             "balancer.keepalived@lb-1: unit:keepalived.service to apply its new configuration",
             "balancer.address@lb-2: vip:10.99.16.20 browsers and agents use this address",
             "balancer.address@lb-1: vip:10.99.16.20 browsers and agents use this address",
@@ -493,8 +502,10 @@ fn only_present_and_former_balancers_are_observed() {
     let mut requests = crate::facts::requests::FactRequests::default();
     super::requests(&manual(), &name("etcd1"), &mut requests);
     assert!(requests.named().is_empty());
-    let condition = &requests.probes[0].procedure.args[crate::shell::ONLY_IF];
-    assert_eq!(condition, "is_recorded 'file /etc/haproxy/haproxy.cfg'");
+    let conditions: Vec<_> =
+        requests.probes.iter().map(|probe| &probe.procedure.args[crate::shell::ONLY_IF]).collect();
+    assert!(conditions[0].contains("secrets/copy.https-certificate"), "{conditions:?}");
+    assert_eq!(conditions[1..], ["is_recorded 'file /etc/haproxy/haproxy.cfg'"]);
     super::requests(&tls(manual()), &name("lb-1"), &mut requests);
     assert_eq!(requests.files[files::CERTIFICATE], FileRequest::Hidden);
     assert_eq!(requests.units[super::HAPROXY], [files::HAPROXY_CFG, files::CERTIFICATE]);

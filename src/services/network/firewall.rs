@@ -102,7 +102,9 @@ fn add_unexplained<'f>(
     host.openings.add(filter, opening);
     host.is_unexplained = true;
     host.stake = host.stake.max(connection.stake(paths.inventory));
-    host.harm = host.harm.max(if is_new(paths.inventory, paths.facts, connection) {
+    host.harm = host.harm.max(if connection.is_optional {
+        Harm::Optional
+    } else if is_new(paths.inventory, paths.facts, connection) {
         Harm::FailsUp
     } else {
         Harm::Fails

@@ -63,8 +63,8 @@ pub(super) fn problems<'f>(
         found.stake = found.stake.max(connection.stake(inventory));
         found.closes_public_port |= connection.is_public_port(inventory);
         found.harm = found.harm.max(match connection.is_optional {
-            _ if is_new => Harm::FailsUp,
             true => Harm::Optional,
+            false if is_new => Harm::FailsUp,
             false if is_answered || works.is_some() => Harm::Fails,
             false => Harm::Latent,
         });

@@ -179,9 +179,10 @@ fn clients(inventory: &Inventory, host: &HostName, service: Service) -> impl Ite
         .filter(move |network| network.base().is_ipv4() == is_ipv4 && !network.base().is_loopback())
 }
 
-/// Only clusters that are imported with an agent need its port.
+/// Only clusters that are imported with an agent need its port. Without port 443, browsers stay on plain HTTP.
 fn is_optional(inventory: &Inventory, from: Origin<'_>, port: &Port) -> bool {
     match from {
+        _ if port.is_generated_https(inventory) => true,
         Origin::Clients(_) => true,
         Origin::Users => port.service == Service::Kuboard && port.number == inventory.kuboard.agent_port,
         Origin::Host(_) | Origin::Replica(_) => false,

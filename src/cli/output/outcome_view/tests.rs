@@ -75,7 +75,7 @@ fn a_successful_run_prints_the_url_the_login_and_the_next_command() {
         kuboard is up: 3 etcd members, QuestDB, 2 Kuboard replicas behind 10.99.16.20
         (83 changes in 41 s)
 
-          open     http://10.99.16.20
+          open     https://10.99.16.20
           sign in  as admin. To read the initial password:
                      ssh -t 10.99.16.21 sudo cat /var/lib/kuboard-ha/kuboard/secrets/admin-password
           next     kuboard-ha status

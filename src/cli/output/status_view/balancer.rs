@@ -85,7 +85,12 @@ impl View<'_> {
                 self.canvas.paint(Tone::Bad, tr!("the certificate expired on {date}", "证书已于 {date} 过期"))
             }
         };
-        self.line(text, "HTTPS", &line);
+        let Some(generated) = &certificate.generated else { return self.line(text, "HTTPS", &line) };
+
+        self.line(text, "HTTPS", &tr!("{}; {line}", "{}；{line}", generated.https_url));
+        if self.has_row(Some(true)) {
+            self.line(text, "SHA-256", &generated.sha256);
+        }
     }
 
     fn forwarded_ports(&self, text: &mut String, ports: &[PortStatus]) {

@@ -70,11 +70,11 @@ fn member_that_leaves_while_uninstalled_keeps_no_copies_of_secrets() {
         let facts = history.site.world.observe();
         facts.host(&HostName::new(host)).unwrap().secrets.keys().filter(|id| id.is_copy()).count()
     };
-    assert_eq!(backup_copies(&history, "node-2"), 4);
+    assert_eq!(backup_copies(&history, "node-2"), 5);
 
     assert!(Round::without_accident(three, one, Start::Uninstalled, Operation::Restore).play(&mut history));
 
-    assert_eq!([backup_copies(&history, "node-1"), backup_copies(&history, "node-2")], [4, 0]);
+    assert_eq!([backup_copies(&history, "node-1"), backup_copies(&history, "node-2")], [5, 0]);
 }
 
 #[test]

@@ -1,0 +1,315 @@
+//! HTTPS without `load_balancer.tls`, the port of the replicas, and when a running cluster gets each of them.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::path::Path;
+
+use kuboard_ha::facts::Facts;
+use kuboard_ha::inventory::Inventory;
+use kuboard_ha::plan::goal::Goal;
+use kuboard_ha::plan::model::{Finding, Planning, Risk};
+use kuboard_ha::planner::{defaults, plan};
+use kuboard_ha::resource::HostName;
+use kuboard_ha::secret::{Fingerprint, SecretId};
+use serde_json::{Value, json};
+use world::events::apply_event;
+use world::hosts::World;
+
+const BALANCERS: [&str; 2] = ["lb-1", "lb-2"];
+
+fn inventory(change: &Value) -> Inventory {
+    world::changed_inventory(Path::new("tests/inventories/two-balancers.yaml"), change)
+}
+
+/// A cluster that was built with the first change, and whose inventory now has the second one.
+fn edited(was: &Value, is: &Value) -> World {
+    let mut world = World::running(&inventory(was));
+    world.set_inventory(&inventory(is));
+    world
+}
+
+fn plain_cluster() -> World {
+    edited(&json!({ "load_balancer": { "tls": "none" } }), &json!({}))
+}
+
+fn next_plan(world: &World) -> Planning {
+    plan(&world.inventory, &world.observe(), &Goal::Converge)
+}
+
+/// Applies plans as `up` does, which plans again if a precondition fails. Returns the highest risk, and the last findings.
+#[track_caller]
+fn up_seeing(world: &mut World, change: impl Fn(&mut Facts)) -> (Risk, Vec<Finding>) {
+    let observe = |world: &World| {
+        let mut facts = world.observe();
+        change(&mut facts);
+        facts
+    };
+    let run = defaults::hold(&world.inventory, &observe(world), &Goal::Converge);
+
+    let mut risk = Risk::None;
+    for _ in 0..4 {
+        let planning = plan(&world.inventory, &Facts { run, ..observe(world) }, &Goal::Converge);
+        assert!(!planning.is_blocked(), "{}", world::listing(&planning));
+        if planning.plan.is_empty() {
+            assert_eq!(world.violations(), [""; 0]);
+            assert_eq!(world.log_in(), Ok(()));
+            return (risk, planning.findings);
+        }
+        risk = risk.max(planning.plan.risk());
+        if let Err(why) = world.run(&planning, usize::MAX) {
+            assert!(why.starts_with("balancer.https-login"), "{why}");
+        }
+    }
+    panic!("{}", world::listing(&next_plan(world)));
+}
+
+#[track_caller]
+fn up(world: &mut World) -> (Risk, Vec<Finding>) {
+    up_seeing(world, |_| {})
+}
+
+fn text(world: &World, host: &str, path: &str) -> String {
+    let file = world.facts.host(&HostName::new(host)).unwrap().files.get(path);
+    file.and_then(|file| file.known()?.as_ref()?.text.clone()).unwrap_or_default()
+}
+
+/// What both balancers offer: `http`, `https` or `redirect`.
+#[track_caller]
+fn offer(world: &World) -> &'static str {
+    let [one, other] = BALANCERS.map(|host| match text(world, host, "/etc/haproxy/haproxy.cfg") {
+        text if text.contains("redirect prefix https://") => "redirect",
+        text if text.contains(":443 ssl") => "https",
+        _ => "http",
+    });
+    assert_eq!(one, other);
+    one
+}
+
+fn certificate(world: &World, host: &str) -> Option<Fingerprint> {
+    world.facts.host(&HostName::new(host))?.secrets.get(&SecretId::new(SecretId::HTTPS_CERTIFICATE)).cloned()
+}
+
+fn has_finding(findings: &[Finding], code: &str) -> bool {
+    findings.iter().any(|finding| finding.code == code)
+}
+
+fn patch(facts: &mut Facts, host: &str, change: &Value) {
+    let observed = facts.host_mut(&HostName::new(host)).unwrap();
+    let mut tree = json!(observed);
+    world::merge(&mut tree, change);
+    *observed = serde_json::from_value(tree).unwrap();
+}
+
+fn is_port_closed(world: &World) -> bool {
+    text(world, "kuboard-1", "/etc/kuboard-ha-outgoing.sh").contains("\n# balancers: ")
+}
+
+#[test]
+fn new_cluster_redirects_without_a_question() {
+    let mut world = World::bare(&inventory(&json!({})));
+    world.inventory.is_unattended = true;
+    let (risk, last) = up(&mut world);
+
+    assert_eq!((risk, offer(&world), is_port_closed(&world)), (Risk::None, "redirect", false));
+    assert!(!has_finding(&last, "balancer.no-redirect"));
+    assert_eq!(certificate(&world, "lb-1"), certificate(&world, "lb-2"));
+}
+
+#[test]
+fn inventory_can_leave_no_place_for_it() {
+    for (change, expected) in [
+        (json!({ "load_balancer": { "tls": "none" } }), "http"),
+        (json!({ "load_balancer": { "port": 443 } }), "http"),
+        (json!({ "load_balancer": { "forward": { "443": ["10.99.17.31:30443"] } } }), "http"),
+        (json!({ "kuboard": { "url": "https://kuboard.example.com" } }), "http"),
+        (json!({ "kuboard": { "url": "http://192.0.2.1" } }), "https"),
+        (json!({ "kuboard": { "url": "http://kuboard.example.com:8080" } }), "https"),
+        (json!({ "kuboard": { "url": "http://kuboard.example.com" } }), "redirect"),
+    ] {
+        assert_eq!(offer(&World::running(&inventory(&change))), expected, "{change}");
+    }
+}
+
+#[test]
+fn running_cluster_gets_the_redirect_only_with_a_confirmation() {
+    let mut world = plain_cluster();
+    world.inventory.is_unattended = true;
+    let (risk, last) = up(&mut world);
+    assert_eq!((risk, offer(&world)), (Risk::Restart, "https"));
+    assert!(has_finding(&last, "balancer.no-redirect"));
+
+    world.inventory.is_unattended = false;
+    assert_eq!((up(&mut world).0, offer(&world)), (Risk::Replace, "redirect"));
+
+    world.inventory.is_unattended = true;
+    apply_event(&mut world, "replace lb-2");
+    up(&mut world);
+    assert_eq!(offer(&world), "redirect");
+}
+
+#[test]
+fn first_managed_balancers_bring_it_in_the_same_run() {
+    let mut world =
+        edited(&json!({ "load_balancer": { "hosts": null, "virtual_router_id": null } }), &json!({}));
+    assert_eq!((up(&mut world).0, offer(&world)), (Risk::Replace, "redirect"));
+}
+
+#[test]
+fn repair_postpones_it() {
+    let mut world = plain_cluster();
+    apply_event(&mut world, "stop etcd.service etcd2");
+    assert!(has_finding(&up(&mut world).1, "balancer.no-https"));
+    assert_eq!(offer(&world), "http");
+
+    up(&mut world);
+    assert_eq!(offer(&world), "redirect");
+}
+
+#[test]
+fn failed_login_or_closed_port_keeps_users_on_plain_http() {
+    let faults: [fn(&mut World); 2] = [
+        |world| world.refuses_https = true,
+        |world| world.filters.closed.extend(BALANCERS.map(|host| (HostName::new(host), 443))),
+    ];
+    for fault in faults {
+        for mut world in [World::bare(&inventory(&json!({}))), plain_cluster()] {
+            fault(&mut world);
+            let tested = plan(&world.inventory, &world.observe_and_test(), &Goal::Converge);
+            assert!(!tested.is_blocked(), "{}", world::listing(&tested));
+            assert!(has_finding(&up(&mut world).1, "balancer.no-redirect"));
+            assert_eq!(offer(&world), "https");
+
+            world.refuses_https = false;
+            world.filters.closed.clear();
+            assert_eq!((up(&mut world).0, offer(&world)), (Risk::Restart, "redirect"));
+        }
+    }
+}
+
+#[test]
+fn taken_port_blocks_nothing() {
+    for (ip, expected) in [("0.0.0.0", "http"), ("127.0.0.1", "redirect")] {
+        let listener = json!({ "listeners": [{ "ip": ip, "port": 443, "process": "nginx (812)" }] });
+        let mut world = plain_cluster();
+        let (_, last) = up_seeing(&mut world, |facts| patch(facts, "lb-2", &listener));
+
+        assert_eq!((offer(&world), has_finding(&last, "balancer.no-https")), (expected, expected == "http"));
+    }
+}
+
+#[test]
+fn killed_run_is_finished_without_another_question() {
+    let mut world = plain_cluster();
+    let planning = next_plan(&world);
+
+    let mut is_confirmed = false;
+    for (job, step) in planning.plan.steps() {
+        assert_eq!(world.step(&job.host, step), Ok(()));
+        is_confirmed |= step.risk == Risk::Replace;
+
+        let mut killed = world.clone();
+        killed.inventory.is_unattended = is_confirmed;
+        up(&mut killed);
+        assert_eq!(offer(&killed), "redirect", "after {} of {}", step.resource, job.id);
+        assert_eq!(certificate(&killed, "lb-1"), certificate(&killed, "lb-2"));
+    }
+}
+
+#[test]
+fn certificate_outlives_its_balancers_and_follows_the_url() {
+    let mut world = World::running(&inventory(&json!({})));
+    let first = certificate(&world, "lb-1");
+    apply_event(&mut world, "replace lb-1 lb-2");
+    up(&mut world);
+    assert_eq!(BALANCERS.map(|host| certificate(&world, host)), [first.clone(), first.clone()]);
+
+    world.set_inventory(&inventory(&json!({ "kuboard": { "url": "http://kuboard.example.com" } })));
+    up(&mut world);
+    assert_ne!(certificate(&world, "lb-1"), first);
+
+    world.set_inventory(&inventory(&json!({ "load_balancer": { "tls": "none" } })));
+    assert!(has_finding(&next_plan(&world).findings, "inventory.turns-off"));
+    up(&mut world);
+    for host in world.inventory.hosts.keys() {
+        let observed = world.facts.host(host).unwrap();
+        let left = json!([observed.secrets, observed.manifest]).to_string();
+        assert!(["https", "redirect", "generated"].iter().all(|word| !left.contains(word)), "{host}: {left}");
+    }
+}
+
+#[test]
+fn old_certificate_is_renewed_and_is_no_drift() {
+    for (days, is_renewed) in [(546, false), (547, true)] {
+        let world = World::running(&inventory(&json!({})));
+        let mut facts = world.observe();
+        for host in world.inventory.hosts.keys() {
+            let mut tree = json!(facts.host(host).unwrap().capabilities);
+            let Some(certificates) = tree.get_mut("generated_certificates") else { continue };
+            certificates
+                .as_object_mut()
+                .unwrap()
+                .values_mut()
+                .for_each(|one| one["now"] = json!(days * 86_400));
+            facts.host_mut(host).unwrap().capabilities = serde_json::from_value(tree).unwrap();
+        }
+
+        let planning = plan(&world.inventory, &facts, &Goal::Converge);
+        assert_eq!(!planning.plan.is_empty(), is_renewed);
+        assert_eq!(kuboard_ha::status::drift(&planning), []);
+    }
+}
+
+#[test]
+fn strict_audit_closes_the_port_of_the_replicas() {
+    let strict = json!({ "kuboard": { "audit": "strict" } });
+    let mut world = edited(&json!({}), &strict);
+    world.inventory.is_unattended = true;
+    let (risk, last) = up(&mut world);
+    assert_eq!((risk, is_port_closed(&world)), (Risk::Restart, true));
+    assert!(!has_finding(&last, "kuboard.direct-port"));
+
+    world.set_inventory(&inventory(&json!({})));
+    up(&mut world);
+    assert!(!is_port_closed(&world));
+}
+
+#[test]
+fn port_that_was_open_closes_only_with_a_confirmation() {
+    let strict = json!({ "kuboard": { "audit": "strict" } });
+    let mut world =
+        edited(&json!({ "kuboard": { "audit": "strict" }, "accept": ["kuboard.direct-port"] }), &strict);
+    world.inventory.is_unattended = true;
+    assert!(has_finding(&up(&mut world).1, "kuboard.direct-port"));
+    assert!(!is_port_closed(&world));
+
+    world.inventory.is_unattended = false;
+    assert_eq!((up(&mut world).0, is_port_closed(&world)), (Risk::Replace, true));
+}
+
+#[test]
+fn port_stays_open_for_a_balancer_with_another_source_address() {
+    let mut world = edited(&json!({}), &json!({ "kuboard": { "audit": "strict" } }));
+    let replica = world.inventory.address(&HostName::new("kuboard-1")).to_string();
+    let route =
+        json!({ "capabilities": { "routes": { replica: { "interface": "eth1", "source": "10.99.17.5" } } } });
+
+    let (_, last) = up_seeing(&mut world, |facts| patch(facts, "lb-1", &route));
+    assert_eq!((is_port_closed(&world), has_finding(&last, "kuboard.direct-port")), (false, true));
+}
+
+#[test]
+fn closed_port_admits_a_new_balancer_before_it_serves() {
+    let moved = json!({ "kuboard": { "audit": "strict" }, "load_balancer": { "hosts": ["etcd1", "etcd2"] } });
+    let mut world = edited(&json!({ "kuboard": { "audit": "strict" } }), &moved);
+
+    let planning = next_plan(&world);
+    for (job, step) in planning.plan.steps() {
+        assert_eq!(world.step(&job.host, step), Ok(()));
+        if job.id.as_str().starts_with("balancer.keepalived") {
+            assert_eq!(world.log_in_through(&job.host), Ok(()), "{}", job.id);
+        }
+    }
+    let former = world.inventory.address(&HostName::new("lb-1"));
+    assert!(is_port_closed(&world));
+    assert!(!text(&world, "kuboard-1", "/etc/kuboard-ha-outgoing.sh").contains(&format!("saddr {former} ")));
+}
