@@ -18,6 +18,7 @@ pub fn scenarios(course: &mut Course<'_>) {
         while_users_log_in(lab, &["up", "--yes"]).exits(0);
         is_closed(lab, "all");
         assert_eq!(lab.exec(NODES[0], "etcdctl get --prefix /kind/"), objects);
+        assert!(crate::https::redirects(lab));
     });
     course.must("with `tls: none`, etcd stays closed", |lab| {
         lab.inventory.edit("\netcd:\n", "\netcd:\n  tls: none\n");

@@ -1,7 +1,7 @@
 //! Five members of etcd 3.6. Two of their hosts run everything else, behind TLS. The login user needs sudo, and each host downloads its
 //! files itself. The hosts were in use before (`used_hosts.rs`).
 
-use crate::checks::{self, LOGIN, built, converged, holders, is_healthy, login_works};
+use crate::checks::{self, LOGIN, built, converged, holders, is_healthy};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
 use crate::poison::{Poison, Watch, private_words};
@@ -76,8 +76,8 @@ fn build(lab: &Lab) {
         "curl -fsS -m 120 --cacert /run/c.pem -o /dev/null -w '%{{http_code}}' 'https://10.99.24.20{LOGIN}'"
     );
     assert_eq!(lab.exec("etcd1", secure).trim(), "302");
-    // Without TLS, the replicas still answer on their own addresses, and the balancer redirects to HTTPS.
-    login_works(lab.address("etcd4"), 80);
+    // Plain HTTP reaches no replica, and the balancer redirects it to HTTPS.
+    assert!(!crate::net::is_open(lab.address("etcd4"), 80));
     let clear = "curl -fsS -m 120 -o /dev/null -w '%{http_code} %{redirect_url}' http://10.99.24.20/sso/auth";
     let answer = lab.exec("etcd1", clear);
     assert!(answer.starts_with("302 https://10.99.24.20/"), "{answer}");

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use crate::checks::{converged, is_healthy, login_works};
 use crate::course::Course;
 use crate::lab::{Image, Lab};
-use crate::net;
 use crate::poll::LIMIT;
 use crate::tool::Outcome;
+use crate::{https, net};
 
 /// Each mode, with the words of its warning.
 const MODES: [(&str, &[&str]); 7] = [
@@ -45,6 +45,8 @@ fn no_guess_costs_the_site() {
         );
         lab.run(&["up"]).exits(6).says("cannot connect to etcd on node-3");
     });
+    course.must("new hosts for the default HTTPS", Lab::renew);
+    https::scenarios(&mut course);
     course.end();
 }
 

@@ -79,6 +79,10 @@ age age
 promtool prometheus
 systemd-analyze systemd
 '
+browser_packages='
+chromium chromium
+chromedriver chromium-driver
+'
 
 # needed_packages: prints the table of packages for this machine, without those for the tests.
 needed_packages() {

@@ -20,6 +20,7 @@ docker_version=20.10.24
 
 extra_artifacts='etcd-3.5 etcd-3.6 kubernetes kubeadm tofu s3 docker'
 extra_images='bookworm bullseye trixie'
+all_extras="$extra_artifacts $extra_images chromium"
 
 prepare() {
     local for_tests='' only_packages='' option
@@ -30,12 +31,13 @@ prepare() {
             *) die "unknown option for prepare: $option. Use --with, --tests or --packages" ;;
         esac
     done
-    [ -z "$for_tests" ] || [ -n "$extras_declared" ] || extras="$extra_artifacts $extra_images"
+    [ -z "$for_tests" ] || [ -n "$extras_declared" ] || extras=$all_extras
 
     [ "$(uname -s)" = Linux ] || die "the lab needs Linux. On another system, run it in a virtual machine"
     command -v apt-get > /dev/null || die "the lab needs Debian or Ubuntu. On another system, run it in a virtual machine"
     install_packages "$(needed_packages)${for_tests:+$test_packages}"
     [ -z "$only_packages" ] || return 0
+    ! is_among chromium "$extras" || install_packages "$browser_packages"
     start_engine
 
     # In parallel, because one waits for the network and the other for the processor.
@@ -50,7 +52,7 @@ declare_extras() {
     local extra
     extras_declared=yes
     for extra in ${1//,/ }; do
-        is_among "$extra" "$extra_artifacts $extra_images" || die "unknown extra: $extra. Choose from: $extra_artifacts $extra_images"
+        is_among "$extra" "$all_extras" || die "unknown extra: $extra. Choose from: $all_extras"
         extras="$extras $extra"
     done
 }

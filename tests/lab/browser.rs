@@ -1,0 +1,127 @@
+//! A real Chromium, driven through `chromedriver`. It keeps its certificate checks, so it shows the warning that a user sees.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::lab::is_root;
+use crate::poll::until;
+
+/// These keep Chromium from connecting to anything but the pages of the test.
+const OFFLINE: [&str; 8] = [
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-quic",
+    "--no-first-run",
+    "--no-proxy-server",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 10.99.*",
+    "--disable-gpu",
+];
+
+/// A browser with an empty profile.
+pub struct Browser {
+    driver: Child,
+    /// The URL of the driver, with the path of the session once that exists.
+    session: String,
+    profile: TempDir,
+}
+
+impl Browser {
+    pub fn start() -> Self {
+        let driver = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
+        let mut driver =
+            driver.unwrap_or_else(|error| panic!("this lab needs the extra `chromium`: {error}"));
+        let mut lines = BufReader::new(driver.stdout.take().unwrap()).lines().map_while(Result::ok);
+        let port = lines.find_map(|line| Some(line.split_once("successfully on port ")?.1.replace('.', "")));
+        std::thread::spawn(move || lines.count());
+
+        let session = format!("http://127.0.0.1:{}/session", port.unwrap());
+        let mut browser = Self { driver, session, profile: tempfile::tempdir().unwrap() };
+        let profile = format!("--user-data-dir={}", browser.profile.path().display());
+        let mut arguments = [&["--headless", &profile], &OFFLINE[..]].concat();
+        // Chromium does not start as root otherwise.
+        arguments.extend(is_root().then_some("--no-sandbox"));
+
+        let wanted =
+            json!({ "capabilities": { "alwaysMatch": { "goog:chromeOptions": { "args": arguments } } } });
+        let created = browser.call("POST", "", &wanted).unwrap();
+        browser.session = format!("{}/{}", browser.session, created["sessionId"].as_str().unwrap());
+        browser
+    }
+
+    /// Loads a page. A certificate error is no failure, because the browser shows its warning instead.
+    pub fn open(&self, url: &str) {
+        if let Err(why) = self.call("POST", "/url", &json!({ "url": url })) {
+            assert!(why.contains("ERR_CERT"), "{url}: {why}");
+        }
+    }
+
+    pub fn url(&self) -> String {
+        self.call("GET", "/url", &json!({})).unwrap().as_str().unwrap().to_owned()
+    }
+
+    /// Waits until the page shows these words, and returns its text.
+    #[track_caller]
+    pub fn shows(&self, words: &str) -> String {
+        until(&format!("the page shows {words}"), || {
+            let script = json!({ "script": "return document.body.innerText", "args": [] });
+            let text = self.call("POST", "/execute/sync", &script)?.as_str().unwrap_or_default().to_owned();
+            if text.contains(words) { Ok(text) } else { Err(text) }
+        })
+    }
+
+    pub fn click(&self, id: &str) {
+        self.use_element(id, "click", &json!({}));
+    }
+
+    pub fn type_into(&self, id: &str, text: &str) {
+        self.use_element(id, "value", &json!({ "text": text }));
+    }
+
+    fn use_element(&self, id: &str, action: &str, body: &Value) {
+        until(&format!("the page has #{id}"), || {
+            let found = self.call(
+                "POST",
+                "/element",
+                &json!({ "using": "css selector", "value": format!("#{id}") }),
+            )?;
+            let element = found.as_object().unwrap().values().next().unwrap().as_str().unwrap();
+            self.call("POST", &format!("/element/{element}/{action}"), body)
+        });
+    }
+
+    fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
+        let output = Command::new("curl")
+            .args([
+                "-qsS",
+                "--noproxy",
+                "*",
+                "--max-time",
+                "240",
+                "-X",
+                method,
+                "--data-raw",
+                &body.to_string(),
+            ])
+            .arg(format!("{}{path}", self.session))
+            .output()
+            .map_err(|error| error.to_string())?;
+
+        let answer: Value = serde_json::from_slice(&output.stdout).map_err(|_| format!("{output:?}"))?;
+        match answer["value"].get("error") {
+            Some(_) => Err(answer["value"]["message"].to_string()),
+            None => Ok(answer["value"].clone()),
+        }
+    }
+}
+
+impl Drop for Browser {
+    fn drop(&mut self) {
+        let _ = self.call("DELETE", "", &json!({}));
+        let _ = self.driver.kill();
+        let _ = self.driver.wait();
+    }
+}
