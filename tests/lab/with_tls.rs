@@ -50,7 +50,10 @@ pub fn replace_host(lab: &Lab) {
 /// A check of the user's own Keepalived may be `pidof haproxy`, `pgrep -f haproxy` or `killall -0 haproxy`.
 pub fn only_the_balancer_is_named_haproxy(lab: &Lab) {
     for host in NODES {
-        assert_eq!(units_named_haproxy(lab, host), BTreeSet::from(["haproxy.service".to_owned()]), "{host}");
+        let mut units = units_named_haproxy(lab, host);
+        // Our Keepalived may be running its check of the balancer, which has that word in its name.
+        units.remove("keepalived.service");
+        assert_eq!(units, BTreeSet::from(["haproxy.service".to_owned()]), "{host}");
     }
 }
 

@@ -1,5 +1,7 @@
 //! The value that `etcd.tls` gets without the key, and when a running cluster gets it.
 
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
 use std::path::Path;
 
 use kuboard_ha::inventory::Inventory;

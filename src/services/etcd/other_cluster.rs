@@ -27,7 +27,7 @@ pub(crate) fn probe(inventory: &Inventory) -> Probe {
         procedure: Procedure::new("etcd.unit-data", text, args).only_if(&condition),
         limit: Some(limits::PROBE),
         parse: |output, facts| {
-            facts.capabilities.etcd.unit_cluster = wal::ids(output).map(|ids| ids.cluster_id)
+            facts.capabilities.etcd.unit_cluster = wal::ids(output).map(|ids| ids.cluster_id);
         },
     }
 }
