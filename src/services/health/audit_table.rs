@@ -9,7 +9,7 @@ use crate::inventory::{Inventory, Service};
 use crate::language::{choose, tr};
 use crate::services::common::usage::hosts_that_served;
 use crate::services::kuboard;
-use crate::services::questdb::{TABLE, USER, probe, restart_after_failed_write};
+use crate::services::questdb::{TABLE, USER, probe};
 use crate::shell::{Procedure, TITLE};
 
 /// The probe of the table, which is also the wait for it.
@@ -61,9 +61,8 @@ pub(super) fn fault(inventory: &Inventory, facts: &Facts) -> Option<Fault> {
             tr!("is not writable by the user {USER}", "对用户 {USER} 不可写"),
             tr!(
                 "run this on the host:\n  # the current owner will lose access\n  \
-                 chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
-                "在主机上执行：\n  # 现在的属主会失去访问权限\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}{}",
-                restart_after_failed_write()
+                 chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}",
+                "在主机上执行：\n  # 现在的属主会失去访问权限\n  chown -hR {USER}: {path} && runuser -u {USER} -- chmod -R u+w {path}"
             ),
             Remedy::Confirm(table_probe(inventory, STEP)?),
         ),

@@ -139,22 +139,12 @@ fn owner(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         "{dir}/db belongs to {owner}, not to {OWNER}, so QuestDB cannot write to it.",
         "{dir}/db 属于 {owner} 而不是 {OWNER}，所以 QuestDB 无法写入。"
     );
-    let restart = if at.observed.runs(UNIT) { restart_after_failed_write() } else { String::new() };
     let hint = tr!(
         "if it is Kuboard's audit log, run this on the host, then `kuboard-ha up`:\n  \
-         # the current owner will lose access\n  chown -R {OWNER} {dir}/db{restart}",
-        "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 现在的属主会失去访问权限\n  chown -R {OWNER} {dir}/db{restart}"
+         # the current owner will lose access\n  chown -R {OWNER} {dir}/db",
+        "如果这是 Kuboard 的审计日志，先在主机上执行下面的命令，再执行 `kuboard-ha up`：\n  # 现在的属主会失去访问权限\n  chown -R {OWNER} {dir}/db"
     );
     Some((Severity::Blocked, QUESTDB_FOREIGN_DATA, message, hint))
-}
-
-/// The last lines of a hint that makes a table writable again. QuestDB remembers that it could not open the table. Within five minutes, it
-/// forgets the new writer without closing it (`WriterPool.releaseAll`), and that writer's lock refuses every record.
-pub(crate) fn restart_after_failed_write() -> String {
-    tr!(
-        "\n  # nothing is recorded while QuestDB is stopped\n  systemctl try-restart questdb",
-        "\n  # QuestDB 停止期间不会记录审计日志\n  systemctl try-restart questdb"
-    )
 }
 
 /// A database that a newer QuestDB has written, or that this version will convert.

@@ -19,7 +19,7 @@ pub use adoption::{adopt, by_hand};
 pub use causes::cause;
 pub use check::retire;
 pub use data::installed_version;
-pub(crate) use data::{AUDIT, VERSION, has_audit_log, restart_after_failed_write};
+pub(crate) use data::{AUDIT, VERSION, has_audit_log};
 pub use effects::effects;
 pub use import::import;
 pub(crate) use names::{CLAIMED, ENV_FILE, SERVED, TABLE, UNIT, USER};
