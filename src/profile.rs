@@ -10,7 +10,7 @@ use crate::resource::HostName;
 pub struct Profile {
     /// The name in messages: `QuestDB`.
     pub title: &'static str,
-    /// The name of the process that listens.
+    /// The names of the processes that listen, separated by spaces. Linux shows 15 characters of each.
     pub process: &'static str,
     /// The system user that it runs as; empty for root.
     pub user: &'static str,
@@ -90,5 +90,6 @@ pub(crate) const METRICS_PROCESS: &str = "kuboard-metrics";
 /// Whether a process, written as `nginx (812)`, is the one with this name. Proxies that release 1.4 has started are still named `haproxy`.
 pub(crate) fn is_process(process: &str, name: &str) -> bool {
     let found = process.split(' ').next().unwrap_or_default();
-    found == name || found == "haproxy" && [ETCD_PROXY_PROCESS, METRICS_PROCESS].contains(&name)
+    name.split(' ').any(|name| name == found)
+        || found == "haproxy" && [ETCD_PROXY_PROCESS, METRICS_PROCESS].contains(&name)
 }

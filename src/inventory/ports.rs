@@ -114,10 +114,6 @@ pub(crate) fn metrics_source(service: Service, inventory: &Inventory, host: &Hos
     }
 
     Some(match service {
-        // QuestDB serves its health page and its metrics at one address.
-        Service::Questdb if inventory.strict_audit_log().is_some() => {
-            SocketAddr::new(inventory.address(host), QUESTDB_HEALTH_PORT)
-        }
         Service::Questdb => SocketAddr::new(LOOPBACK, QUESTDB_HEALTH_PORT),
         Service::LoadBalancer => SocketAddr::new(LOOPBACK, BALANCER_METRICS_PORT),
         _ => SocketAddr::new(LOOPBACK, port),
@@ -165,7 +161,7 @@ fn serving_ports(service: Service, inventory: &Inventory, host: &HostName) -> Ve
             let balancers = Callers::Services(&[Service::LoadBalancer]);
             let health = inventory.strict_audit_log().map(|_| Port {
                 name: Some(choose("QuestDB's health page", "QuestDB 的健康检查页")),
-                ..port(QUESTDB_HEALTH_PORT, ANY, balancers, "questdb")
+                ..port(QUESTDB_HEALTH_PORT, own, balancers, "questdb")
             });
             let pgwire = Port { name: Some("QuestDB"), ..port(QUESTDB_PORT, ANY, clients, "questdb") };
             [pgwire].into_iter().chain(health).collect()

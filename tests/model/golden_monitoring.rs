@@ -54,9 +54,9 @@ fn services_serve_metrics_only_on_loopback() {
 #[test]
 fn strict_audit_keeps_its_health_page() {
     let files = files(&json!({ "kuboard": { "audit": "strict" } }), &json!({}));
-    let settings = "QDB_HTTP_MIN_NET_BIND_TO=10.99.16.31:9003\nQDB_METRICS_ENABLED=true\n";
+    let settings = "QDB_HTTP_MIN_NET_BIND_TO=127.0.0.1:9003\nQDB_METRICS_ENABLED=true\n";
     assert!(files["/etc/questdb.env"].contains(settings), "{}", files["/etc/questdb.env"]);
-    assert!(files[PROXY].contains("server local 10.99.16.31:9003 maxconn 1\n"), "{}", files[PROXY]);
+    assert!(files[PROXY].contains("server local 127.0.0.1:9003 maxconn 1\n"), "{}", files[PROXY]);
 }
 
 #[test]

@@ -50,8 +50,12 @@ impl World {
     pub fn log_in_through(&self, balancer: &HostName) -> Result<(), String> {
         let configuration = self.configuration(balancer, HAPROXY).unwrap_or_default();
         let has_log = |(_, socket): &(&str, SocketAddr)| {
-            let settings = self.processes.keys().filter_map(|host| self.configuration(host, QUESTDB));
-            settings.into_iter().any(|text| text.contains(&format!("={socket}\n")))
+            self.processes.iter().any(|(host, processes)| {
+                let unit = processes.read.get("/etc/systemd/system/questdb.service");
+                let bind = format!("={}\n", SocketAddr::new(socket.ip(), 8812));
+                self.configuration(host, QUESTDB).is_some_and(|settings| settings.contains(&bind))
+                    && unit.is_some_and(|unit| unit.contains("/health listen\n"))
+            })
         };
 
         let answer = if !configuration.contains("\nfrontend kuboard\n") {

@@ -42,7 +42,7 @@ pub(super) const READS: [(&str, &[&str]); 9] = [
 #[derive(Clone, Default)]
 pub struct Processes {
     /// The text of each file when its service last read it.
-    read: BTreeMap<&'static str, Arc<str>>,
+    pub(super) read: BTreeMap<&'static str, Arc<str>>,
     /// The sockets of the container, with that for browsers first.
     pub(super) published: Vec<SocketAddr>,
     /// Whether the replica serves its pages, but accepts no logins.

@@ -35,6 +35,7 @@ pub(crate) const MACHINE_SCRIPT: &str = "/usr/libexec/keepalived/kuboard-ha-serv
 pub(crate) const BACKUP_SCRIPT: &str = "/opt/kuboard-ha/etcd/backup";
 pub(crate) const COPY_SCRIPT: &str = "/opt/kuboard-ha/etcd/copy-backup";
 pub(crate) const AUDIT_BACKUP_SCRIPT: &str = "/opt/kuboard-ha/questdb/backup";
+pub(crate) const QUESTDB_HEALTH_SCRIPT: &str = "/opt/kuboard-ha/questdb/health";
 pub(crate) const RETENTION_SCRIPT: &str = "/opt/kuboard-ha/questdb/retention";
 pub(crate) const RETENTION_DAYS: &str = "questdb retention";
 pub(crate) const METRICS_CFG: &str = "/etc/kuboard-ha-metrics.cfg";
@@ -150,7 +151,7 @@ impl Belongings {
                 row(&[units::ETCD.name], &[units::ETCD.file, ETCD_ENV], &further, None)
             }
             Component::Service(service @ Service::Questdb) => {
-                let further = [QUESTDB_SYSCTL, &service.access_file()];
+                let further = [QUESTDB_SYSCTL, QUESTDB_HEALTH_SCRIPT, &service.access_file()];
                 row(
                     &[units::QUESTDB.name],
                     &[units::QUESTDB.file, QUESTDB_ENV],

@@ -1,4 +1,4 @@
-//! `kuboard.audit: strict`: HAProxy checks QuestDB's health page and refuses all requests while QuestDB is down.
+//! `kuboard.audit: strict`: HAProxy checks QuestDB's health page and refuses all requests while QuestDB cannot store a record.
 
 use minijinja::Value;
 use minijinja::value::Serde;

@@ -1,5 +1,7 @@
 //! QuestDB's jobs: password, release, settings and start.
 
+use std::net::SocketAddr;
+
 use minijinja::context;
 
 use crate::facts::model::{Active, HostFacts, Observed};
@@ -16,16 +18,18 @@ use crate::render::{RenderError, Template, render};
 use crate::resource::{Artifact, Content, HostName, ResourceId};
 use crate::secret::SecretId;
 use crate::services::common::jobs::QUESTDB_PREPARE_JOB;
+use crate::services::common::owners::QUESTDB_HEALTH_SCRIPT as HEALTH_SCRIPT;
+use crate::services::common::timers::script_file;
 use crate::services::common::units;
 use crate::services::etcd;
 use crate::services::questdb::names::{
-    CLAIMED, ENV_FILE, JAVA_NEEDED, JAVA_PACKAGE, OWNER, PG_USER, RAISED_LIMITS, SERVED, STAMP, SYSCTL_FILE,
-    SYSCTLS, UNIT, UNIT_FILE, USER,
+    CLAIMED, ENV_FILE, JAVA_NEEDED, JAVA_PACKAGE, OWNER, PG_DATABASE, PG_USER, RAISED_LIMITS, SERVED, STAMP,
+    SYSCTL_FILE, SYSCTLS, TABLE, UNIT, UNIT_FILE, USER,
 };
 use crate::services::questdb::requests::ready;
 use crate::services::questdb::{adoption, check, data};
 use crate::services::{Service, access, load_balancer, recovery};
-use crate::shell::Procedure;
+use crate::shell::{PGWIRE, Procedure, quote};
 use crate::template;
 
 /// The stage of QuestDB's jobs.
@@ -50,7 +54,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let Some((artifact, directory)) = check::release_for(builder, questdb) else { return };
     let starts_empty = data::data(builder, questdb);
     check::java(builder, questdb);
-    let unit = unit_content(questdb, &directory, builder.observed.host(host));
+    let unit = unit_content(builder.inventory, questdb, &directory, builder.observed.host(host));
     let (unit, env) = match (unit, env_content(builder.inventory, questdb)) {
         (Ok(unit), Ok(env)) => (unit, env),
         (Err(error), _) | (_, Err(error)) => {
@@ -98,6 +102,7 @@ pub fn java(questdb: &Questdb, directory: &str) -> (String, String) {
 
 /// The unit. It contains the versioned directory, so a new release changes the unit and causes a restart.
 fn unit_content(
+    inventory: &Inventory,
     questdb: &Questdb,
     directory: &str,
     observed: Option<&HostFacts>,
@@ -106,7 +111,32 @@ fn unit_content(
     let data_dir = &questdb.data_dir;
     let uses_home = |observed| [data_dir, directory].iter().any(|path| recovery::is_in_home(observed, path));
     let protect_home = !observed.is_some_and(uses_home);
-    render(UNIT_TEMPLATE, &context! { data_dir, java, jar, protect_home })
+    let health = inventory.strict_audit_log().map(|_| HEALTH_SCRIPT);
+    render(UNIT_TEMPLATE, &context! { data_dir, java, jar, protect_home, health })
+}
+
+/// Adds the step that writes the health page for `kuboard.audit: strict`, or removes it.
+fn health_page(job: &mut JobBuilder<'_, '_>, questdb: &Questdb) {
+    if job.inventory().strict_audit_log().is_none() {
+        job.no_file(HEALTH_SCRIPT, choose("kuboard.audit is not `strict`", "kuboard.audit 不是 `strict`"));
+        return;
+    }
+
+    let address = job.inventory().address(&questdb.host);
+    let values = context! {
+        data_dir => quote(&questdb.data_dir),
+        table => TABLE,
+        socket => SocketAddr::new(address, QUESTDB_HEALTH_PORT).to_string(),
+        address => address.to_string(),
+        port => QUESTDB_PORT,
+        user => PG_USER,
+        database => PG_DATABASE,
+        pgwire => PGWIRE,
+    };
+    match render(template!("questdb/health"), &values) {
+        Ok(script) => drop(job.file(script_file(HEALTH_SCRIPT, script))),
+        Err(error) => job.defect("questdb.template", &error),
+    }
 }
 
 /// `/etc/questdb.env`.
@@ -118,7 +148,6 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
         bytes => bytes.to_string(),
     };
     let password = SecretId::QUESTDB_PASSWORD;
-    let health_port = inventory.strict_audit_log().map_or(0, |_| QUESTDB_HEALTH_PORT);
     let metrics = metrics_source(Service::Questdb, inventory, &questdb.host);
     let metrics = metrics.map(|source| source.to_string()).unwrap_or_default();
     let backup_folder = if inventory.backup.audit_log {
@@ -126,7 +155,7 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
     } else {
         String::new()
     };
-    let values = context! { heap, address, pg_port => QUESTDB_PORT, health_port, metrics, user => PG_USER, password, backup_folder };
+    let values = context! { heap, address, pg_port => QUESTDB_PORT, metrics, user => PG_USER, password, backup_folder };
     render(ENV_TEMPLATE, &values)
 }
 
@@ -186,6 +215,7 @@ fn start(
     job.record(CLAIMED, &questdb.data_dir);
     adoption::copy_data(&mut job, questdb);
     raise_limits(&mut job);
+    health_page(&mut job, questdb);
     job.file(FileWanted::new(ENV_FILE, 0o600, files.env));
     job.file(FileWanted::new(UNIT_FILE, 0o644, files.unit));
     job.enabled(UNIT);

@@ -27,7 +27,8 @@ pub fn profile(inventory: &Inventory, host: &HostName) -> Profile {
     };
     Profile {
         title: Service::Questdb.title(),
-        process: "java",
+        // The others serve the health page: the listener, and its child for a moment.
+        process: "java systemd-socket- (activate",
         user: USER,
         units: vec![UNIT.to_owned()],
         container: None,

@@ -9,6 +9,7 @@ use crate::language::choose;
 use crate::limits;
 use crate::resource::{Arch, HostName};
 use crate::secret::SecretId;
+use crate::services::common::owners::QUESTDB_HEALTH_SCRIPT;
 use crate::services::questdb::names::{
     ENV_FILE, JAVA_PACKAGE, PG_DATABASE, PG_USER, STAMP, SYSCTL_FILE, SYSCTLS, UNIT, UNIT_FILE, USER, release,
 };
@@ -27,6 +28,7 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         requests.packages.insert(JAVA_PACKAGE.to_owned());
     }
     requests.files.insert(UNIT_FILE.to_owned(), FileRequest::default());
+    requests.files.insert(QUESTDB_HEALTH_SCRIPT.to_owned(), FileRequest::default());
     requests.files.insert(SYSCTL_FILE.to_owned(), FileRequest::default());
     let env = env_content(inventory, questdb).map_or(FileRequest::Hidden, |env| FileRequest::clear(&env));
     requests.files.insert(ENV_FILE.to_owned(), env);
