@@ -12,7 +12,7 @@ use crate::language::{counted, tr};
 use crate::plan::goal::Goal;
 use crate::run::{Outcome, RunResult};
 use crate::services::backup::change::{IMAGE, Upgrade, recent_upgrade};
-use crate::services::questdb::{restore_id, restored_records, undo_commands};
+use crate::services::questdb::{restore_of_this_run, restored_records, undo_commands};
 
 /// Empty unless a run of this duration has upgraded Kuboard or etcd, or has restored the audit log.
 pub(crate) fn undo_view(site: &Site, outcome: &Outcome, duration: Duration, canvas: &Canvas) -> String {
@@ -40,28 +40,17 @@ pub(crate) fn undo_view(site: &Site, outcome: &Outcome, duration: Duration, canv
 }
 
 fn restored_audit_log(site: &Site, facts: &Facts) -> Option<String> {
-    let (_, archive) = site.goal.audit_log_restore()?;
-    let (found, listed) = (restored_records(facts, restore_id(&site.goal, facts)?)?, archive.backup.rows);
-
-    let records = counted(found, "record", "条记录");
-    Some(if found < listed {
-        tr!(
-            "QuestDB found only {records}, although the backup should contain {listed}",
-            "备份标明有 {listed} 条，但 QuestDB 只读到 {records}"
-        )
-    } else {
-        tr!("restored; QuestDB found {records} in the backup", "已恢复，QuestDB 从备份中读到 {records}")
-    })
+    let records =
+        counted(restored_records(facts, restore_of_this_run(&site.goal, facts)?)?, "record", "条记录");
+    Some(tr!("restored; QuestDB found {records} in the backup", "已恢复，QuestDB 从备份中读到 {records}"))
 }
 
-/// Only a restore that has failed, or that has fewer records than its backup lists, needs a way back.
+/// Only a restore that has failed needs a way back.
 fn undo_audit_log(site: &Site, outcome: &Outcome) -> Option<String> {
-    let (_, archive) = site.goal.audit_log_restore()?;
     let questdb = site.inventory.questdb.as_ref()?;
-    let id = restore_id(&site.goal, &outcome.facts)?;
-    let lacks_records = restored_records(&outcome.facts, id).is_some_and(|found| found < archive.backup.rows);
+    let id = restore_of_this_run(&site.goal, &outcome.facts)?;
 
-    (lacks_records || outcome.changed > 0 && !outcome.is_success()).then(|| {
+    (!outcome.is_success()).then(|| {
         tr!(
             "to return to the earlier records, run this on {}:\n{}",
             "要回到原来的记录，请在 {} 上执行：\n{}",

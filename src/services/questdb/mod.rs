@@ -31,6 +31,6 @@ pub use requests::requests;
 pub(crate) use requests::{probe, ready};
 pub(crate) use restore::EXCHANGE;
 pub(crate) use restore::plan as restore;
-pub(crate) use restore::{restore_id, restored_records, undo_commands};
+pub(crate) use restore::{restore_of_this_run, restored_records, undo_commands};
 pub(crate) use retention::NAME as RETENTION;
 pub(crate) use retention::{loses_records, make_room, plan as plan_retention, records_to_delete};

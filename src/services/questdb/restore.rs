@@ -18,7 +18,7 @@ use crate::shell::{Procedure, TITLE, word};
 
 /// Manifest entry: the id of the last restore, and the name of its backup.
 const RESTORED: &str = "questdb restored";
-/// Manifest entry: the id of that restore, and the number of records that QuestDB had afterwards.
+/// Manifest entry: the id of that restore, the number of records that QuestDB had afterwards, and the request that counted them.
 const COUNTED: &str = "questdb restored-records";
 pub(crate) const EXCHANGE: &str = "questdb.exchange";
 const COUNT: &str = "questdb.count";
@@ -131,6 +131,7 @@ fn lack_of_space(questdb: &Questdb, archive: &AuditLogArchive, observed: &HostFa
 
 /// Adds the job that counts the restored records, once QuestDB has started with them.
 pub(super) fn count(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
+    let Some((request, archive)) = builder.goal.audit_log_restore() else { return };
     let Some(id) = restore_id(builder.goal, builder.observed) else { return };
     let Some(observed) = builder.observed.host(&questdb.host) else { return };
     let Some(mut procedure) = probe(builder.inventory, COUNT, include_str!("count.sh")) else { return };
@@ -139,7 +140,13 @@ pub(super) fn count(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
     }
 
     let title = tr!("count the restored records", "统计恢复的记录");
-    procedure.args.extend([("entry", COUNTED.to_owned()), ("id", id.to_owned()), (TITLE, title)]);
+    procedure.args.extend([
+        ("entry", COUNTED.to_owned()),
+        ("id", id.to_owned()),
+        ("request", request.id.clone()),
+        ("listed", archive.backup.rows.to_string()),
+        (TITLE, title),
+    ]);
     let reason = Reason::Needed(tr!("QuestDB must be able to read them", "QuestDB 必须能读取它们"));
 
     let mut job = builder.job(COUNT, STAGE, &questdb.host);
@@ -149,11 +156,22 @@ pub(super) fn count(builder: &mut PlanBuilder<'_>, questdb: &Questdb) {
 }
 
 /// The id of the requested restore. A command that is repeated after an interruption continues the restore of the first one.
-pub(crate) fn restore_id<'a>(goal: &'a Goal, facts: &'a Facts) -> Option<&'a str> {
+fn restore_id<'a>(goal: &'a Goal, facts: &'a Facts) -> Option<&'a str> {
     let (request, archive) = goal.audit_log_restore()?;
     let mut earlier = facts.reached().filter_map(|observed| observed.manifest.get(RESTORED)?.split_once(' '));
     let same = earlier.find(|(_, name)| *name == archive.backup.name && !request.again);
     Some(same.map_or(&request.id, |(id, _)| id))
+}
+
+/// The id of the requested restore, if this run has replaced the records or has continued a restore that was not finished.
+pub(crate) fn restore_of_this_run<'a>(goal: &'a Goal, facts: &'a Facts) -> Option<&'a str> {
+    let (request, _) = goal.audit_log_restore()?;
+    let id = restore_id(goal, facts)?;
+    let observed = facts.reached().find(|observed| of_restore(observed, RESTORED, id).is_some())?;
+
+    of_restore(observed, COUNTED, id)
+        .is_none_or(|counted| counted.ends_with(&format!(" {}", request.id)))
+        .then_some(id)
 }
 
 /// The value of an entry, if this restore has recorded it.
@@ -163,7 +181,7 @@ fn of_restore<'f>(observed: &'f HostFacts, entry: &str, id: &str) -> Option<&'f 
 
 /// How many records QuestDB had after this restore.
 pub(crate) fn restored_records(facts: &Facts, id: &str) -> Option<u64> {
-    facts.reached().find_map(|observed| of_restore(observed, COUNTED, id)?.parse().ok())
+    facts.reached().find_map(|observed| of_restore(observed, COUNTED, id)?.split(' ').next()?.parse().ok())
 }
 
 /// The commands that put back the records that this restore has set aside. They do nothing if there are none.
@@ -179,7 +197,7 @@ pub(crate) fn undo_commands(questdb: &Questdb, id: &str) -> String {
 
 pub(super) fn effects(step: &Step, observed: &mut HostFacts) {
     if let Action::Call(Procedure { name: COUNT, args, .. }) = &step.action {
-        observed.manifest.insert(COUNTED.to_owned(), format!("{} unknown", args["id"]));
+        observed.manifest.insert(COUNTED.to_owned(), format!("{} unknown {}", args["id"], args["request"]));
     }
     let Action::Call(Procedure { name: EXCHANGE, args, .. }) = &step.action else { return };
     observed.manifest.insert(CLAIMED.to_owned(), args["data_dir"].clone());
