@@ -16,7 +16,7 @@ use crate::plan::goal::Goal;
 use crate::plan::manual;
 use crate::plan::model::{Action, JobId, Reason, Risk, Severity, Step, UnitChange};
 use crate::render::{RenderError, render};
-use crate::resource::ResourceId;
+use crate::resource::{HostName, ResourceId};
 use crate::services::common::owners::{RETENTION_DAYS as ENTRY, RETENTION_SCRIPT as SCRIPT};
 use crate::services::common::units::{RETENTION, RETENTION_TIMER};
 use crate::services::common::{GIB, timers};
@@ -72,10 +72,26 @@ fn needs_confirmation(observed: &HostFacts, days: usize) -> bool {
 }
 
 /// Whether the plan deletes records that the user must confirm. A new host has none.
-fn deletes_now(builder: &PlanBuilder<'_>, observed: &HostFacts, days: usize) -> bool {
-    let has_data = observed.questdb.as_ref().is_some_and(|found| found.has_data || found.by_hand.is_some());
+fn deletes_now(builder: &PlanBuilder<'_>, host: &HostName, days: usize) -> bool {
+    let (Some(observed), Some(predicted)) = (builder.observed.host(host), builder.predicted(host)) else {
+        return false;
+    };
+    let has_data =
+        observed.questdb.as_ref().is_some_and(|found| found.has_data) || has_records(builder, host);
     let is_new = *builder.goal == Goal::Converge && observed.manifest.is_empty() && !has_data;
-    needs_confirmation(observed, days) && !is_new
+    needs_confirmation(predicted, days) && !is_new
+}
+
+/// Whether the audit log on this host has a table, or gets one with old records in this plan.
+fn has_records(builder: &PlanBuilder<'_>, host: &HostName) -> bool {
+    let mut databases = [builder.observed.host(host), builder.predicted(host)].into_iter().flatten();
+    databases
+        .any(|facts| facts.questdb.as_ref().is_some_and(|found| found.has_tables || found.by_hand.is_some()))
+}
+
+/// Whether QuestDB has yet to start with restored records. The next plan can count them.
+fn awaits_count(builder: &PlanBuilder<'_>, observed: &HostFacts) -> bool {
+    builder.goal.audit_log_restore().is_some() && !observed.runs(UNIT)
 }
 
 /// Whether the plan deletes records, or may do so because they could not be counted.
@@ -83,8 +99,10 @@ pub(crate) fn loses_records(builder: &PlanBuilder<'_>) -> bool {
     let inventory = builder.inventory;
     let (Some(questdb), Some(days)) = (&inventory.questdb, inventory.audit_retention()) else { return false };
     builder.observed.host(&questdb.host).is_some_and(|observed| {
-        let has_tables = observed.questdb.as_ref().is_some_and(|database| database.has_tables);
-        has_tables && deletes_now(builder, observed, days) && expired(observed) != Some(0)
+        has_records(builder, &questdb.host)
+            && deletes_now(builder, &questdb.host, days)
+            && expired(observed) != Some(0)
+            && !awaits_count(builder, observed)
     })
 }
 
@@ -132,7 +150,7 @@ pub(crate) fn make_room(builder: &mut PlanBuilder<'_>) {
         job.unit(UNIT, UnitChange::Restart, &STAMP, reason.clone(), Risk::Restart, limits::INSTALL);
         job.wait(ResourceId::new("questdb", "login"), ready, reason, limits::INSTALL);
     }
-    shorten(&mut job, days, Saved::Impossible);
+    shorten(&mut job, days, Some(Saved::Impossible));
     job.record(ENTRY, &days.to_string());
     job.done();
     builder.end_part(Rest::CheckedLater);
@@ -143,15 +161,17 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>, backup: Option<&JobId>) {
     let inventory = builder.inventory;
     let (Some(questdb), Some(days)) = (&inventory.questdb, inventory.audit_retention()) else { return };
     let Some(observed) = builder.observed.host(&questdb.host) else { return };
-    if builder.milestone(Milestone::AuditReady).is_empty() {
+    if builder.milestone(Milestone::AuditReady).is_empty() || awaits_count(builder, observed) {
         return;
     }
 
-    let deletes = deletes_now(builder, observed, days);
+    let deletes = deletes_now(builder, &questdb.host, days);
+    let saved = if backup.is_some() { Saved::First } else { Saved::No };
+    let saved = has_records(builder, &questdb.host).then_some(saved);
     let mut job = builder.job(NAME, STAGE, &questdb.host);
     job.after_milestone(Milestone::AuditReady).after(backup);
     if deletes {
-        shorten(&mut job, days, if backup.is_some() { Saved::First } else { Saved::No });
+        shorten(&mut job, days, saved);
     } else {
         report(&mut job, Severity::Warning);
     }
@@ -177,7 +197,8 @@ enum Saved {
     Impossible,
 }
 
-fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
+/// `saved` is `None` if the audit log is empty.
+fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Option<Saved>) {
     report(job, Severity::Blocked);
     let Some(mut procedure) = procedure(job.inventory(), "confirmed") else { return };
     let Some(predicted) = job.predicted().cloned() else { return };
@@ -195,12 +216,16 @@ fn shorten(job: &mut JobBuilder<'_, '_>, days: usize, saved: Saved) {
         }
         _ => tr!("all older records, which could not be counted", "全部更早的记录（无法统计条数）"),
     };
-    if expired(&predicted) != Some(0) {
-        announce(job, &predicted, &which, saved);
-    }
-
-    let reason =
-        Reason::Needed(tr!("now {which}, then more every day", "现在删除 {which}，之后每天继续删除"));
+    let reason = Reason::Needed(match saved.filter(|_| expired(&predicted) != Some(0)) {
+        Some(saved) => {
+            announce(job, &predicted, &which, saved);
+            tr!("now {which}, then more every day", "现在删除 {which}，之后每天继续删除")
+        }
+        None => tr!(
+            "no record is that old yet, and a timer checks every day",
+            "目前没有这么旧的记录，之后每天检查"
+        ),
+    });
     job.call(ResourceId::new("questdb", "retention"), procedure, reason, Risk::Replace, limits::INSTALL);
 }
 
