@@ -25,6 +25,12 @@ pub struct BackupFacts {
     pub audit_log: Vec<AuditLogBackup>,
     /// Why no backup of the audit log succeeds, if the last one failed.
     pub audit_log_failure: Option<BackupFailure>,
+    /// The newest off-site copy of the audit log, when this host last sent one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audit_log_copy: Option<BackupCopy>,
+    /// The newest such copy with records, when this host last listed the copies of etcd.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restorable_audit_log: Option<BackupCopy>,
     /// The time on the host, in seconds since 1970.
     pub now: u64,
     /// Names of backups and off-site copies with a date in the future. Their age is unknown.

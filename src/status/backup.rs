@@ -11,7 +11,7 @@ use crate::inventory::Inventory;
 use crate::language::{Text, choose, is_chinese, tr};
 use crate::resource::HostName;
 use crate::services::backup::findings::future;
-use crate::services::backup::{age, members, newest_copy};
+use crate::services::backup::{age, is_in_folder, members, newest_copy};
 use crate::services::common::units;
 
 const DAY: u64 = 24 * 3600;
@@ -50,6 +50,9 @@ pub struct BackupStatus {
     pub off_site: Option<FurtherBackups>,
     /// The backups of the audit log, if the inventory asks for them.
     pub audit_log: Option<FurtherBackups>,
+    /// Their copies in another place, if the inventory asks for both.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audit_log_off_site: Option<FurtherBackups>,
 }
 
 impl BackupStatus {
@@ -60,7 +63,7 @@ impl BackupStatus {
 
     /// The backups that the inventory asks for besides those on the etcd hosts.
     pub fn further(&self) -> impl Iterator<Item = &FurtherBackups> {
-        self.off_site.iter().chain(&self.audit_log)
+        self.off_site.iter().chain(&self.audit_log).chain(&self.audit_log_off_site)
     }
 }
 
@@ -186,6 +189,7 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
         failure: failure.map(|failure| failure.text),
         off_site: off_site(inventory, facts),
         audit_log: inventory.backup.audit_log.then(|| audit_log(inventory, facts)),
+        audit_log_off_site: audit_log_off_site(inventory, facts),
     }
 }
 
@@ -286,6 +290,18 @@ fn audit_log(inventory: &Inventory, facts: &Facts) -> FurtherBackups {
         _ => None,
     };
     FurtherBackups { first_due, ..further(tr!("audit log", "审计日志"), newest, failure, DAY) }
+}
+
+/// A failure of these copies is one of the [`audit_log`].
+fn audit_log_off_site(inventory: &Inventory, facts: &Facts) -> Option<FurtherBackups> {
+    let folder = inventory.backup.copy_to.as_ref().filter(|_| inventory.backup.audit_log)?;
+    let seen = observed(facts)
+        .flat_map(|(_, host)| [&host.backups.audit_log_copy, &host.backups.restorable_audit_log]);
+    let newest =
+        seen.flatten().filter(|copy| is_in_folder(inventory, &copy.name)).min_by_key(|copy| copy.age);
+
+    let title = tr!("audit log in {}", "{} 中的审计日志", folder.rclone);
+    Some(further(title, newest.map(|copy| (copy.name.clone(), copy.age)), None, DAY))
 }
 
 fn further(

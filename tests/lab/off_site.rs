@@ -171,9 +171,7 @@ fn query(lab: &Lab, text: &str) -> Result<(), String> {
 }
 
 fn audit_log(lab: &Lab) {
-    let text = lab.inventory.text();
-    lab.inventory.write(&format!("{text}  audit_log: true\n"));
-    lab.run(&["up", "--yes"]).exits(0);
+    assert!(lab.status()["backups"]["audit_log_off_site"]["age"].is_u64(), "the first `up` has sent a copy");
     query(lab, "create table saved as (select x from long_sequence(700))").unwrap();
     let (name, rows) = back_up_audit_log(lab);
     assert!(rows >= 700, "{rows}");

@@ -72,8 +72,6 @@ pub fn keeps_restored_records(lab: &Lab) {
     lab.run(&["status"]).says("the daily deletion is paused");
 
     let file = lab.inventory.path().with_file_name("retention.json").display().to_string();
-    let text = lab.inventory.text();
-    lab.inventory.write(&format!("{text}\nbackup: {{ audit_log: true }}\n"));
     lab.run(&["plan", "--out", &file]).exits(0).says("at most the 1 from before");
     add(lab, 170, 1, "'old'");
     lab.run(&["up", "--yes", "--plan", &file]).exits(5).says("audit records to delete: 1 -> 2");
@@ -82,8 +80,6 @@ pub fn keeps_restored_records(lab: &Lab) {
     assert_eq!(old_records(lab), 3);
     let backups = lab.exec(HOST, "cat /var/lib/kuboard-ha/kuboard/backups/audit-log/*/info");
     assert!(backups.contains("before-change"), "{backups}");
-    lab.inventory.write(&text);
-    lab.run(&["up", "--yes"]).exits(0);
     converged(lab);
 }
 

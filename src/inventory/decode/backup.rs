@@ -11,12 +11,12 @@ use crate::language::{choose, tr};
 const EXAMPLE_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
 /// Reads the section.
-pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>) -> BackupSettings {
+pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>, has_questdb: bool) -> BackupSettings {
     let every = section.value_or("every", interval, 6);
     let keep = section.value_or("keep", |text| period(choose("backups", "备份"), text), 35);
     let encrypt_to = section.value("encrypt_to", scalar::line);
     let copy_to = section.section("copy_to").and_then(off_site_folder);
-    let audit_log = section.flag("audit_log", false);
+    let audit_log = section.flag("audit_log", has_questdb);
     let settings = BackupSettings { every, keep, encrypt_to, copy_to, audit_log };
 
     if settings.encrypt_to.is_some() && settings.recipient().is_none() {

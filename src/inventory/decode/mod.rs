@@ -69,7 +69,7 @@ pub(super) fn inventory(reading: Reading<'_>, tree: &Node) -> Inventory {
     kuboard.unlisted.ssh = Some(hosts::ssh(&defaults, &defaults, String::new()));
 
     let clusters = clusters::clusters(reading, &root.section_or_empty("clusters"));
-    let backup = backup::backup(reading, root.section_or_empty("backup"));
+    let backup = backup::backup(reading, root.section_or_empty("backup"), questdb.is_some());
     let monitoring = root.section("monitoring").map(|section| monitoring::monitoring(reading, section));
     let transfer =
         root.choice("transfer", &[("push", Transfer::Push), ("pull", Transfer::Pull)], Transfer::Push);

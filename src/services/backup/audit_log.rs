@@ -9,20 +9,20 @@ use crate::facts::requests::{FactRequests, FileRequest};
 use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
-use crate::language::choose;
+use crate::language::{choose, tr};
 use crate::plan::builder::{Milestone, PlanBuilder};
 use crate::plan::diff::FileWanted;
 use crate::plan::manual;
-use crate::plan::model::{BEFORE_CHANGE, Finding, JobId};
+use crate::plan::model::{BEFORE_CHANGE, Finding, JobId, Severity};
 use crate::render::{RenderError, render};
 use crate::resource::HostName;
 use crate::secret::SecretId;
 use crate::services::backup::{
-    FUNCTIONS, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
+    FUNCTIONS, SKIPPED, STAGE, STORE, install, off_site, run_script, script_file, start, unit_file,
 };
 use crate::services::common::jobs::OFF_SITE_JOB;
 use crate::services::common::owners::{AUDIT_BACKUP_SCRIPT, Belongings, Component};
-use crate::services::common::units;
+use crate::services::common::{GIB, units};
 use crate::services::questdb;
 use crate::shell::{PGWIRE, quote};
 use crate::template;
@@ -67,20 +67,54 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
             install(&mut job, files, [SERVICE, TIMER]);
             start(&mut job, TIMER, choose("to back up the audit log every day", "以便每天备份审计日志"));
             job.done();
+            first_copy(builder, host);
         }
         Err(error) => builder.find(Finding::defect(Some(host), "backup.template", &error)),
     }
 }
 
+/// Adds the jobs that send the first off-site copy. After a failure, the timer and [`retry_failed`] take over.
+fn first_copy(builder: &mut PlanBuilder<'_>, host: &HostName) {
+    let inventory = builder.inventory;
+    let Some(predicted) = builder.predicted(host).filter(|predicted| predicted.has_written(off_site::SCRIPT))
+    else {
+        return;
+    };
+    let known = &predicted.backups;
+    let has_copy =
+        known.audit_log_copy.as_ref().is_some_and(|copy| off_site::is_in_folder(inventory, &copy.name));
+    if inventory.backup.copy_to.is_none() || has_copy || known.audit_log_failure.is_some() {
+        return;
+    }
+
+    let mut job = builder.job("backup.copy-audit-log", STAGE, host);
+    job.after([&JobId::new(INSTALL, host), &JobId::new(OFF_SITE_JOB, host)]);
+    job.after_milestone(Milestone::ReplicaReady);
+    run_script(&mut job, SCRIPT, "", choose("for the first off-site copy", "用于第一份异地备份"));
+    off_site::copy_now(&mut job, off_site::AUDIT_LOG);
+    let copied = job.done();
+    off_site::list_elsewhere(builder, host, &copied);
+}
+
 /// Adds the job that takes a backup now.
 pub fn take(builder: &mut PlanBuilder<'_>) {
     let Some(questdb) = wanted(builder.inventory) else { return };
-    if builder.predicted(&questdb.host).is_some_and(is_set_up) {
-        let mut job = builder.job("backup.take-audit-log", STAGE, &questdb.host);
-        run_script(&mut job, SCRIPT, "", choose("it was requested", "按要求备份"));
-        off_site::copy_now(&mut job, "audit-log");
-        job.done();
+    let host = &questdb.host;
+    let Some(observed) = builder.observed.host(host).filter(|observed| is_set_up(observed)) else { return };
+    if !observed.runs(questdb::UNIT) {
+        let message = tr!(
+            "The audit log will not be backed up, because QuestDB on {host} is not running.",
+            "不会备份审计日志，因为 {host} 上的 QuestDB 没有运行。"
+        );
+        let hint = choose("to start it:\n  kuboard-ha up", "启动它：\n  kuboard-ha up");
+        return builder.find(Finding::cluster(Severity::Warning, SKIPPED, message).hint(hint));
     }
+
+    let mut job = builder.job("backup.take-audit-log", STAGE, host);
+    run_script(&mut job, SCRIPT, "", choose("it was requested", "按要求备份"));
+    off_site::copy_now(&mut job, off_site::AUDIT_LOG);
+    let copied = job.done();
+    off_site::list_elsewhere(builder, host, &copied);
 }
 
 /// Adds the job that repeats a failed backup or its copy. Call it after [`plan`].
@@ -96,7 +130,7 @@ pub(super) fn retry_failed(builder: &mut PlanBuilder<'_>) {
     if !is_of_storage || job.inventory().backup.copy_to.is_none() {
         retry(&mut job, SCRIPT, "questdb");
     }
-    off_site::copy(&mut job, "audit-log", false);
+    off_site::copy(&mut job, off_site::AUDIT_LOG, false);
     job.done();
 }
 
@@ -116,6 +150,11 @@ pub(crate) fn before_retention(builder: &mut PlanBuilder<'_>) -> Option<JobId> {
     Some(job.done())
 }
 
+/// The bytes that a backup leaves free. etcd needs its default quota three times: for its database, a defragmentation and a backup.
+fn reserve(inventory: &Inventory, host: &HostName) -> u64 {
+    if inventory.etcd.hosts.contains(host) { 24 * GIB } else { GIB }
+}
+
 /// The script and its units.
 fn files(inventory: &Inventory, questdb: &Questdb, directory: &str) -> Result<[FileWanted; 3], RenderError> {
     let (java, jar) = questdb::java(questdb, directory);
@@ -131,6 +170,7 @@ fn files(inventory: &Inventory, questdb: &Questdb, directory: &str) -> Result<[F
         java, jar,
         host => questdb.host.as_str(),
         keep => inventory.backup.keep,
+        reserve => reserve(inventory, &questdb.host) / 1024,
         functions => format!("{FUNCTIONS}\n{STORE}\n{PGWIRE}"),
         script => SCRIPT,
         is_copied => inventory.backup.copy_to.is_some(),

@@ -48,6 +48,7 @@ pub(crate) use last::{LastBackup, before_stop, copy_last, last_backup};
 pub(crate) use list::{AUDIT_LOG, find_audit_log};
 pub use list::{all, find, folder};
 pub(crate) use loss::{DATA_LOST, check_data, refuse_other_store};
+pub(crate) use off_site::is_in_folder;
 pub use off_site::newest_copy;
 pub(crate) use probe::described_audit_log;
 pub use probe::{described, is_name, probe};

@@ -31,6 +31,10 @@ use crate::template;
 pub const SCRIPT: &str = COPY_SCRIPT;
 /// What the script copies: the newest backup of etcd, also if there is a new copy.
 pub const DATA: &str = "now";
+/// The newest backup of the audit log.
+pub(super) const AUDIT_LOG: &str = "audit-log";
+/// Nothing: the script only notes which copies exist.
+const LIST: &str = "list";
 const PACKAGES: [&str; 2] = ["age", "rclone"];
 const COPY: &str = "backup.copy";
 
@@ -154,7 +158,7 @@ fn has_backup_to_copy(observed: &HostFacts) -> bool {
     })
 }
 
-/// Adds the step that copies the newest backup of the host now, if the inventory asks for copies. `what` is [`DATA`] or `audit-log`.
+/// Adds the step that copies the newest backup of the host now, if the inventory asks for copies. `what` is [`DATA`] or [`AUDIT_LOG`].
 pub fn copy_now(job: &mut JobBuilder<'_, '_>, what: &str) {
     copy(job, what, true);
 }
@@ -166,7 +170,11 @@ pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) 
     if !job.predicted().is_some_and(|predicted| predicted.has_written(SCRIPT)) {
         return;
     }
-    let title = tr!("copy the newest backup to {}", "把最新的备份复制到 {}", folder.rclone);
+    let title = match what {
+        LIST => tr!("list the copies in {}", "列出 {} 中的异地备份", folder.rclone),
+        AUDIT_LOG => tr!("copy the audit log to {}", "把审计日志复制到 {}", folder.rclone),
+        _ => tr!("copy the newest backup to {}", "把最新的备份复制到 {}", folder.rclone),
+    };
     let args = [("script", SCRIPT.to_owned()), ("what", what.to_owned()), (TITLE, title)];
     let procedure = Procedure::new(COPY, include_str!("copy.sh"), args);
     let procedure = if is_required { procedure } else { procedure.optional() };
@@ -174,13 +182,28 @@ pub(super) fn copy(job: &mut JobBuilder<'_, '_>, what: &str, is_required: bool) 
     job.call(ResourceId::new("backup", "copy"), procedure, reason, Risk::None, limits::COPY);
 }
 
-/// The effects of that step.
+/// Adds the job with which another host learns of the copy of the audit log, so that it can name it if `sender` is lost.
+pub(super) fn list_elsewhere(builder: &mut PlanBuilder<'_>, sender: &HostName, copied: &JobId) {
+    let is_other = |host: &HostName| host != sender && builder.observed.host(host).is_some();
+    let Some(host) = hosts(builder).into_iter().find(is_other) else { return };
+    let mut job = builder.job("backup.list-copies", STAGE, &host);
+    job.after([copied, &JobId::new(OFF_SITE_JOB, &host)]);
+    copy(&mut job, LIST, false);
+    job.done();
+}
+
+/// The effects of a copy.
 pub fn effects(step: &Step, host: &HostName, inventory: &Inventory, facts: &mut Facts) {
-    if matches!(&step.action, Action::Call(call) if call.name == COPY)
+    if let Action::Call(Procedure { name: COPY, args, .. }) = &step.action
         && let Some(folder) = &inventory.backup.copy_to
         && let Some(observed) = facts.host_mut(host)
     {
-        observed.backups.newest_copy = Some(BackupCopy { name: format!("{}/new", folder.rclone), age: 0 });
+        let copy = Some(BackupCopy { name: format!("{}/new", folder.rclone), age: 0 });
+        match args["what"].as_str() {
+            DATA => observed.backups.newest_copy = copy,
+            AUDIT_LOG => observed.backups.audit_log_copy = copy,
+            _ => {}
+        }
     }
 }
 
@@ -197,7 +220,7 @@ pub fn newest_copy<'f>(inventory: &Inventory, facts: &'f Facts) -> Option<&'f Ba
 }
 
 /// Whether a copy is in the folder of `backup.copy_to`. A host may have seen the folder of an earlier inventory.
-pub(super) fn is_in_folder(inventory: &Inventory, name: &str) -> bool {
+pub(crate) fn is_in_folder(inventory: &Inventory, name: &str) -> bool {
     let folder = inventory.backup.copy_to.as_ref();
     folder.is_some_and(|folder| name.starts_with(&format!("{}/", folder.rclone)))
 }

@@ -63,6 +63,8 @@ fn read(output: &str, facts: &mut HostFacts) {
             .filter_map(|(name, lines)| audit_log(name, lines, now))
             .collect(),
         audit_log_failure: failure("audit-log/failed"),
+        audit_log_copy: files.get("audit-log/copy-newest").and_then(|lines| copy(lines, now)),
+        restorable_audit_log: files.get("copy-audit-log").and_then(|lines| copy(lines, now)),
         present: facts.backups.present,
         now,
         future: files.iter().flat_map(|(file, lines)| future(file, lines, now)).map(str::to_owned).collect(),

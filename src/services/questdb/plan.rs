@@ -150,11 +150,7 @@ pub(super) fn env_content(inventory: &Inventory, questdb: &Questdb) -> Result<Co
     let password = SecretId::QUESTDB_PASSWORD;
     let metrics = metrics_source(Service::Questdb, inventory, &questdb.host);
     let metrics = metrics.map(|source| source.to_string()).unwrap_or_default();
-    let backup_folder = if inventory.backup.audit_log {
-        format!("{}/{BACKUP_FOLDER}", questdb.data_dir)
-    } else {
-        String::new()
-    };
+    let backup_folder = format!("{}/{BACKUP_FOLDER}", questdb.data_dir);
     let values = context! { heap, address, pg_port => QUESTDB_PORT, metrics, user => PG_USER, password, backup_folder };
     render(ENV_TEMPLATE, &values)
 }
