@@ -74,6 +74,7 @@ pub(crate) const NOT_COMPARED: &str = "inventory.not-compared";
 pub(crate) const ONLY_REPAIR: &str = "plan.only-repair";
 pub(crate) const PACKAGE_LOCKED: &str = "package.locked";
 pub(crate) const PORT_TAKEN: &str = "port.taken";
+pub(crate) const QUESTDB_MOVES: &str = "questdb.moves";
 pub(crate) const QUESTDB_BEGINS_EMPTY: &str = "questdb.begins-empty";
 pub(crate) const QUESTDB_DATA_MISSING: &str = "questdb.data-missing";
 pub(crate) const QUESTDB_DELETES: &str = "questdb.deletes-records";

@@ -212,10 +212,27 @@ pub struct Artifact {
     pub sha256: Sha256Digest,
 }
 
+/// The product of a folder on another host.
+const FOLDER: &str = "folder";
+
 impl Artifact {
+    /// A folder on another host, as a tar archive. Its digest is known only during the transfer, so `sha256` is only its name.
+    pub(crate) fn folder_on(host: &HostName, path: &str) -> Self {
+        let sha256 = Sha256Digest::of(format!("{host}:{path}").as_bytes());
+        Self { product: FOLDER.to_owned(), version: host.to_string(), source: path.to_owned(), sha256 }
+    }
+
+    /// The host that has it, if it is such a folder.
+    pub(crate) fn host(&self) -> Option<HostName> {
+        (self.product == FOLDER).then(|| HostName::new(&self.version))
+    }
+
     /// The name in messages, as in `etcd 3.5.6`.
     pub fn title(&self) -> String {
-        format!("{} {}", self.product, self.version)
+        match self.host() {
+            Some(host) => format!("{host}:{}", self.source),
+            None => format!("{} {}", self.product, self.version),
+        }
     }
 
     /// Whether the source is a file on this machine.

@@ -27,6 +27,11 @@ pub struct Limits {
     pub ratio: u64,
 }
 
+impl Limits {
+    /// For the database of QuestDB, which has a file for each column of each partition.
+    pub(crate) const DATABASE: Self = Self { entries: 500_000, bytes: 64 << 30, ratio: u64::MAX };
+}
+
 impl Default for Limits {
     /// Ten times what any release of etcd or `QuestDB` needs.
     fn default() -> Self {

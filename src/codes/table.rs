@@ -34,6 +34,7 @@ const TABLE: &[(&str, &[Treatment])] = &[
     (super::QUESTDB_RESTORE, &[Decisive, AlwaysShown]),
     (super::QUESTDB_DELETES, &[Decisive, AlwaysShown]),
     (super::QUESTDB_BEGINS_EMPTY, &[Decisive]),
+    (super::QUESTDB_MOVES, &[Decisive]),
     (super::BACKUP_SECRETS, &[Decisive, OfRestore]),
     (super::SECRET_AGENT_KEY_ROTATION, &[Decisive]),
     (super::SECRET_ROTATION, &[Decisive]),

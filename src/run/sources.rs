@@ -36,7 +36,7 @@ enum HostSource<'p> {
 /// The archives that a plan brings to hosts.
 pub(super) fn staged(plan: &Plan) -> impl Iterator<Item = (&HostName, &Artifact)> {
     actions(plan).filter_map(|(host, action)| match action {
-        Action::Stage { artifact } => Some((host, artifact)),
+        Action::Stage { artifact } if artifact.host().is_none() => Some((host, artifact)),
         _ => None,
     })
 }
@@ -99,6 +99,7 @@ fn sources<'p>(
     let mut there: BTreeMap<&HostName, BTreeSet<HostSource<'_>>> = BTreeMap::new();
     for (host, action) in actions(plan) {
         let source = match action {
+            Action::Stage { artifact } if artifact.host().is_some() => continue,
             Action::Stage { artifact } if artifact.is_file() || inventory.transfer == Transfer::Push => {
                 here.insert(artifact);
                 continue;

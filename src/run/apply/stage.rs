@@ -1,5 +1,7 @@
 //! Transfers archives to hosts, in a separate session over the same connection. It holds no lease, so nothing waits for its end.
 
+use std::fmt::Display;
+use std::io::{self, BufReader, Seek as _};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -8,7 +10,8 @@ use tokio::io::{AsyncRead, AsyncSeekExt as _};
 use super::run::ApplyContext;
 use super::{ArtifactSource, FailureKind};
 use crate::artifact::parcel::Parcel;
-use crate::event::{Event, EventSink};
+use crate::artifact::{Limits, digest_reader, read_tar};
+use crate::event::{Event, EventSink, Silent};
 use crate::host::session::Session;
 use crate::host::{HostError, HostErrorKind};
 use crate::inventory::Inventory;
@@ -50,7 +53,10 @@ pub(super) async fn stage(
 }
 
 async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) -> Result<(), StageFailure> {
-    let (mut file, size) = open(artifact, context).await?;
+    let ((mut file, size), digest) = match artifact.host() {
+        Some(from) => download(artifact, &from, context).await?,
+        None => (open(artifact, context).await?, artifact.sha256.clone()),
+    };
     // All uploads share the line of this machine: with fewer at a time, the first hosts can continue earlier.
     let _permit = context.uploads.acquire().await;
     let mut session = context.fleet.take_spare(host).await.map_err(host_failure)?;
@@ -64,7 +70,7 @@ async fn push(artifact: &Artifact, host: &HostName, context: &ApplyContext<'_>) 
     };
 
     let target = staged_path(&session, &artifact.sha256);
-    session.receive(&target, size, &artifact.sha256, &mut file, &mut progress).await.map_err(host_failure)
+    session.receive(&target, size, &digest, &mut file, &mut progress).await.map_err(host_failure)
 }
 
 fn host_failure(error: HostError) -> StageFailure {
@@ -78,11 +84,41 @@ fn host_failure(error: HostError) -> StageFailure {
     }
 }
 
-/// The archive from its start, and its size.
-async fn open(
+/// An archive from its start, and its size.
+type Opened = (Box<dyn AsyncRead + Send + Unpin>, u64);
+
+/// Copies a folder of another host to this machine, and checks it like any other archive. Also returns its digest.
+async fn download(
     artifact: &Artifact,
+    from: &HostName,
     context: &ApplyContext<'_>,
-) -> Result<(Box<dyn AsyncRead + Send + Unpin>, u64), StageFailure> {
+) -> Result<(Opened, Sha256Digest), StageFailure> {
+    let failure = |error: &dyn Display| StageFailure {
+        error: tr!("cannot copy {}: {error}", "无法复制 {}：{error}", artifact.title()),
+        output: String::new(),
+        kind: FailureKind::Artifact(None),
+    };
+    let mut file = tokio::fs::File::from_std(tempfile::tempfile().map_err(|error| failure(&error))?);
+    let sent =
+        async { context.fleet.open(from, &Silent).await?.send_folder(&artifact.source, &mut file).await };
+    sent.await.map_err(|error| failure(&error.message))?;
+
+    let mut file = file.into_std().await;
+    let checked = tokio::task::spawn_blocking(move || {
+        let size = file.stream_position()?;
+        file.rewind()?;
+        read_tar(BufReader::new(&file), Limits::DATABASE, |_, _| Ok(())).map_err(io::Error::other)?;
+        file.rewind()?;
+        let digest = digest_reader(&file)?;
+        file.rewind()?;
+        Ok::<_, io::Error>((file, size, digest))
+    });
+    let (file, size, digest) =
+        checked.await.map_err(|error| failure(&error))?.map_err(|error| failure(&error))?;
+    Ok(((Box::new(tokio::fs::File::from_std(file)), size), digest))
+}
+
+async fn open(artifact: &Artifact, context: &ApplyContext<'_>) -> Result<Opened, StageFailure> {
     if let Some(parcel) = parcel(artifact, context.inventory) {
         let size = parcel.size();
         return Ok((Box::new(parcel.stream()), size));

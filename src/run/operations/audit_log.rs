@@ -21,8 +21,6 @@ use crate::run::random_name;
 use crate::services::backup::{self, AUDIT_LOG, NEWEST};
 
 const DATABASE: &str = "questdb.tar.gz";
-/// QuestDB has a file for each column of each partition, so the database has far more members than the archive around it.
-const DATABASE_LIMITS: Limits = Limits { entries: 500_000, ..LIMITS };
 /// A file takes whole blocks of this many bytes.
 const BLOCK: u64 = 4096;
 
@@ -147,7 +145,7 @@ fn check(input: impl Read) -> Result<AuditLogContent, ArchiveProblem> {
 /// Checks the archive of the database, including the checksum of gzip.
 fn unpacked_size(content: &mut dyn Read) -> Result<u64, ArchiveProblem> {
     let mut size = 0;
-    read_tar(MultiGzDecoder::new(content), DATABASE_LIMITS, |member, content| {
+    read_tar(MultiGzDecoder::new(content), Limits::DATABASE, |member, content| {
         if member.starts_with("db/") {
             size +=
                 io::copy(content, &mut io::sink()).map_err(|error| corrupt(&error))?.next_multiple_of(BLOCK);

@@ -126,6 +126,10 @@ pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
     let works =
         observed.is_some_and(|observed| has_tables(observed) && observed.health.audit_table.is_none());
 
+    let has_moved = !observed.is_some_and(has_tables)
+        && builder.predicted(&questdb.host).is_some_and(has_table)
+        && builder.observed.reached().any(|other| other.manifest.contains_key(HAD_TABLE));
+
     let mut job = builder.job(KUBOARD_AUDIT_TABLE_JOB, STAGE, &questdb.host);
     job.after(creator);
     if creator.is_some() {
@@ -138,7 +142,7 @@ pub fn await_table(builder: &mut PlanBuilder<'_>, creator: Option<&JobId>) {
         ];
         let check = Procedure::new(TABLE, include_str!("audit_table.sh"), args);
         job.call(ResourceId::new("questdb", "table"), check, Reason::Missing, Risk::None, limits::UNIT);
-    } else if works {
+    } else if works || has_moved {
         job.forget(NO_TABLE, Reason::Needed(tr!("the table exists", "表已存在")));
         job.record(HAD_TABLE, "yes");
     }

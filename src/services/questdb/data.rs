@@ -5,7 +5,6 @@ use crate::codes::{QUESTDB_BEGINS_EMPTY, QUESTDB_DATA_MISSING, QUESTDB_FOREIGN_D
 use crate::facts::manifest::Setting;
 use crate::facts::model::{Active, HostFacts};
 use crate::facts::service::QuestdbFacts;
-use crate::inventory::Inventory;
 use crate::inventory::model::Questdb;
 use crate::inventory::ports::QUESTDB_PORT;
 use crate::language::{choose, tr};
@@ -16,6 +15,7 @@ use crate::services::Service;
 use crate::services::common::directories::DataDirectory;
 use crate::services::common::names::SERVED as REPLICA_SERVED;
 use crate::services::questdb::names::{CLAIMED, FORMATS, OWNER, SERVED, UNIT, UNIT_FILE};
+use crate::services::questdb::{lost, moving};
 
 /// Severity, code, message and hint of a finding.
 type FindingParts = (Severity, &'static str, String, String);
@@ -232,35 +232,20 @@ fn missing(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
     Some((Severity::Blocked, QUESTDB_DATA_MISSING, message, hint))
 }
 
-/// An audit log that exists elsewhere or was lost: QuestDB moves to another host, or its machine was replaced.
+/// An audit log that was lost: its host is unreachable, or its machine was replaced.
 fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
-    if at.has_data() || at.is_claimed() {
+    if at.has_data() || at.is_claimed() || moving::source(at.builder, at.questdb).is_some() {
         return None;
     }
 
     let (dir, host, inventory) = (at.dir(), &at.questdb.host, at.builder.inventory);
-    let others = inventory.hosts.keys().filter(|other| *other != host);
-    let unreachable = others.clone().find(|other| at.builder.observed.host(other).is_none());
-    let previous = others
-        .clone()
-        .find_map(|old| Some((old, at.builder.observed.host(old)?.manifest.get(SERVED)?.clone())));
+    let unreachable = inventory.hosts.keys().find(|other| at.builder.observed.host(other).is_none());
     let mut replicas = inventory.kuboard.hosts.iter().filter_map(|replica| at.builder.observed.host(replica));
 
-    let (message, hint) = if let Some((old, old_dir)) = previous {
-        (
-            tr!(
-                "{host} will start with an empty audit log. The existing log is on {old}, in {old_dir}/db.",
-                "{host} 将从空的审计日志开始。现有的审计日志在 {old} 的 {old_dir}/db 中。"
-            ),
-            tr!(
-                "to keep the log there, {}\nor copy the log after this run. For the steps, see `kuboard-ha explain questdb.begins-empty`",
-                "要把它留在那里，{}\n或者在本次运行之后复制它。步骤见 `kuboard-ha explain questdb.begins-empty`",
-                WayOut::set("questdb.host", old)
-            ),
-        )
-    } else if !replicas.any(has_audit_log) {
+    if !replicas.any(has_audit_log) {
         return None;
-    } else if let Some(old) = unreachable {
+    }
+    let (message, hint) = if let Some(old) = unreachable {
         (
             tr!(
                 "{host} will start with an empty audit log. The existing log may be on {old}, which is unreachable.",
@@ -284,17 +269,12 @@ fn starts_empty(at: &DataLocation<'_, '_>) -> Option<FindingParts> {
         )
     };
 
-    Some((Severity::Warning, QUESTDB_BEGINS_EMPTY, message, hint + off_site_hint(inventory)))
-}
-
-fn off_site_hint(inventory: &Inventory) -> &'static str {
-    if !inventory.backup.audit_log || inventory.backup.copy_to.is_none() {
-        return "";
-    }
-    choose(
-        "\nto start from an off-site copy instead, restore a copy that has `audit-log` in its name:\n  kuboard-ha up --restore FILE --identity key.txt",
-        "\n也可以恢复名称中带 `audit-log` 的异地备份：\n  kuboard-ha up --restore FILE --identity key.txt",
-    )
+    Some((
+        Severity::Warning,
+        QUESTDB_BEGINS_EMPTY,
+        message,
+        hint + &lost::off_site_hint(inventory, at.builder.observed),
+    ))
 }
 
 /// Whether a replica has worked with an audit log. A first run writes its settings before QuestDB has started.

@@ -1,5 +1,5 @@
 # Sets the present database aside, and puts the unpacked one in its place. It is one step, so that no interruption leaves QuestDB stopped.
-# Arguments: data_dir, unit, claimed and restored (entries of the manifest), value (of `restored`), aside (a name).
+# Arguments: data_dir, unit, claimed and entry (entries of the manifest), value (of `entry`), id (of the old records; empty for that of the run).
 [ -d "$data_dir/aside-import/db" ] || fail "$data_dir/aside-import/db is missing: run the same command again"
 record "$claimed" "$data_dir"
 state=$(systemctl is-active "$unit") || true
@@ -15,6 +15,6 @@ esac
 as_owner "$data_dir" '
 	umask 077
 	if [ -e db ]; then mkdir -p "$1" && mv -T db "$1/db" || exit; fi
-	mv -T aside-import/db db && rmdir aside-import' "$aside" || fail "the owner of $data_dir cannot move its database: ls -la $data_dir"
+	mv -T aside-import/db db && rmdir aside-import' "aside-${id:-$RUN}" || fail "the owner of $data_dir cannot move its database: ls -la $data_dir"
 sync "$data_dir"
-record "$restored" "$value"
+record "$entry" "$value"

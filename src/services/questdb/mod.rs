@@ -7,6 +7,8 @@ mod check;
 mod data;
 mod effects;
 mod import;
+mod lost;
+mod moving;
 mod names;
 mod plan;
 mod profile;

@@ -27,7 +27,7 @@ use crate::services::questdb::names::{
     SYSCTL_FILE, SYSCTLS, TABLE, UNIT, UNIT_FILE, USER,
 };
 use crate::services::questdb::requests::ready;
-use crate::services::questdb::{adoption, check, data};
+use crate::services::questdb::{adoption, check, data, lost, moving};
 use crate::services::{Service, access, load_balancer, recovery};
 use crate::shell::{PGWIRE, Procedure, quote};
 use crate::template;
@@ -46,6 +46,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let Some(questdb) = builder.inventory.questdb.as_ref() else { return };
     let host = &questdb.host;
     builder.stage(STAGE, "QuestDB");
+    lost::report(builder, questdb);
     let password = password(builder, questdb);
     for job in password.values() {
         builder.provide(Milestone::AuditPassword, job.clone());
@@ -66,6 +67,7 @@ pub fn plan(builder: &mut PlanBuilder<'_>) {
     let mut before =
         vec![admitted, prepare(builder, questdb), install(builder, questdb, &artifact, &directory)];
     before.extend(password.get(host).cloned());
+    before.extend(moving::plan(builder, questdb, &before));
     before.extend(load_balancer::users_of_health_page(builder));
     let started = start(builder, questdb, ServiceFiles { unit, env }, starts_empty, &before);
     builder.provide(Milestone::AuditReady, started);

@@ -1,5 +1,6 @@
 //! Puts a backup of the audit log in the place of the present records, which are set aside.
 
+use super::moving;
 use super::names::{CLAIMED, OWNER, UNIT};
 use super::plan::{STAGE, prepare};
 use super::requests::{probe, ready};
@@ -33,6 +34,10 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
         return builder.find(unreachable(questdb));
     };
 
+    if let Some((old, _)) = moving::source(builder, questdb) {
+        return builder.find(moving::refuse_restore(&old, &questdb.host));
+    }
+
     let name = archive.backup.name.as_str();
     let has_data = observed.questdb.as_ref().is_some_and(|facts| facts.has_data);
     let last = observed.manifest.get(RESTORED).and_then(|value| value.split_once(' '));
@@ -55,7 +60,8 @@ pub(crate) fn plan(builder: &mut PlanBuilder<'_>) {
     let mut job = builder.job("questdb.restore", STAGE, &questdb.host);
     job.after([&prepared]);
     unpack(&mut job, questdb, archive);
-    exchange(&mut job, questdb, &request.id, name, has_data);
+    let title = tr!("replace the audit log with the backup", "用备份替换审计日志");
+    exchange(&mut job, questdb, (RESTORED, &format!("{} {name}", request.id)), &request.id, title);
     if let Some(answers) = answers
         && observed.runs(UNIT)
     {
@@ -82,15 +88,23 @@ fn unpack(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, archive: &AuditLogArc
     job.call(ResourceId::new("questdb", "data"), procedure, reason, Risk::None, limits::COPY);
 }
 
-fn exchange(job: &mut JobBuilder<'_, '_>, questdb: &Questdb, id: &str, name: &str, has_data: bool) {
+/// Adds the step that puts the unpacked database in place, and records this entry. The present one goes to `aside-ID`.
+pub(super) fn exchange(
+    job: &mut JobBuilder<'_, '_>,
+    questdb: &Questdb,
+    (entry, value): (&str, &str),
+    id: &str,
+    title: String,
+) {
+    let has_data = job.predicted().and_then(|host| host.questdb.as_ref()).is_some_and(|facts| facts.has_data);
     let args = [
         ("data_dir", questdb.data_dir.clone()),
         ("unit", UNIT.to_owned()),
         ("claimed", CLAIMED.to_owned()),
-        ("restored", RESTORED.to_owned()),
-        ("value", format!("{id} {name}")),
-        ("aside", format!("aside-{id}")),
-        (TITLE, tr!("replace the audit log with the backup", "用备份替换审计日志")),
+        ("entry", entry.to_owned()),
+        ("value", value.to_owned()),
+        ("id", id.to_owned()),
+        (TITLE, title),
     ];
     let procedure = Procedure::new(EXCHANGE, include_str!("exchange.sh"), args);
     let (why, risk) = if has_data {
@@ -201,7 +215,8 @@ pub(super) fn effects(step: &Step, observed: &mut HostFacts) {
     }
     let Action::Call(Procedure { name: EXCHANGE, args, .. }) = &step.action else { return };
     observed.manifest.insert(CLAIMED.to_owned(), args["data_dir"].clone());
-    observed.manifest.insert(RESTORED.to_owned(), args["value"].clone());
+    observed.manifest.insert(args["entry"].clone(), args["value"].clone());
+    observed.health.audit_table = None;
 
     let questdb = observed.questdb.get_or_insert_default();
     (questdb.has_data, questdb.has_tables, questdb.unreadable) = (true, true, false);
