@@ -14,6 +14,7 @@ mod access_and_metrics;
 mod adopt;
 mod argv;
 mod audit_log;
+mod audit_records;
 mod backups;
 mod browser;
 mod bundle_and_restores;

@@ -11,6 +11,7 @@ const USER: &str = "after-the-first-down";
 #[ignore = "needs root and Docker"]
 fn hints_lead_out() {
     let lab = Lab::boot_on("ways_out", "10.99.50", Image::Full, Some("2G"), "three", |text| text);
+    let first_inventory = lab.inventory.text();
     let mut course = Course::new(&lab);
     course.must("up builds the cluster", built);
     course.step("the last reachable replica is not removed", last_replica);
@@ -27,6 +28,12 @@ fn hints_lead_out() {
     course.step("a retention ignores a clock that jumps", crate::retention::ignores_a_clock_that_jumps);
     course.step("a retention frees a full disk", crate::retention::frees_full_disk);
     course.step("a table without partitions gets no retention", crate::retention::needs_partitions);
+    course.must("new hosts for the audit log", |lab| {
+        lab.renew();
+        lab.inventory.write(&first_inventory);
+        built(lab);
+    });
+    crate::audit_records::scenarios(&mut course);
     course.end();
 }
 
