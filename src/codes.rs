@@ -37,6 +37,7 @@ pub(crate) const ETCD_FOREIGN_DATA: &str = "etcd.foreign-data";
 pub(crate) const ETCD_HARMFUL_SETTING: &str = "etcd.harmful-setting";
 pub(crate) const ETCD_LOST_QUORUM: &str = "etcd.lost-quorum";
 pub(crate) const ETCD_NO_TLS: &str = "etcd.no-tls";
+pub(crate) const ETCD_TORN_WAL: &str = "etcd.torn-wal";
 pub(crate) const ETCD_NO_MARGIN: &str = "etcd.no-margin";
 pub(crate) const ETCD_PEERS_UNREACHABLE: &str = "etcd.peers-unreachable";
 pub(crate) const ETCD_PROXY_CUT_OFF: &str = "etcd.proxy-cut-off";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::apply::{ApplyOutcome, FailedStep};
 use super::outcome::{Outcome, RunError, RunResult, losses};
-use crate::codes::{BALANCER_NO_HTTPS, BALANCER_NO_REDIRECT, ETCD_AMNESIAC};
+use crate::codes::{BALANCER_NO_HTTPS, BALANCER_NO_REDIRECT, ETCD_AMNESIAC, ETCD_TORN_WAL};
 use crate::facts::Facts;
 use crate::host::cancel::Cancel;
 use crate::plan::model::{Finding, Plan, Planning, Risk};
@@ -108,7 +108,7 @@ pub async fn converge(
 
         // A lost connection or another run can cause one round without changes. Two mean that there is no progress.
         rounds_without_changes = if applied.changed == 0 { rounds_without_changes + 1 } else { 0 };
-        if !has_found_lost_log && outcome.failed.iter().all(shows_lost_log) {
+        if !has_found_lost_log && outcome.failed.iter().all(shows_bad_log) {
             has_found_lost_log = !outcome.failed.is_empty();
             outcome.failed.clear();
         }
@@ -133,9 +133,10 @@ fn https_obstacles(planning: &Planning) -> impl Iterator<Item = &Finding> {
     planning.findings.iter().filter(move |finding| codes.contains(&finding.code.as_str()))
 }
 
-/// Only its start shows that a member has returned with older data, as from a snapshot of its host. The next plan replaces it.
-fn shows_lost_log(failed: &FailedStep) -> bool {
-    failed.cause.as_ref().is_some_and(|cause| cause.code == ETCD_AMNESIAC)
+/// Only its start shows that a member has returned with older data, as from a snapshot of its host, or that its log is torn. The next plan
+/// replaces or repairs it.
+fn shows_bad_log(failed: &FailedStep) -> bool {
+    failed.cause.as_ref().is_some_and(|cause| cause.code == ETCD_AMNESIAC || cause.code == ETCD_TORN_WAL)
 }
 
 impl Outcome {

@@ -89,6 +89,7 @@ mod slow_disk;
 mod starved;
 mod take_over;
 mod tool;
+mod torn_wal;
 mod torture;
 mod turned_off;
 mod turns;

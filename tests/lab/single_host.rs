@@ -34,6 +34,7 @@ fn one_machine_from_files_with_a_password() {
         slow_disk::status_warns_from_metrics(lab, HOST);
     });
     course.step("a member is restarted despite the start limit of systemd", start_limit);
+    course.step("a torn WAL record is repaired, and other damage is refused", crate::torn_wal::single_member);
     course.step("the host reboots", reboot);
     course.end();
 }

@@ -16,6 +16,7 @@ use crate::language::{choose, tr};
 pub fn cause(inventory: &Inventory, evidence: &Evidence) -> Option<Cause> {
     let dir = &inventory.etcd.data_dir;
     membership(inventory, evidence)
+        .or_else(|| super::torn_wal::cause(evidence))
         .or_else(|| data(dir, evidence))
         .or_else(|| alarm(inventory, evidence))
         .or_else(|| settings(evidence))
@@ -145,6 +146,7 @@ fn data(dir: &str, evidence: &Evidence) -> Option<Cause> {
     );
 
     if evidence.says(&[
+        super::torn_wal::DAMAGED,
         "walpb: crc mismatch",
         "wal: crc mismatch",
         "max entry size limit exceeded",

@@ -41,6 +41,10 @@ fn messages_of_etcd_are_recognised() {
             "wal: max entry size limit exceeded, recBytes: 24866934413088856, fileSize(64000000) - offset(0) - padBytes(0) = entryLimit(64000000)",
             "etcd.corrupt-wal",
         ),
+        (
+            "wal: max entry size limit exceeded, recBytes: 908, fileSize(64000000) - offset(63999800) - padBytes(4) = entryLimit(196)",
+            "etcd.torn-wal",
+        ),
         ("wal: file not found", "etcd.corrupt-wal"),
     ] {
         let found = of(&fatal(error)).unwrap_or_else(|| panic!("{error}"));

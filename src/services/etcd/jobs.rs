@@ -215,7 +215,7 @@ impl EtcdPlanner<'_, '_> {
         let restarts = !is_healthy && !may_serve && (!runs || self.difference_at_start(host).is_some());
         // If the unit file was deleted, systemd reports the unit as not loaded although etcd still runs.
         let serves = runs && (is_healthy || may_serve);
-        (!view.is_started() && !serves) || !view.has_wal() || restarts
+        (!view.is_started() && !serves) || !view.has_wal() || restarts || view.has_torn_wal()
     }
 
     /// Returns what a restart before the rolling update would change.
@@ -333,7 +333,8 @@ impl EtcdPlanner<'_, '_> {
 
     fn start_with_data(&mut self, host: &HostName, configured: &[JobId]) -> JobId {
         let data_dir = self.builder.inventory.etcd.data_dir.clone();
-        let change = self.start_or_restart(host);
+        let is_torn = MemberView::of(self.builder.inventory, &self.builder.facts, host).has_torn_wal();
+        let change = if is_torn { UnitChange::StartNoBlock } else { self.start_or_restart(host) };
         let differs = self.difference_at_start(host);
         let args = [("port", self.builder.inventory.etcd.client_port.to_string())];
         let unhealthy = Procedure::new("etcd.unhealthy", with_health!("sh/guard_unhealthy.sh"), args);
@@ -351,6 +352,9 @@ impl EtcdPlanner<'_, '_> {
         let reason = Reason::Differs(differs.unwrap_or_else(|| "stopped -> started".to_owned()));
         if adoption::has_root_data(&job) {
             adoption::own_data(&mut job, risk);
+        }
+        if is_torn {
+            super::torn_wal::repair(&mut job);
         }
         job.unit(UNIT, change, &STAMP, reason, risk, limits::QUICK);
         job.done()

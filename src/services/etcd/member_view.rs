@@ -7,6 +7,8 @@ use crate::inventory::{Inventory, Service};
 use crate::language::choose;
 use crate::resource::HostName;
 
+const TORN_WAL: &str = "torn-wal";
+
 /// The facts of a member host.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MemberView<'a> {
@@ -140,8 +142,17 @@ impl<'a> MemberView<'a> {
         self.etcd?.complaints.iter().find_map(|complaint| match complaint.as_str() {
             "corrupt-database" => Some(choose("its database is damaged", "它的数据库已损坏")),
             "corrupt-wal" => Some(choose("its write-ahead log is damaged", "它的预写日志已损坏")),
+            TORN_WAL => Some(choose(
+                "the last record of its write-ahead log is torn",
+                "它的预写日志中最后一条记录不完整",
+            )),
             _ => None,
         })
+    }
+
+    /// Whether the damage looks like a torn record, which `up` repairs.
+    pub fn has_torn_wal(&self) -> bool {
+        self.etcd.is_some_and(|etcd| etcd.complaints.iter().any(|complaint| complaint == TORN_WAL))
     }
 
     /// Whether systemd has started the unit or is starting it.

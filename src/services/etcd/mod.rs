@@ -55,6 +55,7 @@ mod stopped_cluster;
 #[cfg(test)]
 mod testing;
 pub(crate) mod tls;
+mod torn_wal;
 mod upgrade;
 mod wal;
 

@@ -24,7 +24,8 @@ impl FindingContext<'_> {
         let mut hosts = self.assessment.hosts(|state| {
             matches!(state, MemberState::Healthy | MemberState::Stopped | MemberState::Unhealthy { .. })
         });
-        hosts.retain(|host| self.view(host).and_then(MemberView::damage).is_none());
+        hosts
+            .retain(|host| self.view(host).is_none_or(|view| view.damage().is_none() || view.has_torn_wal()));
         hosts
     }
 

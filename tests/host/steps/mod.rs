@@ -12,6 +12,7 @@ mod ours;
 mod packages;
 mod retention;
 mod symlinks;
+mod torn_wal;
 mod way_in;
 
 use std::collections::BTreeMap;

@@ -48,6 +48,7 @@ fn states_of_etcd() {
     course.step("a member boots without its disk", mount::one);
     course.step("the disks of all members are not mounted", mount::all);
     course.step("two of three members are stopped", member::two_stopped);
+    course.step("two of three members have a torn WAL record", crate::torn_wal::two_of_three);
     course.step("a data directory was copied from another cluster", foreign::data_of_other_cluster);
     course.step("a member formed a second cluster because of a wrong `new`", foreign::second_cluster);
     course.step("a wiped member started before `up` and lost its Raft log", member::wiped_and_restarted);

@@ -63,6 +63,7 @@ if [ "$load" = loaded ] && [ "$active/$sub" != active/running ] && [ "$active" !
 		-e 's/.*no space left on device.*/complaint disk-full/p' \
 		-e 's/.*\(snap: crc mismatch\|failed to recover v3 backend\|failed to find database snapshot\).*/complaint corrupt-database/p' \
 		-e 's/.*\(freepages: failed to get\|panic: .*[Pp]age \|invalid database\|file size too small\).*/complaint corrupt-database/p' \
+		-e 's/.*max entry size limit exceeded, recBytes: [0-9]\{1,7\},.*/complaint torn-wal/p' \
 		-e 's/.*\(crc mismatch\|max entry size limit\|wal: file not found\|wal: slice bounds\).*/complaint corrupt-wal/p' \
 		-e 's/.*server version is lower than determined cluster version.*/complaint newer-data/p' \
 		-e 's/.*detected disallowed .*v2.*/complaint v2-data/p' \
