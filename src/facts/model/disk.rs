@@ -21,7 +21,7 @@ pub struct Mount {
     pub kind: String,
     /// Mount options.
     pub options: BTreeSet<String>,
-    /// Free bytes for root.
+    /// Free bytes, without those that are reserved for root.
     pub free: u64,
     /// Free inodes; `None` if the file system has no fixed number.
     pub free_inodes: Option<u64>,

@@ -180,6 +180,11 @@ impl<'a> MemberView<'a> {
         self.reached?.mounts.get(self.data_dir).map(disk_id)
     }
 
+    /// The free space on the disk of the data directory.
+    pub fn free_bytes(&self) -> Option<u64> {
+        Some(self.reached?.mounts.get(self.data_dir)?.free)
+    }
+
     /// Compares the disk with the recorded one.
     pub fn disk(&self) -> Disk {
         let (Some(recorded), Some(observed)) = (self.entry(DISK), self.disk_id()) else { return Disk::Same };

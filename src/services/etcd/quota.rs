@@ -42,8 +42,10 @@ pub(super) fn make_room(builder: &mut PlanBuilder<'_>) -> bool {
 
     let url = |host| Listeners::kept(inventory, builder.observed, host).client_url(inventory, host);
     let urls: Vec<String> = answering.iter().map(|view| url(view.host)).collect();
+    let free: Vec<String> = answering.iter().map(|view| view.free_bytes().unwrap_or(0).to_string()).collect();
     let args = [
         ("members", urls.join(" ")),
+        ("free", free.join(" ")),
         ("tls", certificates::etcdctl_options()),
         ("etcdctl", format!("{CURRENT}/etcdctl")),
         ("quota", quota(inventory).to_string()),

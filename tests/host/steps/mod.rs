@@ -5,6 +5,7 @@
 mod archives;
 mod hand_edits;
 mod installed;
+mod make_room;
 mod members;
 mod observe;
 mod originals;
