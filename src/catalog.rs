@@ -86,25 +86,23 @@ const DOCKER: &[(&str, &str, &str)] = &[
     ("29.7.2", "803d433f226db4776e1768fd319fc6c6e4935a456acf84fcc0080818b854bc8f", "43d143448adf2c2787704e7d7704fd6d62d367a54c5edaef0a3f75509cb0938d"),
 ];
 
-/// `(fixed in patch, bug)`, from etcd's CHANGELOG-3.5: bugs that lose or corrupt data, or are security holes.
+/// `(fixed in patch, bug)`, from etcd's CHANGELOG-3.5: bugs that lose or corrupt data, or give Kuboard wrong answers.
+///
+/// Other bugs cannot affect a Kuboard cluster: it does not use etcd's authentication, only listed hosts can connect, and `up` avoids the
+/// bugs in membership changes.
 #[rustfmt::skip]
 const ETCD_FIXES: &[(u32, Text)] = &[
     (3, Text("a crash may leave a member with inconsistent data", "崩溃可能使成员的数据不一致")),
-    (4, Text("a member with authentication enabled panics on start", "启用认证的成员启动时会 panic")),
     (5, Text("a single member may lose acknowledged writes", "单个成员可能丢失已确认的写入")),
     (6, Text("a crash during defragmentation may corrupt the revision", "碎片整理时崩溃可能损坏 revision")),
-    (7, Text("a torn last WAL record is not repaired", "不会修复写了一半的最后一条 WAL 记录")),
-    (8, Text("CVE-2021-28235: passwords leak through the debug interface", "CVE-2021-28235：密码会经调试接口泄露")),
-    (9, Text("CVE-2023-32082: lease keys are readable without permission", "CVE-2023-32082：无需权限即可读取租约的键")),
-    (10, Text("HTTP/2 rapid reset exhausts the server", "HTTP/2 快速重置会耗尽服务器资源")),
+    (7, Text("a torn last WAL record stops a member until `up` repairs it", "最后一条 WAL 记录不完整时，成员要等 `up` 修复后才能启动")),
+    (8, Text("a watch may repeat events or go back in time", "watch 可能重复发送事件或回退到较早的 revision")),
     (13, Text("watch events may be lost", "watch 事件可能丢失")),
     (14, Text("the revision may decrease after a panic", "panic 之后 revision 可能变小")),
     (17, Text("a transaction may be only partly applied", "事务可能只执行一部分")),
+    (18, Text("a watch may miss a deletion", "watch 可能漏掉删除事件")),
     (23, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
-    (26, Text("the promotion of a member may be lost", "成员的提升可能丢失")),
-    (28, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
-    (30, Text("a dead member cannot be replaced unless it is removed first", "不先移除宕机的成员就无法替换它")),
-    (33, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
+    (28, Text("a read may return outdated data after a pause or a leader change", "进程暂停或 leader 切换后，读取可能返回旧数据")),
 ];
 
 /// Upstream does not recommend 3.5.0 to 3.5.2 for production.
@@ -115,9 +113,7 @@ const ETCD_REFUSED_BELOW: u32 = 3;
 const ETCD_3_6_FIXES: &[(u32, Text)] = &[
     (4, Text("a member that was promoted from a learner may fail to start", "由 learner 提升的成员可能无法启动")),
     (5, Text("a snapshot applied during defragmentation may corrupt the database", "碎片整理期间应用快照可能损坏数据库")),
-    (9, Text("CVE-2026-33413 and CVE-2026-33343: authorization can be bypassed", "CVE-2026-33413 和 CVE-2026-33343：可以绕过授权")),
-    (11, Text("a dead member cannot be replaced unless it is removed first", "不先移除宕机的成员就无法替换它")),
-    (14, Text("GHSA-6vch-q96h-7gc3: a security hole in TLS listeners", "GHSA-6vch-q96h-7gc3：TLS 监听器有安全漏洞")),
+    (9, Text("a read may return outdated data after a pause or a leader change", "进程暂停或 leader 切换后，读取可能返回旧数据")),
 ];
 
 /// Earlier releases cannot always determine their storage version, which an upgrade and a rollback wait for.
@@ -197,7 +193,7 @@ pub struct Advisory {
     pub better: String,
 }
 
-/// The known bugs of an etcd version; `None` for the newest known release of 3.5 and 3.6, and for other minor versions.
+/// The known bugs of an etcd version; `None` if it has none that can affect Kuboard, and for other minor versions than 3.5 and 3.6.
 pub fn advisory(version: &str) -> Option<Advisory> {
     let version = EtcdVersion::parse(version)?;
     let minor = version.known_minor()?;
@@ -360,13 +356,13 @@ mod tests {
         let manual = advisory("3.5.6").unwrap();
         assert!(!manual.refused && manual.reason.starts_with("a torn last WAL record"), "{}", manual.reason);
         assert_eq!(manual.better, newest_etcd());
-        assert_eq!(advisory("3.5.28").unwrap().reason.matches("fixed in").count(), 2);
+        assert_eq!(advisory("3.5.22").unwrap().reason.matches("fixed in").count(), 2);
         assert!(advisory("3.6.4").unwrap().refused && !advisory("3.6.5").unwrap().refused);
         assert_eq!(advisory("3.6.8").unwrap().better, Minor::V3_6.newest().to_string());
-        for affected in ["3.5.32", "3.6.13"] {
-            assert!(advisory(affected).unwrap().reason.contains("TLS listeners"), "{affected}");
+        for affected in ["3.5.27", "3.6.8"] {
+            assert!(advisory(affected).unwrap().reason.contains("outdated data"), "{affected}");
         }
-        for fine in ["3.5.33", "3.5.99", "3.6.14", "3.7.0", "3.5.06", "3.5.", "3.5.x"] {
+        for fine in ["3.5.28", "3.5.99", "3.6.9", "3.7.0", "3.5.06", "3.5.", "3.5.x"] {
             assert_eq!(advisory(fine), None, "{fine}");
         }
     }
