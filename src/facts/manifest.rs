@@ -25,6 +25,7 @@
 //! | `stopped by` | the id of the last shutdown, its time, and who started it |
 //! | `backup before-stop` | the id of the shutdown that has its backup, then `early` if a replica was unreachable |
 //! | `etcd members` | the members at the last stop, until they run again |
+//! | `etcd removed` | the ids of the members that `up` has removed |
 //! | `setting NAME` | a [`Setting`] at the last uninstallation |
 //! | `shown CODE` | the digest of a finding that `up` has shown |
 //! | `backup restore`, `rotation SECRET`, `adoption begun` | operations in format 2; they are read and then removed |

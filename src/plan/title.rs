@@ -135,6 +135,7 @@ fn record_title(entry: &str, value: &str) -> String {
     let known = match (entry, value) {
         ("etcd bootstrap", _) => choose("record the initial etcd members", "记录 etcd 首次启动时的成员"),
         ("etcd cluster-id", _) => choose("record the etcd cluster ID", "记录 etcd 集群的 ID"),
+        ("etcd removed", _) => choose("record that the member was removed", "记录该成员已被移除"),
         ("etcd disk", _) => choose("record which disk holds the etcd data", "记录 etcd 数据所在的磁盘"),
         ("questdb claimed", _) => choose("record QuestDB's data directory", "记录 QuestDB 的数据目录"),
         ("questdb served", _) => choose("record that QuestDB works", "记录 QuestDB 已可用"),

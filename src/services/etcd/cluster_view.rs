@@ -66,7 +66,11 @@ impl<'a> ClusterView<'a> {
             recorded: views.iter().filter_map(MemberView::recorded_cluster).collect(),
             published: peers.flat_map(|view| view.published.iter().map(String::as_str)).collect(),
             listed,
-            stopped_with: if listed.is_none() { stopped_cluster::at_last_stop(&views) } else { None },
+            stopped_with: if listed.is_none() {
+                stopped_cluster::at_last_stop(inventory, facts)
+            } else {
+                None
+            },
             served: users_are_expected(inventory, facts),
             views,
         }

@@ -1,8 +1,8 @@
-use super::super::testing::{Fixture, host, listing};
+use super::super::testing::{CLUSTER, Fixture, host, id, listing};
 use super::super::{CLUSTER_ID, config};
 use super::*;
 use crate::facts::model::{Active, Observed};
-use crate::facts::service::RunningEtcd;
+use crate::facts::service::{DataIds, RunningEtcd};
 use crate::plan::model::{Action, Severity};
 
 /// Applies the plan. The next plan must be empty.
@@ -395,4 +395,51 @@ fn no_member_restarts_without_quorum_of_the_others() {
     five.facts.without.insert(host(1));
     assert!(five.plan().1.is_empty());
     assert_eq!(five.plan().0.jobs.len(), 4);
+}
+
+#[test]
+fn torn_logs_are_repaired_and_other_damage_blocks() {
+    let with_complaint = |complaint: &str| {
+        let mut fixture = Fixture::formed(3);
+        fixture.leaderless(1);
+        for number in [2, 3] {
+            fixture.stopped(number);
+            fixture.etcd(number).complaints = vec![complaint.to_owned()];
+        }
+        fixture
+    };
+
+    let torn = with_complaint("torn-wal");
+    assert_eq!(listing(&torn.plan().0).matches("etcd:wal").count(), 2);
+    converges(&torn);
+
+    let (plan, findings) = with_complaint("corrupt-wal").plan();
+    assert!(plan.is_empty() && findings[0].code == "etcd.too-few-members", "{findings:#?}");
+}
+
+/// Three stopped members with the inventory of all three. A run that wanted only etcd1 had written its shorter list of members.
+fn stopped_during_removal() -> Fixture {
+    let mut fixture = Fixture::formed(3);
+    let inventory = fixture.inventory.clone();
+    fixture.inventory.etcd.hosts.truncate(1);
+    let (plan, _) = fixture.plan();
+    fixture.apply(&plan, usize::MAX);
+
+    fixture.inventory = inventory;
+    for (number, written) in [(1, 200), (2, 100), (3, 100)] {
+        fixture.stopped(number).capabilities.etcd.etcd_written = written;
+        fixture.etcd(number).data = Some(DataIds { cluster_id: CLUSTER.to_owned(), member_id: id(number) });
+    }
+    fixture
+}
+
+#[test]
+fn members_are_started_unless_they_were_really_removed() {
+    let started =
+        |fixture: &Fixture| jobs(fixture).iter().filter(|job| job.starts_with("etcd.start@")).count();
+    let mut fixture = stopped_during_removal();
+    assert_eq!(started(&fixture), 3);
+
+    fixture.host(1).manifest.insert("etcd removed".to_owned(), format!("{} {}", id(2), id(3)));
+    assert_eq!(started(&fixture), 1);
 }

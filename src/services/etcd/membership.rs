@@ -8,7 +8,7 @@ use super::member_view::MemberView;
 use super::preconditions::{self, LIST, PROGRESS_AND_LIST, STALLED, decimal, member_states};
 use super::repair::{VotingMembers, display_name};
 use super::rolling_update::{healthy_guard, settle_steps};
-use super::stopped_cluster::address;
+use super::stopped_cluster::{address, record_removal};
 use super::tls::Listeners;
 use super::{CLUSTER_ID, UNIT};
 use crate::facts::service::Member;
@@ -62,6 +62,7 @@ impl EtcdPlanner<'_, '_> {
         job.guard(choose("the cluster has quorum", "集群有 quorum"), safe);
         let reason = Reason::Differs(tr!("it is not in the inventory", "它不在清单中"));
         add_removal(&mut job, call, reason);
+        record_removal(&mut job, member);
         job.done()
     }
 

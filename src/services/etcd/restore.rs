@@ -165,7 +165,9 @@ pub(crate) fn set_aside(job: &mut JobBuilder<'_, '_>) {
         let resource = ResourceId::new("directory", &path);
         job.step(resource, Action::SetAside { path }, reason(), Risk::Replace, limits::START);
     }
-    for entry in [BOOTSTRAP, DISK, super::stopped_cluster::MEMBERS, CLUSTER_ID] {
+    for entry in
+        [BOOTSTRAP, DISK, super::stopped_cluster::MEMBERS, super::stopped_cluster::REMOVED, CLUSTER_ID]
+    {
         job.forget(entry, reason());
     }
 }

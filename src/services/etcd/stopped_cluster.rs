@@ -1,13 +1,14 @@
 //! The members of a cluster that does not run. It gets a quorum only among them, whatever the inventory names now.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use super::assessment::{Assessment, ClusterState, MemberState};
 use super::member_view::MemberView;
-use super::{config, member_to_save};
+use super::{config, member_to_save, peer_url};
+use crate::facts::Facts;
 use crate::facts::service::Member;
-use crate::inventory::Service;
+use crate::inventory::{Inventory, Service};
 use crate::language::tr;
 use crate::plan::builder::{JobBuilder, PlanBuilder};
 use crate::plan::model::{Finding, Severity};
@@ -16,6 +17,9 @@ use crate::services::common::placement::Placement;
 
 /// Manifest entry: the members at the last stop, in the form of `ETCD_INITIAL_CLUSTER`.
 pub(super) const MEMBERS: &str = "etcd members";
+
+/// Manifest entry: the ids of the members that `up` has removed, hexadecimal.
+pub(super) const REMOVED: &str = "etcd removed";
 
 pub(super) type Peers = BTreeMap<String, SocketAddr>;
 
@@ -38,25 +42,56 @@ pub(super) fn peers(list: &str) -> Peers {
     entries.filter_map(|(name, url)| Some((name.to_owned(), peer_address(url)?))).collect()
 }
 
-fn known_to(view: &MemberView<'_>) -> Option<String> {
+fn known_to(inventory: &Inventory, facts: &Facts, view: &MemberView<'_>) -> Option<String> {
     if !view.has_wal() || view.recorded_cluster().is_none() {
         return None;
     }
 
-    view.entry(MEMBERS).map(str::to_owned).or_else(|| configured_members(view))
+    view.entry(MEMBERS).map(str::to_owned).or_else(|| configured_members(inventory, facts, view))
 }
 
-fn configured_members(view: &MemberView<'_>) -> Option<String> {
-    config::on_disk(view.reached?)?.remove("ETCD_INITIAL_CLUSTER")
+/// The environment file drops a member before the cluster does. So a host with data of this cluster counts until its removal is recorded.
+fn configured_members(inventory: &Inventory, facts: &Facts, view: &MemberView<'_>) -> Option<String> {
+    let mut entries = vec![config::on_disk(view.reached?)?.remove("ETCD_INITIAL_CLUSTER")?];
+    let configured = peers(&entries[0]);
+    let removed = removed_ids(facts);
+
+    for other in MemberView::all(inventory, facts) {
+        let address = inventory.address(other.host);
+        let is_configured = configured.contains_key(other.host.as_str())
+            || configured.values().any(|peer| peer.ip() == address);
+        let is_unremoved = other.data().is_some_and(|data| {
+            Some(data.cluster_id.as_str()) == view.recorded_cluster()
+                && !removed.contains(data.member_id.as_str())
+        });
+        if is_unremoved && !is_configured {
+            entries.push(format!("{}={}", other.host, peer_url(inventory, other.host)));
+        }
+    }
+    Some(entries.join(","))
+}
+
+fn removed_ids(facts: &Facts) -> BTreeSet<&str> {
+    let records = facts.hosts.keys().filter_map(|host| facts.host(host)?.manifest.get(REMOVED));
+    records.flat_map(|ids| ids.split(' ')).collect()
+}
+
+/// Records that a member was removed. The record repeats those of the other hosts, because they may leave later.
+pub(super) fn record_removal(job: &mut JobBuilder<'_, '_>, member: &Member) {
+    let mut ids = removed_ids(job.facts());
+    ids.insert(&member.id);
+    let ids = Vec::from_iter(ids).join(" ");
+
+    job.record(REMOVED, &ids);
 }
 
 /// The members that the hosts with the newest data have recorded.
-pub(super) fn at_last_stop(views: &[MemberView<'_>]) -> Option<Peers> {
+pub(super) fn at_last_stop(inventory: &Inventory, facts: &Facts) -> Option<Peers> {
     let record = |view: &MemberView<'_>| {
         let age = (view.reached?.capabilities.etcd.etcd_written, view.entry(MEMBERS).is_some());
-        Some((age, known_to(view)?))
+        Some((age, known_to(inventory, facts, view)?))
     };
-    let records: Vec<_> = views.iter().filter_map(record).collect();
+    let records: Vec<_> = MemberView::all(inventory, facts).iter().filter_map(record).collect();
     let newest = records.iter().map(|(age, _)| age).max()?;
 
     Some(records.iter().filter(|(age, _)| age == newest).flat_map(|(_, members)| peers(members)).collect())
@@ -69,8 +104,11 @@ pub(crate) fn remember_members(job: &mut JobBuilder<'_, '_>) {
         return;
     }
 
-    let members =
-        if view.is_healthy() { Some(config::initial_cluster(job.inventory())) } else { known_to(&view) };
+    let members = if view.is_healthy() {
+        Some(config::initial_cluster(job.inventory()))
+    } else {
+        known_to(job.inventory(), job.facts(), &view)
+    };
     if let Some(members) = members {
         job.record(MEMBERS, &members);
     }
@@ -82,7 +120,8 @@ pub(super) fn differing(builder: &PlanBuilder<'_>, assessment: &Assessment) -> O
         return None;
     }
     let (host, _) = member_to_save(builder)?;
-    let former = peers(&known_to(&MemberView::of(builder.inventory, builder.observed, host))?);
+    let view = MemberView::of(builder.inventory, builder.observed, host);
+    let former = peers(&known_to(builder.inventory, builder.observed, &view)?);
 
     let wanted = peers(&config::initial_cluster(builder.inventory));
     let stays = |address| wanted.values().any(|other| other == address);
