@@ -242,7 +242,7 @@ fn false_reassurances(goal: &Goal, inventory: &Inventory, facts: &Facts, plannin
     let screens = screens.split_whitespace().collect::<Vec<_>>().join(" ");
 
     let (plan, is_partial) = (&planning.plan, planning.is_first_part);
-    let is_pressing = has_code(planning, &["public-", "certificate-expires", "exposed", "example-key"]);
+    let is_pressing = has_code(planning, &["public-", "certificate-expires", "exposed"]);
     let has_work = !plan.is_empty() || planning.is_blocked() || is_pressing;
     let has_warning = notices.findings.iter().any(|finding| finding.severity == Severity::Warning);
     let has_drift = !verdict.drift.is_empty() || planning.is_blocked();

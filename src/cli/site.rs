@@ -124,8 +124,10 @@ impl Site {
             }
             let error = invalid(shown, &engine::masked(&text, &problems), &problems, console.stderr_canvas());
             match engine::load_available(&text, folder_of(&arg.inventory)) {
-                Ok(loaded) => error.hint(missing_files::hint(&loaded.inventory)),
-                Err(_) => error,
+                Ok(loaded) if !loaded.inventory.backup.has_example_key() => {
+                    error.hint(missing_files::hint(&loaded.inventory))
+                }
+                _ => error,
             }
         })?;
         let advice = loaded.advice.into_iter().map(|advice| finding(shown, advice));

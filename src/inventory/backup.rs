@@ -3,6 +3,18 @@
 use serde::Serialize;
 
 use super::model::SecretSource;
+use crate::language::Text;
+
+/// The key in the README of age, which many guides repeat.
+const EXAMPLE_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+pub(crate) const EXAMPLE_KEY_PROBLEM: Text = Text(
+    "backup.encrypt_to is a published example key: you cannot decrypt the off-site copies, but someone else might",
+    "backup.encrypt_to 是公开的示例公钥：你无法解密异地备份，别人却有可能解密",
+);
+pub(crate) const EXAMPLE_KEY_HINT: Text = Text(
+    "create your own key, and specify its public key:\n  age-keygen -o key.txt",
+    "请生成自己的密钥，并填写它的公钥：\n  age-keygen -o key.txt",
+);
 
 /// The backups of etcd.
 #[derive(Clone, Debug, Serialize)]
@@ -44,6 +56,10 @@ impl BackupSettings {
             return Some(Box::new(recipient));
         }
         Some(Box::new(key.parse::<age::pq::Recipient>().ok()?))
+    }
+
+    pub(crate) fn has_example_key(&self) -> bool {
+        self.encrypt_to.as_deref().is_some_and(|key| key.eq_ignore_ascii_case(EXAMPLE_KEY))
     }
 
     /// Whether only age 1.3 or later can encrypt for the key.

@@ -39,6 +39,7 @@ mod validate;
 mod web_url;
 
 pub use backup::{BackupSettings, OffSiteFolder};
+pub(crate) use backup::{EXAMPLE_KEY_HINT, EXAMPLE_KEY_PROBLEM};
 pub use changes::{InventoryChange, changes, values};
 pub(crate) use changes::{changes_since, whole_values};
 pub use context::Context;
@@ -78,7 +79,7 @@ pub fn load(text: &str, context: &Context) -> Result<Loaded, Vec<Problem>> {
     load_text(text, context, true)
 }
 
-/// Like [`load`], but a certificate or a kubeconfig that cannot be read has an empty text.
+/// Like [`load`], but a certificate or a kubeconfig that cannot be read has an empty text, and the example key is only advised against.
 pub(crate) fn load_available(text: &str, context: &Context) -> Result<Loaded, Vec<Problem>> {
     load_text(text, context, false)
 }

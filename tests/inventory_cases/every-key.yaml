@@ -95,7 +95,7 @@ load_balancer:
 backup:
   every: 6h
   keep: 5w
-  encrypt_to: age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+  encrypt_to: age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe
   audit_log: true
   copy_to: { rclone: "s3:bucket/kuboard", config: { file: rclone.conf } }
 monitoring: { from: [10.99.16.9, 10.99.18.0/24], port: 9381 }

@@ -4,11 +4,8 @@ use crate::codes::EXAMPLE_RECIPIENT;
 use crate::inventory::problem::ValueError;
 use crate::inventory::read::{Reading, SectionReader};
 use crate::inventory::scalar;
-use crate::inventory::{BackupSettings, OffSiteFolder};
+use crate::inventory::{BackupSettings, EXAMPLE_KEY_HINT, EXAMPLE_KEY_PROBLEM, OffSiteFolder};
 use crate::language::{choose, tr};
-
-/// The key in the README of age, which many guides repeat.
-const EXAMPLE_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
 /// Reads the section.
 pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>, has_questdb: bool) -> BackupSettings {
@@ -40,19 +37,15 @@ pub(super) fn backup(reading: Reading<'_>, section: SectionReader<'_>, has_quest
         );
     }
 
-    if settings.encrypt_to.as_deref() == Some(EXAMPLE_KEY) {
-        reading.report.advise(
-            section.at("encrypt_to"),
-            EXAMPLE_RECIPIENT,
-            tr!(
-                "backup.encrypt_to is a published example key: you cannot decrypt the off-site copies, but someone else might",
-                "backup.encrypt_to 是公开的示例公钥：你无法解密异地备份，别人却有可能解密"
-            ),
-            tr!(
-                "create your own key, and specify its public key:\n  age-keygen -o key.txt",
-                "请生成自己的密钥，并填写它的公钥：\n  age-keygen -o key.txt"
-            ),
-        );
+    if settings.has_example_key() {
+        let (place, message, hint) =
+            (section.at("encrypt_to"), EXAMPLE_KEY_PROBLEM.to_string(), EXAMPLE_KEY_HINT.to_string());
+        // `status` must work on a cluster that already has this key, and the inventory that such a cluster has stored must open.
+        if reading.requires_files {
+            reading.report.problem(place, message, hint);
+        } else {
+            reading.report.advise(place, EXAMPLE_RECIPIENT, message, hint);
+        }
     }
 
     section.report_unknown_keys();

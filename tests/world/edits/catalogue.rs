@@ -59,7 +59,7 @@ impl Values {
             etcd_3_6: ("3.6.14".to_owned(), String::new()),
             questdb_without_java_digest: digest("db"),
             next_image_digest: digest("10"),
-            recipient: "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p".to_owned(),
+            recipient: "age16mc9ywxyyunsuvz5cs64c47jntfaxhc29mlpaz54usrdtgtv94fsmy9ufe".to_owned(),
         }
     }
 
