@@ -15,6 +15,12 @@ use crate::resource::HostName;
 pub struct BackupFacts {
     /// All backups. Each was proven: a temporary etcd started with it and had the right data.
     pub backups: Vec<Backup>,
+    /// Backups in which a run has found damage, as `NAME` or `audit-log/NAME`. The other lists leave them out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<String>,
+    /// Backups that were deleted in the last 7 days to make room, although they had not expired. The oldest is first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub deleted_early: Vec<String>,
     /// Why no backup succeeds, if the last one failed.
     pub failure: Option<BackupFailure>,
     /// The newest copy in another place, when this host last saw it.

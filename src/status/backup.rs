@@ -13,6 +13,7 @@ use crate::resource::HostName;
 use crate::services::backup::findings::future;
 use crate::services::backup::{age, is_in_folder, members, newest_copy};
 use crate::services::common::units;
+use crate::status::lost_backups::{LostBackups, lost_backups};
 
 const DAY: u64 = 24 * 3600;
 /// Seconds for which the first backup may fail for a temporary reason. Both services retry within this time.
@@ -34,6 +35,9 @@ pub struct BackupStatus {
     pub hosts: Vec<HostName>,
     /// Why the last backup failed, if it did: the host and the reason.
     pub failure: Option<String>,
+    /// Backups that are damaged, or were deleted early.
+    #[serde(flatten)]
+    pub lost: LostBackups,
     /// Since when no backup succeeds on that host, in seconds.
     #[serde(skip)]
     pub failing_for: u64,
@@ -184,6 +188,7 @@ pub fn backup_status(inventory: &Inventory, facts: &Facts) -> BackupStatus {
             .map(|(name, _)| name.clone())
             .collect(),
         problem: problem(inventory, facts, seconds, failure.as_ref()),
+        lost: lost_backups(inventory, facts),
         failing_for: failure.as_ref().map_or(0, |failure| failure.seconds),
         interval: interval(inventory),
         failure: failure.map(|failure| failure.text),

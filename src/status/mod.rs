@@ -6,6 +6,7 @@ mod certificate;
 mod clusters;
 mod etcd;
 mod external_etcd;
+mod lost_backups;
 mod metrics;
 #[cfg(test)]
 pub mod sample;
@@ -36,6 +37,7 @@ pub(crate) use crate::status::certificate::{CertificateStatus, GeneratedStatus};
 pub use crate::status::clusters::KubernetesStatus;
 pub use crate::status::etcd::{ClusterState, EtcdStatus, EtcdTlsStatus, MemberStatus, Quorum};
 pub use crate::status::external_etcd::{ExternalEtcdStatus, ExternalMemberStatus};
+pub use crate::status::lost_backups::{LostBackup, LostBackups};
 pub(crate) use crate::status::metrics::metrics;
 pub use crate::status::services::{BalancerStatus, KuboardStatus, PortStatus, QuestdbStatus, ReplicaStatus};
 pub use crate::status::shutdown::StoppedStatus;

@@ -24,7 +24,7 @@ use crate::run::operations::backup::FetchedBackup;
 use crate::services::backup::change::precedes;
 use crate::services::backup::{AUDIT_LOG, NEWEST, age, all, find_audit_log, members};
 use crate::services::data_history;
-use crate::status::{FurtherBackups, backup_status};
+use crate::status::{FurtherBackups, LostBackups, backup_status};
 
 const SCHEMA: &str = "kuboard-ha.backups/1";
 
@@ -37,6 +37,8 @@ struct Document<'a> {
     /// The backup that `up --restore newest` takes.
     #[serde(skip_serializing_if = "Option::is_none")]
     newest: Option<&'a str>,
+    #[serde(flatten)]
+    lost: Option<&'a LostBackups>,
     /// Hosts that may have further backups.
     unreachable: Vec<&'a HostName>,
     /// The copy on this machine.
@@ -112,6 +114,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
             cluster,
             backups: rows,
             newest,
+            lost: Some(&status.lost),
             unreachable,
             file,
             off_site,
@@ -143,6 +146,7 @@ pub(crate) fn print(site: &Site, facts: &Facts, console: &Console) -> Result<Exi
     if let Some(name) = newest {
         text += &tr!("`up --restore newest` would use {name}\n", "`up --restore newest` 会使用 {name}\n");
     }
+    text.extend(status.lost.warnings.iter().map(|warning| console.canvas().wrapped(warning)));
     for further in status.further() {
         let _ = writeln!(text, "{}", further.observed_summary(!facts.has_unreachable_host()));
     }

@@ -39,7 +39,7 @@ exit_if_saved() {
 	fi
 }
 
-# find_room KIB: a backup with a name deletes nothing, and may use the reserve.
+# find_room KIB: a backup with a name deletes nothing, and may use all free space.
 find_room() {
 	if [ -n "$name" ]; then need_room "$1" "$backups"; else make_room "$1"; fi
 }

@@ -16,8 +16,8 @@ read_manifest() {
 	installation=${entries%%:*} in_use=${entries#*:}
 }
 
-# Sets $catalog to the complete backups in $backups, without those of other installations, and $latest to the one that was taken last.
-# Backups without an identity come before generation 0.
+# Sets $catalog to the complete backups in $backups, without damaged ones and those of other installations, and $latest to the one that was
+# taken last. Backups without an identity come before generation 0.
 read_catalog() {
 	read_manifest
 	latest=
@@ -32,6 +32,7 @@ read_catalog() {
 			path = $1 "/info"
 			while ((getline line <path) > 0) if (split(line, words, " ") == 2) info[words[1]] = words[2]
 			close(path)
+			if (info["damaged"] != "") next
 			# An id such as 12e45678 must not be compared as a number.
 			if (info["taken"] !~ /^[0-9]+$/ || "id" value("installation", without_id) != "id" installation) next
 			content = (info["users"] + info["keys"] + info["rows"] > 0) ? "data" : "empty"

@@ -12,6 +12,8 @@ use crate::shell::Procedure;
 const SKEW: u64 = 900;
 /// For how many seconds an off-site copy of another installation is reported: twice the longest interval.
 const RECENT: u64 = 2 * 24 * 3600;
+/// For how many seconds a backup that was deleted early is reported.
+const WEEK: u64 = 7 * 24 * 3600;
 
 /// The probe that lists the backups of the cluster.
 pub fn probe() -> Probe {
@@ -36,6 +38,13 @@ fn read(output: &str, facts: &mut HostFacts) {
         }
     }
 
+    let damaged = files.extract_if(.., |_, lines| lines.contains_key("damaged"));
+    let damaged = damaged
+        .filter_map(|(file, _)| file.strip_suffix("/info"))
+        .filter(|folder| is_name(folder.trim_start_matches("audit-log/")))
+        .map(str::to_owned)
+        .collect();
+
     let directories = |prefix: &str| {
         let names = files.iter().filter_map(move |(file, lines)| {
             let name = file.strip_prefix(prefix)?.strip_suffix("/info")?;
@@ -54,6 +63,8 @@ fn read(output: &str, facts: &mut HostFacts) {
 
     facts.backups = BackupFacts {
         backups: directories("").into_iter().filter_map(|(name, lines)| backup(name, lines, now)).collect(),
+        damaged,
+        deleted_early: files.get("deleted-early").map(|lines| deleted_early(lines, now)).unwrap_or_default(),
         failure: failure("failed"),
         newest_copy: files.get("copy-newest").and_then(|lines| copy(lines, now)),
         copy_failure: failure("copy-failed"),
@@ -70,6 +81,13 @@ fn read(output: &str, facts: &mut HostFacts) {
         future: files.iter().flat_map(|(file, lines)| future(file, lines, now)).map(str::to_owned).collect(),
         foreign_copy: foreign.filter(|copy| copy.age < RECENT).min_by_key(|copy| copy.age),
     };
+}
+
+/// `20261217T055600Z-etcd2 1797486960`: the backup, and when it was deleted.
+fn deleted_early(lines: &Lines<'_>, now: u64) -> Vec<String> {
+    let recent =
+        lines.keys().filter(|name| is_name(name) && age(lines, name, now).is_some_and(|age| age < WEEK));
+    recent.map(|name| (*name).to_owned()).collect()
 }
 
 /// The names with a future date in one file: `NAME`, `audit-log/NAME` or `STORAGE:FOLDER/FILE`.

@@ -6,7 +6,7 @@ for backup_kind in backups audit-log; do
 	# The scripts of formats 2 and 3 write these files beside the backups.
 	[ -d "$backup_notes" ] || backup_notes=${backup_kind#backups}/
 	[ "$backup_notes" != / ] || backup_notes=
-	for backup_note in failed copy-failed copy-newest copy-dates copy-foreign copy-audit-log; do set -- "$@" "$backup_notes$backup_note"; done
+	for backup_note in failed copy-failed copy-newest copy-dates copy-foreign copy-audit-log deleted-early; do set -- "$@" "$backup_notes$backup_note"; done
 done
 # The report of format 2 stays beside the backups, because nothing proves that it is ours to move.
 [ -e "$STATE/backup-state/backups/copy-newest" ] || set -- "$@" copy-newest

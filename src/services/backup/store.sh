@@ -25,23 +25,34 @@ delete() {
 	rm -r "$work/deleted"
 }
 
-# least_room KIB: the free space that a backup of this size needs. It may use the reserve if it takes at most a quarter of the free space.
-least_room() { echo $((3 * $1 < reserve ? 4 * $1 : $1 + reserve)); }
+# least_room KIB: the free space that a backup of this size needs. etcd may share the disk, and must have room for two files of its log.
+least_room() { echo $(($1 + 131072)); }
 
-# make_room KIB: deletes the oldest backups for a new one, but only if that frees enough space.
+# make_room KIB: deletes backups if a new one would not fit otherwise, and only if that frees enough space. The expired ones go first.
 make_room() {
 	measure "$backups"
-	[ "$free" -lt $(($1 + reserve)) ] || return 0
-	read_catalog
 	least=$(least_room "$1")
-	candidates=$(cd "$backups" && deletable "$catalog" "$latest" | cut -d ' ' -f 2 | xargs -r du -sk)
-	for wanted in $(($1 + reserve)) "$least"; do
-		if chosen=$(echo "$candidates" | awk -v missing=$((wanted - free)) 'missing > 0 { print $2; missing -= $1 } END { exit (missing > 0) }'); then
-			for backup in $chosen; do delete "$backup"; done
-			return
-		fi
+	[ "$free" -lt "$least" ] || return 0
+
+	read_catalog
+	verdicts=$(deletable "$catalog" "$latest" | sort -s -k 1,1)
+	candidates=$(cd "$backups" && echo "$verdicts" | cut -d ' ' -f 2 | xargs -r du -sk)
+	if ! chosen=$(echo "$candidates" | awk -v missing=$((least - free)) 'missing > 0 { print $2; missing -= $1 } END { exit (missing > 0) }'); then
+		need_room "$least" "$backups"
+		return
+	fi
+
+	for backup in $chosen; do
+		delete "$backup"
+		if echo "$verdicts" | grep -qxF "spare $backup"; then report_deletion "$backup"; fi
 	done
-	need_room "$least" "$backups"
+}
+
+# report_deletion NAME: tells `status` about a backup that had not expired. It reads 100 lines.
+report_deletion() {
+	echo "$1 $(date +%s)" >>"$notes/deleted-early"
+	tail -n 100 "$notes/deleted-early" >"$work/deleted-early"
+	mv "$work/deleted-early" "$notes/"
 }
 
 # publish LINES...: turns $new into a backup with these lines in its description. It replaces the backup $name, if that is set. Otherwise

@@ -9,7 +9,7 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 use world::sampling;
 
-use super::site::{DAY, FOREIGN, GIB, HOUR, Host, Kind, Names, OWN, assert_fails};
+use super::site::{DAY, FOR_ETCD, FOREIGN, GIB, HOUR, Host, Kind, Names, OWN, assert_fails};
 
 #[derive(Clone, Debug)]
 enum Event {
@@ -36,8 +36,7 @@ fn event(kind: Kind) -> impl Strategy<Value = Event> {
     let free = prop_oneof![
         5 => Just(50 * GIB),
         1 => Just(18 * GIB),
-        1 => 20 * GIB + needed - 80..20 * GIB + needed,
-        2 => 4 * needed - 80..4 * needed,
+        3 => FOR_ETCD + needed - 80..FOR_ETCD + needed,
     ];
     let run = (host, after, clock_error, free).prop_map(|(host, after, clock_error, free)| Event::Run {
         host,

@@ -15,6 +15,8 @@ pub const HOUR: i64 = 3600;
 pub const DAY: i64 = 24 * HOUR;
 /// In KiB. The disk has 100 GiB.
 pub const GIB: u64 = 1 << 20;
+/// The space that a backup leaves free, in KiB.
+pub const FOR_ETCD: u64 = 128 << 10;
 /// As numbers, these two ids of installations would be equal.
 pub const OWN: &str = "00e12345";
 pub const FOREIGN: &str = "00e54321";

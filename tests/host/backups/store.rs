@@ -4,7 +4,7 @@ use std::fs;
 
 use kuboard_ha::facts::backup::{BackupFormat, BackupIdentity, BackupReason};
 
-use super::site::{DAY, FOREIGN, GIB, HOUR, Host, KINDS, Kind, Names, OWN, assert_fails};
+use super::site::{DAY, FOR_ETCD, FOREIGN, GIB, HOUR, Host, KINDS, Kind, Names, OWN, assert_fails};
 
 const NAME: &str = "20261217T055600Z-a";
 
@@ -28,13 +28,38 @@ fn a_full_disk_costs_no_backup_in_vain() {
 }
 
 #[test]
-fn the_oldest_backup_is_deleted_if_that_keeps_the_reserve() {
+fn a_backup_is_deleted_early_only_if_the_new_one_does_not_fit() {
+    for (kind, needed) in [(Kind::Snapshot, 65536), (Kind::Objects, 1024)] {
+        let mut host = Host::new(kind);
+        let mut expected = back_up(&mut host, 5, HOUR);
+        for free in [20 * GIB + needed - 1, FOR_ETCD + needed] {
+            host.free = free;
+            expected.insert(host.back_up_after(HOUR));
+        }
+        assert_eq!((host.backups(), host.facts().deleted_early), (expected.clone(), Vec::new()));
+
+        host.free -= 1;
+        let oldest = expected.pop_first().unwrap();
+        expected.insert(host.back_up_after(HOUR));
+        assert_eq!((host.backups(), host.facts().deleted_early), (expected, vec![oldest]));
+
+        host.now += 7 * DAY;
+        assert_eq!(host.facts().deleted_early, [""; 0]);
+    }
+}
+
+#[test]
+fn a_damaged_backup_does_not_count_as_one_of_the_newest_three() {
     let mut host = Host::new(Kind::Objects);
-    let mut expected = back_up(&mut host, 5, HOUR);
-    host.free = 20 * GIB + 1023;
-    expected.pop_first();
-    expected.insert(host.back_up_after(HOUR));
-    assert_eq!(host.backups(), expected);
+    let whole = back_up(&mut host, 3, 100 * DAY);
+    host.run(&["take", "manual", "20280101T000000Z-a"]).unwrap();
+    let info = host.store().join("20280101T000000Z-a/info");
+    fs::write(&info, fs::read_to_string(&info).unwrap() + "damaged 1\n").unwrap();
+
+    host.back_up_after(100 * DAY);
+    assert_eq!(&whole - &host.backups(), whole.iter().take(1).cloned().collect());
+    let facts = host.facts();
+    assert_eq!((facts.backups.len(), facts.damaged), (3, vec!["20280101T000000Z-a".to_owned()]));
 }
 
 #[test]

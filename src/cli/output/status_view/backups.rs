@@ -52,6 +52,9 @@ impl View<'_> {
             },
         };
         self.line(text, &tr!("backups", "备份"), &line);
+        for warning in &backups.lost.warnings {
+            self.line(text, "", &self.canvas.paint(Tone::Warn, warning));
+        }
         for further in backups.further() {
             let summary = clean_line(&further.observed_summary(is_complete));
             let line = match further.problem() {
