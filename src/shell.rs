@@ -15,7 +15,7 @@
 //! | delete or set aside data | `data.sh`, `set_aside`, `clear_work`, `audit-log.j2` | the service writes that name, and its user owns it |
 //! | cut a torn record off etcd's log | `repair_wal.sh` | etcd has reported it, and no other damage shows. The file gets a copy first |
 //! | give adopted data to a service | `own_data.sh`, `copy_data.sh` | the user has confirmed the adoption; only `member` and the copy of `db` |
-//! | prune, replace or delete a backup | `store.sh`, `import.sh`, `save.sh`, `state.sh` | it has the id of the installation, or `created` lists it. Without an id, its directory must not be shared |
+//! | prune, mark, replace or delete a backup | `store.sh`, `mark_damaged.sh`, `import.sh`, `save.sh`, `state.sh` | it has the id of the installation, or `created` lists it. Without an id, its directory must not be shared |
 //! | prune an off-site copy | `copy.j2` | its name has the id of the installation |
 //! | unfinished backups | `work_directory` | `backup-id` records its random name |
 //! | secrets, history, archives, reports | `state.sh`, `record.sh`, `places.sh`, `steps.sh` | root owns it, with one of our names, in the directory of the cluster |

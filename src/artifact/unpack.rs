@@ -264,6 +264,10 @@ fn corrupt(error: &io::Error) -> ArchiveProblem {
     }
     match error.kind() {
         io::ErrorKind::UnexpectedEof => ArchiveProblem::Truncated,
+        // The tar crate quotes the bytes of a header that it cannot parse.
+        io::ErrorKind::Other if error.to_string().contains("when getting") => {
+            ArchiveProblem::Corrupt { why: tr!("a tar header is invalid", "tar 头部无效") }
+        }
         _ => ArchiveProblem::Corrupt { why: error.to_string() },
     }
 }

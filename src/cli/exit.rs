@@ -22,7 +22,7 @@ pub enum Exit {
     ApplyFailed,
     /// All changes were made, but something still differs.
     NotConverged,
-    /// A download or its verification failed.
+    /// A download or its verification failed, or a backup is damaged.
     Download,
     /// Another run has locked a host.
     Locked,
@@ -78,7 +78,7 @@ impl Exit {
             Self::Blocked => "blocked, or not confirmed",
             Self::ApplyFailed => "a step failed on a host",
             Self::NotConverged => "all changes were made, but some drift remains",
-            Self::Download => "a download or its verification failed",
+            Self::Download => "a download or its verification failed, or a backup is damaged",
             Self::Locked => "another run has locked a host",
             Self::Pending => "with --check: changes are pending, or the cluster is not healthy",
             Self::Interrupted => "interrupted by a signal",

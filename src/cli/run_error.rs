@@ -40,7 +40,8 @@ impl From<OperationError> for CliError {
         match *error.0 {
             ErrorCause::Refused { kind, message, causes } => {
                 let exit = match kind {
-                    RefusalKind::Usage => Exit::Usage,
+                    RefusalKind::Usage | RefusalKind::DamagedFile => Exit::Usage,
+                    RefusalKind::DamagedBackup => Exit::Download,
                     RefusalKind::Blocked => Exit::Blocked,
                     RefusalKind::Unreachable => Exit::Unreachable,
                     RefusalKind::Local => Exit::Unexpected,

@@ -141,7 +141,8 @@ async fn write(
     join_all(writing).await.into_iter().flatten().collect()
 }
 
-async fn write_on(session: &mut Session, job: &JobScript) -> Result<(), String> {
+/// Locks the host if necessary, and runs a short job.
+pub(super) async fn write_on(session: &mut Session, job: &JobScript) -> Result<(), String> {
     // The host may have been connected again since the changes.
     if !session.is_leased() {
         let lease = session.lease().await.map_err(|error| error.message)?;

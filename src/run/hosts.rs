@@ -23,7 +23,7 @@ use super::archives::{Archives, OpenFiles};
 use super::converge::Cluster;
 use super::disk_speed::DiskSpeed;
 use super::given_up::GivenUp;
-use super::history::{OpenRecord, last_inventory};
+use super::history::{OpenRecord, last_inventory, write_on};
 use super::host_options::HostOptions;
 use super::outcome::{RunError, RunErrorKind};
 use super::reviewed::SavedPlan;
@@ -48,6 +48,7 @@ use crate::services::common::unread::keep_unread;
 use crate::services::exec::command_hosts;
 use crate::services::{health, load_balancer};
 use crate::shell::RUNTIME;
+use crate::shell::{JobScript, StepScript};
 
 /// The maximum number of parallel uploads. More would only share the same line.
 const UPLOADS: usize = 8;
@@ -203,6 +204,18 @@ impl<'a> Hosts<'a> {
         let mut session = self.fleet.open(host, self.options.events.as_ref()).await?;
         session.send_folder(folder, into).await?;
         session.close().await
+    }
+
+    /// Records on a host that this backup is damaged. The error says why that failed.
+    pub async fn mark_damaged(&mut self, host: &HostName, name: &str) -> Result<(), String> {
+        let text = crate::services::backup::mark_damaged(name).script();
+        let step = StepScript { text, limit: crate::limits::CHECK, waits: false };
+        let job = JobScript { id: "backup.mark-damaged".to_owned(), guards: Vec::new(), steps: vec![step] };
+
+        let opened = self.fleet.open(host, self.options.events.as_ref()).await;
+        let mut session = opened.map_err(|error| error.message)?;
+        write_on(&mut session, &job).await?;
+        session.close().await.map_err(|error| error.message)
     }
 }
 

@@ -120,6 +120,65 @@ fn damaged_and_other_files_are_refused() {
 }
 
 #[test]
+fn whole_file_is_verified_without_an_inventory() {
+    let folder = Folder::new();
+    let (text, _) = folder.run(&["backup", "--verify", "backup.tar.age", "--identity", "key.txt"], 0);
+    assert!(text.contains("is whole") && text.contains("3 users, 2 clusters"), "{text}");
+
+    let (json, _) = folder.run(&["backup", "--verify", "backup.tar", "-o", "json"], 0);
+    let result: serde_json::Value = serde_json::from_str(&json).unwrap();
+    assert_eq!((&result["whole"], &result["backup"]["users"]), (&true.into(), &3.into()));
+    assert!(result["verified"].as_str().unwrap().ends_with('Z'), "{json}");
+}
+
+#[test]
+fn verification_tells_damage_from_a_wrong_key() {
+    let folder = Folder::new();
+    let whole = std::fs::read(folder.path("backup.tar.age")).unwrap();
+    let copy = format!("kuboard-{NAME}_1a2b3c4d_g0_l5_r41877_b{}.snapshot.tar.age", whole.len());
+    let mut data = snapshot(9000);
+    data[7] ^= 1;
+
+    for (name, content, why) in [
+        (copy.as_str(), &whole[..whole.len() - 1], "it is truncated to"),
+        ("short.tar.age", &whole[..whole.len() / 2], "truncated or changed"),
+        ("flipped.tar", &archive(&data)[..], "does not match its digest"),
+        ("noise.tar", &[b'x'; 2048][..], "a tar header is invalid"),
+    ] {
+        folder.write(name, content);
+        let (text, _) = folder.run(&["backup", "--verify", name, "--identity", "key.txt"], 8);
+        assert!(text.contains("is damaged") && text.contains(why), "{text}");
+    }
+    let (json, _) = folder.run(&["backup", "--verify", "flipped.tar", "-o", "json"], 8);
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&json).unwrap()["whole"], false);
+
+    folder.write(&copy, &whole);
+    folder.run(&["backup", "--verify", &copy, "--identity", "key.txt"], 0);
+    folder.write("other.txt", &std::fs::read("tests/released/fixtures/test-key.txt").unwrap());
+    for (file, why) in [
+        ("backup.tar.age", "does not fit"),
+        ("missing.tar", "cannot use the backup"),
+        ("inventory.yaml", "--verify newest inventory.yaml"),
+    ] {
+        let (_, error) = folder.run(&["backup", "--verify", file, "--identity", "other.txt"], 2);
+        assert!(error.contains(why) && !error.contains("damaged"), "{error}");
+    }
+}
+
+#[test]
+fn example_key_is_refused_but_its_inventory_still_opens() {
+    let folder = Folder::new();
+    let inventory = std::fs::read("tests/inventory_cases/backup-example-key.yaml").unwrap();
+    folder.write("inventory.yaml", &inventory);
+    folder.write("facts.json", &serde_json::to_vec(&kuboard_ha::facts::Facts::default()).unwrap());
+
+    let (_, error) = folder.run(&["plan", "--facts", "facts.json"], 3);
+    assert!(error.contains("example key") && !error.contains("missing file"), "{error}");
+    let (_, error) = folder.run(&["backup", "--to", ".", "--facts", "facts.json"], 5);
+    assert!(error.contains("example key"), "{error}");
+}
+
+#[test]
 fn backup_of_the_audit_log_and_missing_temporary_folder_are_named() {
     let folder = Folder::new();
     let mut tar = tar::Builder::new(Vec::new());

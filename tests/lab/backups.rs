@@ -11,7 +11,7 @@ use crate::poll::{LIMIT, until};
 
 /// A private key for tests.
 pub const KEY_FILE: &str = "tests/released/fixtures/test-key.txt";
-const MEMBERS: [&str; 3] = ["etcd1", "etcd2", "etcd3"];
+pub const MEMBERS: [&str; 3] = ["etcd1", "etcd2", "etcd3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/later";
 
 /// The section of an inventory that encrypts for [`KEY_FILE`].
@@ -99,10 +99,48 @@ pub fn copied_by_name(lab: &Lab) {
     converged(lab);
 }
 
+/// Damages the two newest backups of these members.
+pub fn damaged(lab: &Lab, members: &[&str]) {
+    let list = || lab.run(&["backup", "--list", "-o", "json"]).exits(0).document();
+    let verify =
+        |source: &str, code| lab.run(&["backup", "--verify", source, "-o", "json"]).exits(code).document();
+    let etcd = lab.etcd(members);
+    back_up(lab, members);
+    etcd.put(USER, 0, LIMIT).unwrap();
+    back_up(lab, members);
+    assert_eq!(verify("newest", 0)["whole"], true);
+
+    let mut damaged = Vec::new();
+    let mut whole = list()["newest"].as_str().unwrap().to_owned();
+    for _ in 0..2 {
+        let file = format!("/var/lib/kuboard-ha/kuboard/backups/{whole}/etcd.db");
+        lab.exec(
+            whole.split_once("Z-").unwrap().1,
+            &format!("printf XXXX | dd of={file} bs=1 seek=9000 conv=notrunc"),
+        );
+        damaged.push(whole);
+        let result = verify("newest", 8);
+        assert_eq!(result["source"], damaged[0]);
+        whole = result["newest_whole"].as_str().unwrap().to_owned();
+    }
+    assert!(list()["damaged"].is_null(), "a verification changes nothing");
+
+    let refused = lab.run(&["up", "--restore", "newest", "--yes"]).exits(8);
+    refused.says(&damaged[0]);
+    refused.says(&whole);
+    assert_eq!(etcd.version(USER), 1);
+    assert_eq!(list()["newest"], whole);
+    assert_eq!(lab.status()["backups"]["damaged"].as_array().unwrap().len(), 2);
+    lab.run(&["up", "--restore", &damaged[1], "--yes"]).exits(8).says(&whole);
+    lab.run(&["up", "--restore", "newest", "--yes"]).exits(0);
+    converged(lab);
+}
+
 /// etcd3 must be down.
 pub fn with_a_dead_host(lab: &Lab) {
     let folder = tempfile::tempdir().unwrap();
     lab.run(&["backup", "--to", folder.path().to_str().unwrap()]).exits(0);
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
     back_up(lab, &MEMBERS[..2]);
+    lab.run(&["backup", "--verify", "newest"]).exits(0);
 }

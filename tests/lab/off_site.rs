@@ -261,6 +261,10 @@ fn audit_log_from_copy(lab: &Lab) {
         lab.run(&["up", "--yes", "--restore", file.to_str().unwrap(), "--identity", key.to_str().unwrap()])
     };
 
+    for (file, code) in [(&copy, 0), (&damaged, 8)] {
+        lab.run(&["backup", "--verify", file.to_str().unwrap(), "--identity", key.to_str().unwrap()])
+            .exits(code);
+    }
     restore(&damaged).exits(2).says("cannot use the backup");
     query(lab, "select * from saved").unwrap_err();
     restore(&copy).exits(0);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use crate::cli::Global;
 use crate::cli::command::platform::SshPlatform;
@@ -18,13 +18,14 @@ use crate::cli::output::findings_view::findings_view;
 use crate::cli::output::outcome_event::exit;
 use crate::cli::output::outcome_view::outcome_view;
 use crate::cli::output::text::elapsed;
+use crate::cli::output::verification_view;
 use crate::cli::run_error::other_run;
 use crate::cli::site::{InventoryArg, Site};
 use crate::codes::HOST_LATE;
 use crate::language::{choose, tr};
-use crate::run::operations::{BackupFile, Ending, backup};
-use crate::services::backup::NEWEST;
-use crate::services::backup::SKIPPED;
+use crate::run::operations::{BackupFile, Ending, backup, verify};
+use crate::services::backup::{AUDIT_LOG, NEWEST, SKIPPED, is_name};
+use crate::shell::path_word;
 
 /// Take a backup of Kuboard's data now, and list all backups
 ///
@@ -32,12 +33,14 @@ use crate::services::backup::SKIPPED;
 /// started from it and must contain the same data. To restore, run `kuboard-ha up --restore newest`, or give a backup's
 /// name or file instead of `newest`.
 #[derive(Debug, Args)]
-#[command(after_help = "\
+#[command(group = ArgGroup::new("reading").args(["contained_inventory", "verify"]), after_help = "\
 Examples:
   kuboard-ha backup
   kuboard-ha backup --list            works without quorum or with hosts down
   kuboard-ha backup --list -o json | jq '.backups[0].age'
   kuboard-ha backup --to /mnt/safe    copy the newest one to this machine
+  kuboard-ha backup --verify          check the newest one for damage
+  kuboard-ha backup --verify copy.tar.age --identity key.txt
   kuboard-ha backup --inventory kuboard-20261217T055600Z-etcd2.tar.age \\
       --identity key.txt > inventory.yaml")]
 pub struct BackupArgs {
@@ -59,8 +62,12 @@ pub struct BackupArgs {
     /// Print the inventory stored in this backup file
     #[arg(long = "inventory", value_name = "FILE", conflicts_with_all = ["list", "to"])]
     contained_inventory: Option<PathBuf>,
+    /// Check a backup for damage, and change nothing: `newest` (the default), `audit-log/newest`, a name from --list, or
+    /// a file. Exits with code 8 if the backup is damaged
+    #[arg(long, value_name = "BACKUP|FILE", num_args = 0..=1, default_missing_value = NEWEST, conflicts_with_all = ["list", "to"])]
+    verify: Option<String>,
     /// The private key file that decrypts the backup
-    #[arg(long, value_name = "FILE", requires = "contained_inventory")]
+    #[arg(long, value_name = "FILE", requires = "reading")]
     identity: Option<PathBuf>,
     #[command(flatten)]
     saved: SavedFacts,
@@ -71,13 +78,21 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
         return print_inventory(path, args.identity.as_deref(), console);
     }
 
+    if let Some(source) = args.verify.as_deref().filter(|source| is_file(source)) {
+        return verify_file(Path::new(source), args.identity.as_deref(), console);
+    }
+
     let site = Site::load_available(&args.inventory, console)?;
     say_note(&site, console);
 
+    if let Some(source) = &args.verify {
+        let mut platform = reading_platform(&site, args, global, console)?;
+        let verified = verify::on_host(&mut platform, &site.inventory, source).await;
+        return verification_view::print(&platform.end(verified)?, console);
+    }
+
     if let Some(folder) = &args.to {
-        let mut platform = SshPlatform::new(&site, &args.saved, global, console, Console::observation_feed)?;
-        platform.options.connect = LIMITS.0;
-        platform.options.observe = Some(LIMITS.1);
+        let mut platform = reading_platform(&site, args, global, console)?;
         let fetched = backup::fetch(&mut platform, &site.inventory, &args.name, folder, args.plain).await;
         return print_copy(&site, &platform.end(fetched)?, console);
     }
@@ -115,6 +130,41 @@ pub(super) async fn run(args: &BackupArgs, global: &Global, console: &Console) -
         console.stderr_canvas(),
     ));
     Ok(exit(&outcome))
+}
+
+/// Gives a dead host no more time than `status` does.
+fn reading_platform<'a>(
+    site: &Site,
+    args: &'a BackupArgs,
+    global: &Global,
+    console: &'a Console,
+) -> Result<SshPlatform<'a>, CliError> {
+    let mut platform = SshPlatform::new(site, &args.saved, global, console, Console::observation_feed)?;
+    platform.options.connect = LIMITS.0;
+    platform.options.observe = Some(LIMITS.1);
+    Ok(platform)
+}
+
+fn is_file(source: &str) -> bool {
+    let name = source.strip_prefix(AUDIT_LOG).unwrap_or(source);
+    name != NEWEST && (!is_name(name) || Path::new(source).is_file())
+}
+
+fn verify_file(path: &Path, identity: Option<&Path>, console: &Console) -> Result<Exit, CliError> {
+    let word = path_word(path);
+    if path.as_os_str() == "-" || path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") {
+        let error = tr!(
+            "--verify takes a backup, but {word} is an inventory",
+            "--verify 的参数应是备份，而 {word} 是清单"
+        );
+        return Err(CliError::new(Exit::Usage, error).hint(tr!(
+            "name the backup first:\n  kuboard-ha backup --verify {NEWEST} {word}",
+            "请先指定备份：\n  kuboard-ha backup --verify {NEWEST} {word}"
+        )));
+    }
+
+    let verified = verify::file(path, identity)?;
+    verification_view::print(&verified, console)
 }
 
 fn print_inventory(path: &Path, identity: Option<&Path>, console: &Console) -> Result<Exit, CliError> {

@@ -210,6 +210,11 @@ impl Platform for SshPlatform<'_> {
             () = self.options.cancel.cancelled() => Err(ErrorCause::Interrupted.into()),
         }
     }
+
+    async fn mark_damaged(&mut self, phase: &Phase, host: &HostName, name: &str) -> Result<(), String> {
+        let site = self.site.of_phase(phase);
+        Hosts::new(site.target(), self.options(phase)).mark_damaged(host, name).await
+    }
 }
 
 /// The ending of an attempt, with the changes of the attempts before it.

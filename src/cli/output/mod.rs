@@ -34,3 +34,4 @@ pub mod timings;
 pub mod timings_view;
 pub mod tty;
 pub(crate) mod undo_view;
+pub(crate) mod verification_view;

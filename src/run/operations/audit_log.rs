@@ -7,7 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use flate2::read::MultiGzDecoder;
 
-use super::backup_file::{LIMITS, corrupt, keep_open, text, unusable};
+use super::backup_file::{LIMITS, corrupt, damaged, keep_open, text, unusable};
+use super::damage::reason;
 use super::restore::RestoreOptions;
 use super::{OperationError, Phase, Platform, RefusalKind};
 use crate::artifact::{ArchiveProblem, Limits, read_tar};
@@ -20,7 +21,7 @@ use crate::resource::HostName;
 use crate::run::random_name;
 use crate::services::backup::{self, AUDIT_LOG, NEWEST};
 
-const DATABASE: &str = "questdb.tar.gz";
+pub(super) const DATABASE: &str = "questdb.tar.gz";
 /// A file takes whole blocks of this many bytes.
 const BLOCK: u64 = 4096;
 
@@ -51,9 +52,7 @@ pub(super) fn of_file(
         return Err(OperationError::new(RefusalKind::Blocked, message)
             .hint(choose("add this section first", "请先加上这一部分")));
     }
-    file.rewind().map_err(|error| unusable(origin, &error))?;
-    let content = check(BufReader::new(&file)).map_err(|problem| unusable(origin, &problem))?;
-    let AuditLogContent { backup, installation, unpacked } = content;
+    let AuditLogContent { backup, installation, unpacked } = checked(&mut file, origin)?;
     let bytes = file.metadata().map_err(|error| unusable(origin, &error))?.len();
 
     let mut phase = Phase::new(inventory, Goal::Converge);
@@ -115,11 +114,17 @@ fn not_found(name: &str) -> OperationError {
     ))
 }
 
-struct AuditLogContent {
-    backup: AuditLogBackup,
+pub(super) struct AuditLogContent {
+    pub backup: AuditLogBackup,
     installation: Option<String>,
     /// The bytes that its database takes on a disk.
     unpacked: u64,
+}
+
+/// Reads and checks the backup in this tar archive. `origin` names it in errors.
+pub(super) fn checked(file: &mut File, origin: &Path) -> Result<AuditLogContent, OperationError> {
+    file.rewind().map_err(|error| unusable(origin, &error))?;
+    check(BufReader::new(file)).map_err(|problem| damaged(origin, reason(problem)))
 }
 
 /// Reads a backup to its end.
@@ -143,7 +148,7 @@ fn check(input: impl Read) -> Result<AuditLogContent, ArchiveProblem> {
 }
 
 /// Checks the archive of the database, including the checksum of gzip.
-fn unpacked_size(content: &mut dyn Read) -> Result<u64, ArchiveProblem> {
+pub(super) fn unpacked_size(content: &mut dyn Read) -> Result<u64, ArchiveProblem> {
     let mut size = 0;
     read_tar(MultiGzDecoder::new(content), Limits::DATABASE, |member, content| {
         if member.starts_with("db/") {
@@ -151,6 +156,13 @@ fn unpacked_size(content: &mut dyn Read) -> Result<u64, ArchiveProblem> {
                 io::copy(content, &mut io::sink()).map_err(|error| corrupt(&error))?.next_multiple_of(BLOCK);
         }
         Ok(())
+    })
+    .map_err(|problem| match problem {
+        ArchiveProblem::TooBig { .. } | ArchiveProblem::TooMany { .. } | ArchiveProblem::Truncated => problem,
+        // gzip compares its checksum last, so changed bytes first show as a random problem of the archive.
+        _ => ArchiveProblem::Corrupt {
+            why: tr!("the archive of the database cannot be unpacked", "无法解压其中的数据库归档"),
+        },
     })?;
     Ok(size)
 }

@@ -6,14 +6,16 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::backup_file::save;
+use super::damage::refuse_damaged;
 use super::{Ending, ErrorCause, OperationError, Phase, Platform, RefusalKind};
+use crate::facts::Facts;
 use crate::facts::backup::Backup;
 use crate::host::HostErrorKind;
-use crate::inventory::Inventory;
+use crate::inventory::{EXAMPLE_KEY_HINT, EXAMPLE_KEY_PROBLEM, Inventory};
 use crate::language::{choose, tr};
 use crate::plan::goal::Goal;
 use crate::resource::HostName;
-use crate::services::backup::{NEWEST, folder, members};
+use crate::services::backup::{AUDIT_LOG, NEWEST, folder, members};
 use crate::services::data_history;
 
 /// Takes a backup on every reachable host that takes backups.
@@ -47,28 +49,10 @@ pub async fn fetch(
     })?;
 
     let phase = Phase::new(inventory, Goal::Converge);
-    let facts = platform.observe(&phase).await?;
-    if facts.has_unreachable_host() && members(inventory).iter().all(|host| facts.host(host).is_none()) {
-        let error = OperationError::new(
-            RefusalKind::Unreachable,
-            choose("none of the backup hosts is responding", "保存备份的主机都没有响应"),
-        );
-        return Err(error.hint(choose("to see why:\n  kuboard-ha check", "查看原因：\n  kuboard-ha check")));
-    }
+    let facts = observe_backups(platform, &phase, name).await?;
     let Some((host, backup)) = data_history(inventory, &facts).find(name) else {
-        let wanted = if name == NEWEST {
-            tr!("a backup that contains users", "含有用户的备份")
-        } else {
-            tr!("{name}", "备份 {name}")
-        };
-        let error = OperationError::new(
-            RefusalKind::Blocked,
-            tr!("no reachable host has {wanted}", "能连接的主机上都没有{wanted}"),
-        );
-        return Err(error.hint(choose(
-            "to list all backups, run the same command with --list instead of --to",
-            "要列出全部备份，把 --to 换成 --list 再执行",
-        )));
+        refuse_damaged(platform, &phase, &facts, name).await?;
+        return Err(no_backup(name));
     };
     let ending = if plain { ".tar" } else { ".tar.age" };
     let file_name = format!("{}-{}{ending}", inventory.cluster, backup.name);
@@ -78,12 +62,53 @@ pub async fn fetch(
     let source = format!("{}/{}", folder(inventory), backup.name);
     let sent = platform.download(&phase, host, &source, File::from(OwnedFd::from(writer))).await;
     let saved = saving.await.map_err(|error| not_copied(&error))?;
-    match (sent, saved) {
+    let not_saved = match (sent, saved) {
         // Saving ended first, for example because the disk is full.
-        (Err(error), Err(reason)) if is_closed_pipe(&error) => Err(reason),
-        (Err(error), _) | (_, Err(error)) => Err(error),
-        (Ok(()), Ok(path)) => Ok(FetchedBackup { host: host.clone(), backup: backup.clone(), path }),
+        (Err(error), Err(reason)) if is_closed_pipe(&error) => reason,
+        (Err(error), _) => return Err(error),
+        (Ok(()), Err(reason)) => reason,
+        (Ok(()), Ok(path)) => return Ok(FetchedBackup { host: host.clone(), backup: backup.clone(), path }),
+    };
+    refuse_damaged(platform, &phase, &facts, name).await?;
+    Err(not_saved)
+}
+
+/// Observes the hosts. Fails if none of those that can have the backup `name` answers.
+pub(super) async fn observe_backups(
+    platform: &mut impl Platform,
+    phase: &Phase,
+    name: &str,
+) -> Result<Facts, OperationError> {
+    let hosts = match &phase.inventory.questdb {
+        Some(questdb) if name.starts_with(AUDIT_LOG) => std::slice::from_ref(&questdb.host),
+        _ => members(&phase.inventory),
+    };
+
+    let facts = platform.observe(phase).await?;
+    if facts.has_unreachable_host() && hosts.iter().all(|host| facts.host(host).is_none()) {
+        let error = OperationError::new(
+            RefusalKind::Unreachable,
+            choose("none of the backup hosts is responding", "保存备份的主机都没有响应"),
+        );
+        return Err(error.hint(choose("to see why:\n  kuboard-ha check", "查看原因：\n  kuboard-ha check")));
     }
+    Ok(facts)
+}
+
+pub(super) fn no_backup(name: &str) -> OperationError {
+    let wanted = if name == NEWEST {
+        tr!("a backup that contains users", "含有用户的备份")
+    } else {
+        tr!("{name}", "备份 {name}")
+    };
+    OperationError::new(
+        RefusalKind::Blocked,
+        tr!("no reachable host has {wanted}", "能连接的主机上都没有{wanted}"),
+    )
+    .hint(choose(
+        "to list the backups:\n  kuboard-ha backup --list",
+        "列出备份：\n  kuboard-ha backup --list",
+    ))
 }
 
 fn is_closed_pipe(error: &OperationError) -> bool {
@@ -96,6 +121,11 @@ fn not_copied(error: &dyn std::error::Error) -> OperationError {
 
 /// The key for which copies are encrypted.
 fn recipient(inventory: &Inventory) -> Result<Box<dyn age::Recipient + Send>, OperationError> {
+    if inventory.backup.has_example_key() {
+        return Err(OperationError::new(RefusalKind::Blocked, EXAMPLE_KEY_PROBLEM.to_string())
+            .hint(EXAMPLE_KEY_HINT.to_string()));
+    }
+
     inventory.backup.recipient().ok_or_else(|| {
         let error = choose("the inventory has no public key to encrypt the backup with", "清单中没有可用于加密备份的公钥");
         OperationError::new(RefusalKind::Blocked, error).hint(

@@ -9,11 +9,13 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use age::stream::StreamWriter;
-use age::{Decryptor, Encryptor, IdentityFile};
+use age::{DecryptError, Decryptor, Encryptor, IdentityFile};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use super::damage::reason;
+use super::objects::Objects;
 use super::{OperationError, RefusalKind, snapshot};
 use crate::artifact::{ArchiveProblem, Limits, digest_reader, read_tar};
 use crate::digest::Sha256Digest;
@@ -76,8 +78,8 @@ impl BackupFile {
     /// Reads and checks the result of [`open_tar`].
     pub(super) fn checked(mut file: File, path: &Path) -> Result<Self, OperationError> {
         file.rewind().map_err(|error| unusable(path, &error))?;
-        let content =
-            check(BufReader::with_capacity(1 << 18, &file)).map_err(|problem| unusable(path, &problem))?;
+        let content = check(BufReader::with_capacity(1 << 18, &file))
+            .map_err(|problem| damaged(path, reason(problem)))?;
         Ok(Self { content, file })
     }
 
@@ -144,6 +146,9 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
     let read = (&mut input).take(LARGEST_HEADER).read_to_end(&mut start);
     read.and_then(|_| input.rewind()).map_err(|error| unusable(path, &error))?;
 
+    if let Some(why) = truncation(path, &input) {
+        return Err(damaged(path, why));
+    }
     if start.starts_with(GZIP) {
         let error = io::Error::other(choose("it is compressed with gzip", "它经过了 gzip 压缩"));
         let hint = tr!("decompress it first:\n  gunzip {}", "请先解压：\n  gunzip {}", path_word(path));
@@ -157,11 +162,11 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
         .split_inclusive(|byte| *byte == b'\n')
         .any(|line| line.starts_with(b"--- ") && line.ends_with(b"\n"));
     if !has_whole_header {
-        let error = io::Error::other(tr!(
-            "its header is damaged, or is larger than {LARGEST_HEADER} bytes",
-            "它的文件头已损坏，或者超过了 {LARGEST_HEADER} 字节"
-        ));
-        return Err(unusable(path, &error));
+        let why = tr!(
+            "its header is incomplete, or is larger than {LARGEST_HEADER} bytes",
+            "它的文件头不完整，或者超过了 {LARGEST_HEADER} 字节"
+        );
+        return Err(damaged(path, why));
     }
 
     let Some(identity) = identity else {
@@ -181,14 +186,53 @@ pub(super) fn open_tar(path: &Path, identity: Option<&Path>) -> Result<File, Ope
             choose("set TMPDIR to a directory that you can write to", "请把 TMPDIR 设为一个可写的目录");
         OperationError::new(RefusalKind::Usage, message).because(&error).hint(hint)
     })?;
-    decrypted(input, output, &identities).map_err(|error| unusable(path, &*error))
+    decrypted(input, output, &identities).map_err(|error| not_decrypted(path, identity, &error))
+}
+
+/// Compares the size of an off-site copy with the one in its name: `…_r41877_b18004312.snapshot.tar.age`.
+fn truncation(path: &Path, file: &File) -> Option<String> {
+    let name = path.file_name()?.to_str()?.strip_suffix(".tar.age")?;
+    let (rest, ending) = name.rsplit_once("_b")?;
+    let expected: u64 = ending.split_once('.')?.0.parse().ok()?;
+    let bytes = file.metadata().ok()?.len();
+
+    (rest.contains("_r") && bytes < expected).then(|| {
+        tr!(
+            "it is truncated to {bytes} of the {expected} bytes in its name",
+            "文件被截断，名称中是 {expected} 字节，实际只有 {bytes} 字节"
+        )
+    })
+}
+
+fn not_decrypted(path: &Path, identity: &Path, error: &DecryptError) -> OperationError {
+    match error {
+        DecryptError::NoMatchingKeys => {
+            let message = tr!(
+                "the key in {} does not fit the backup {}",
+                "{} 中的私钥与备份 {} 不匹配",
+                identity.display(),
+                path.display()
+            );
+            OperationError::new(RefusalKind::Usage, message).hint(tr!(
+                "use the private key for the value that `backup.encrypt_to` had when the copy was made. To print the public key of this one:\n  age-keygen -y {}",
+                "请使用生成这个文件时 `backup.encrypt_to` 所对应的私钥。查看当前私钥的公钥：\n  age-keygen -y {}",
+                path_word(identity)
+            ))
+        }
+        // For example, the disk with the temporary file is full.
+        DecryptError::Io(error) if error.raw_os_error().is_some() => unusable(path, error),
+        DecryptError::Io(_) => {
+            damaged(path, tr!("its encrypted content was truncated or changed", "加密的内容被截断或改动过"))
+        }
+        _ => damaged(path, tr!("its header is invalid", "它的文件头无效")),
+    }
 }
 
 fn decrypted(
     input: File,
     mut file: File,
     identities: &[Box<dyn age::Identity + Send + Sync>],
-) -> Result<File, Box<dyn Error>> {
+) -> Result<File, DecryptError> {
     let decryptor = Decryptor::new_buffered(BufReader::new(input))?;
     let mut plain = decryptor.decrypt(identities.iter().map(|identity| &**identity as _))?;
 
@@ -200,6 +244,12 @@ fn decrypted(
 pub(super) fn unusable(path: &Path, error: &dyn Error) -> OperationError {
     let message = tr!("cannot use the backup {}", "无法使用备份 {}", path.display());
     OperationError::new(RefusalKind::Usage, message).because(error)
+}
+
+pub(super) fn damaged(path: &Path, why: String) -> OperationError {
+    let message =
+        tr!("cannot use the backup {}, because it is damaged", "备份 {} 已损坏，无法使用", path.display());
+    OperationError::new(RefusalKind::DamagedFile, message).because(&io::Error::other(why))
 }
 
 /// Adds a file to `open`, and returns the artifact by which plans name it.
@@ -303,13 +353,13 @@ fn copy(input: impl Read, output: impl Write) -> Result<BackupContent, Box<dyn E
 /// Reads a backup to its end.
 fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
     let (mut info, mut inventory, mut secrets, mut has_data) = (String::new(), None, BTreeMap::new(), false);
-    let (mut agent_clusters, mut has_only_objects) = (Vec::new(), false);
+    let (mut agent_clusters, mut objects) = (Vec::new(), None);
     let listing = read_tar(input, LIMITS, |member, content| {
         match member.split_once('/').map_or("", |(_, name)| name) {
             "info" => info = text(content)?,
             "inventory.yaml" => inventory = Some(text(content)?),
             "clusters.json" => agent_clusters = with_agents(content),
-            "objects" => has_only_objects = true,
+            "objects" => objects = Some(Objects::read(content)?),
             "etcd.db" => {
                 snapshot::check(content).map_err(|error| corrupt(&error))?;
                 has_data = true;
@@ -323,6 +373,9 @@ fn check(input: impl Read) -> Result<BackupContent, ArchiveProblem> {
         }
         Ok(())
     })?;
+
+    let has_only_objects = objects.is_some();
+    objects.map_or(Ok(()), |objects| objects.check(&info))?;
 
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let backup = described(&listing.top.unwrap_or_default(), &info, now);

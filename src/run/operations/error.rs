@@ -33,6 +33,10 @@ pub(crate) enum ErrorCause {
 pub(crate) enum RefusalKind {
     /// An argument or its file is wrong.
     Usage,
+    /// The file of an argument is a damaged backup. The first cause says what is wrong.
+    DamagedFile,
+    /// A backup on a host is damaged.
+    DamagedBackup,
     /// The request does not fit the cluster.
     Blocked,
     /// No host with the answer was read.
@@ -52,6 +56,14 @@ impl OperationError {
             known.extend(causes(source));
         }
         self
+    }
+
+    /// What is wrong with the file, if this error reports a damaged one.
+    pub(super) fn into_damage(self) -> Result<String, Self> {
+        match *self.0 {
+            ErrorCause::Refused { kind: RefusalKind::DamagedFile, causes, .. } => Ok(causes.concat()),
+            other => Err(other.into()),
+        }
     }
 
     /// Adds what to do next.

@@ -8,15 +8,18 @@
 mod audit_log;
 pub mod backup;
 mod backup_file;
+mod damage;
 pub mod down;
 mod error;
 pub mod exec;
 mod migrate;
 mod named_host;
+mod objects;
 mod old_host;
 mod preview;
 pub mod restore;
 mod snapshot;
+pub(crate) mod verify;
 
 use std::fs::File;
 
@@ -33,6 +36,7 @@ use crate::resource::HostName;
 use crate::services::moving::Origin;
 
 pub(crate) use backup_file::BackupFile;
+pub(crate) use damage::{Description, alternative_hint};
 pub use error::OperationError;
 pub(crate) use error::{ErrorCause, RefusalKind};
 pub use migrate::Moved;
@@ -55,6 +59,8 @@ pub trait Platform {
         folder: &str,
         into: File,
     ) -> Result<(), OperationError>;
+    /// Records on a host that its backup `name` is damaged. The error says why that failed.
+    async fn mark_damaged(&mut self, phase: &Phase, host: &HostName, name: &str) -> Result<(), String>;
 }
 
 /// One goal for some hosts.

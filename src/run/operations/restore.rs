@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::backup_file::open_tar;
+use super::damage::refuse_damaged;
 use super::old_host::OldHost;
 use super::{BackupFile, Ending, NamedHost, OperationError, Phase, Platform, RefusalKind};
 use super::{audit_log, migrate};
@@ -49,7 +50,21 @@ pub async fn run(
     if let Some(old) = old_kuboard(platform, inventory, options.source).await? {
         return migrate::run(platform, inventory, old, options).await;
     }
-    let (phase, facts) = resolved(platform, inventory, options).await?;
+    let request = requested(inventory, options)?;
+    let facts = platform.observe(&request).await?;
+    let phase = match resolved(platform, request.clone(), &facts, options).await {
+        Ok(phase) => phase,
+        // A backup of the audit log has been read by now.
+        Err(error) => {
+            return refuse_damaged(platform, &request, &facts, options.source).await.and(Err(error));
+        }
+    };
+    if let Some(RestoreRequest { source: RestoreSource::Backup(name), audit_log: None, .. }) =
+        phase.goal.restore()
+    {
+        refuse_damaged(platform, &phase, &facts, &name).await?;
+    }
+
     let planning = platform.plan(&phase, &facts);
     if planning.is_blocked() {
         return Ok(Ending { phase, outcome: Outcome::blocked(planning, facts), moved: None });
@@ -67,7 +82,9 @@ pub async fn dry_run(
         let migration = migrate::check(platform, inventory, &old, options).await?;
         return Ok((migration.facts, migration.planning));
     }
-    let (phase, facts) = resolved(platform, inventory, options).await?;
+    let request = requested(inventory, options)?;
+    let facts = platform.observe(&request).await?;
+    let phase = resolved(platform, request, &facts, options).await?;
     let planning = platform.plan(&phase, &facts);
     Ok((facts, planning))
 }
@@ -109,23 +126,22 @@ async fn old_kuboard(
     Ok((is_certain || old.is_movable()).then_some(old))
 }
 
-/// The only phase of a restore, and the facts that decide what it restores.
+/// The only phase of a restore. The facts decide what it restores.
 async fn resolved(
     platform: &mut impl Platform,
-    inventory: &Inventory,
+    phase: Phase,
+    facts: &Facts,
     options: &RestoreOptions<'_>,
-) -> Result<(Phase, Facts), OperationError> {
-    let phase = requested(inventory, options)?;
-    let facts = platform.observe(&phase).await?;
+) -> Result<Phase, OperationError> {
     if phase.goal.audit_log_restore().is_some() {
-        return Ok((phase, facts));
+        return Ok(phase);
     }
-    if let Some(phase) = audit_log::of_host(platform, &phase, &facts, options).await? {
-        return Ok((phase, facts));
+    if let Some(phase) = audit_log::of_host(platform, &phase, facts, options).await? {
+        return Ok(phase);
     }
 
-    let (goal, finding) = resolve(inventory, &facts, phase.goal);
-    Ok((Phase { goal, findings: Vec::from_iter(finding), ..phase }, facts))
+    let (goal, finding) = resolve(&phase.inventory, facts, phase.goal);
+    Ok(Phase { goal, findings: Vec::from_iter(finding), ..phase })
 }
 
 fn requested(inventory: &Inventory, options: &RestoreOptions<'_>) -> Result<Phase, OperationError> {

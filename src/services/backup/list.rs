@@ -7,6 +7,7 @@ use crate::facts::service::AuditLogBackup;
 use crate::inventory::Inventory;
 use crate::plan::manual;
 use crate::resource::HostName;
+use crate::shell::Procedure;
 
 /// The start of the names of backups of the audit log, and their folder among the backups.
 pub(crate) const AUDIT_LOG: &str = "audit-log/";
@@ -14,6 +15,11 @@ pub(crate) const AUDIT_LOG: &str = "audit-log/";
 /// The folder of the backups on each etcd host.
 pub fn folder(inventory: &Inventory) -> String {
     format!("{}/backups", manual::state(inventory))
+}
+
+/// Records on a host that its backup `NAME` or `audit-log/NAME` is damaged.
+pub(crate) fn mark_damaged(name: &str) -> Procedure {
+    Procedure::new("backup.mark-damaged", include_str!("mark_damaged.sh"), [("name", name.to_owned())])
 }
 
 /// The backup with this name, or the youngest one with users, and its host. A restore chooses by identity instead.

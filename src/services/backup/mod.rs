@@ -45,7 +45,7 @@ pub use crate::facts::lineage::NEWEST;
 pub use crate::services::common::usage::users_prefix;
 pub(crate) use audit_log::before_retention;
 pub(crate) use last::{LastBackup, before_stop, copy_last, last_backup};
-pub(crate) use list::{AUDIT_LOG, find_audit_log};
+pub(crate) use list::{AUDIT_LOG, find_audit_log, mark_damaged};
 pub use list::{all, find, folder};
 pub(crate) use loss::{DATA_LOST, check_data, refuse_other_store};
 pub(crate) use off_site::is_in_folder;

@@ -67,7 +67,7 @@ impl Platform for Site {
         let saved = &self.saved[folder.rsplit('/').next().unwrap()];
         let Backup { name, revision, users, keys, identity, format, .. } = &saved.backup;
         let mut info =
-            format!("taken {}\nrevision {revision}\nsize 1\nusers {users}\nclusters 0\n", saved.taken);
+            format!("taken {}\nrevision {revision}\nsize 32\nusers {users}\nclusters 0\n", saved.taken);
         let mut more = serde_json::to_value(identity).unwrap();
         more["keys"] = (*keys).into();
         for (key, value) in more.as_object().unwrap().iter().filter(|(_, value)| !value.is_null()) {
@@ -91,6 +91,10 @@ impl Platform for Site {
         }
         archive.finish().unwrap();
         Ok(())
+    }
+
+    async fn mark_damaged(&mut self, _: &Phase, host: &HostName, name: &str) -> Result<(), String> {
+        panic!("{name} on {host} is whole");
     }
 }
 

@@ -9,6 +9,6 @@ as_owner "$data_dir" '
 	cat >restored.db &&
 		"$1" snapshot restore restored.db --data-dir data --name "$2" --initial-cluster "$2=$3" \
 			--initial-advertise-peer-urls "$3" --initial-cluster-token "$4" 2>restored.log ||
-		{ tail -n 1 restored.log >&2; exit 1; }
+		{ tail -n 1 restored.log | sed "s/.*expected sha256.*/the backup is damaged: its data does not match its digest/" >&2; exit 1; }
 	mv data/member .' "$etcdutl" "$member" "$url" "restored-$RUN" <"$snapshot" ||
 	fail "the backup cannot be unpacked in $data_dir"
