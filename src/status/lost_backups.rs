@@ -1,4 +1,4 @@
-//! Backups that the retention promises, but that cannot be restored. They do not make the cluster degraded, because newer ones exist.
+//! Backups that the retention promises, but that cannot be restored. They are reported, but do not make the cluster degraded.
 
 use serde::Serialize;
 

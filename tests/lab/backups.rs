@@ -11,7 +11,7 @@ use crate::poll::{LIMIT, until};
 
 /// A private key for tests.
 pub const KEY_FILE: &str = "tests/released/fixtures/test-key.txt";
-pub const MEMBERS: [&str; 3] = ["etcd1", "etcd2", "etcd3"];
+const MEMBERS: [&str; 3] = ["etcd1", "etcd2", "etcd3"];
 const USER: &str = "/kind/KuboardAuthUser/cluster/GLOBAL/later";
 
 /// The section of an inventory that encrypts for [`KEY_FILE`].
@@ -99,29 +99,26 @@ pub fn copied_by_name(lab: &Lab) {
     converged(lab);
 }
 
-/// Damages the two newest backups of these members.
-pub fn damaged(lab: &Lab, members: &[&str]) {
+/// Damages the two newest backups.
+pub fn damaged(lab: &Lab) {
     let list = || lab.run(&["backup", "--list", "-o", "json"]).exits(0).document();
     let verify =
         |source: &str, code| lab.run(&["backup", "--verify", source, "-o", "json"]).exits(code).document();
-    let etcd = lab.etcd(members);
-    back_up(lab, members);
+    let etcd = lab.etcd(&MEMBERS);
     etcd.put(USER, 0, LIMIT).unwrap();
-    back_up(lab, members);
+    // On one host, because backups that several hosts take in the same second have no fixed order.
+    lab.exec("etcd1", "for _ in 1 2 3; do /opt/kuboard-ha/etcd/backup take manual || exit; done");
     assert_eq!(verify("newest", 0)["whole"], true);
 
     let mut damaged = Vec::new();
     let mut whole = list()["newest"].as_str().unwrap().to_owned();
     for _ in 0..2 {
         let file = format!("/var/lib/kuboard-ha/kuboard/backups/{whole}/etcd.db");
-        lab.exec(
-            whole.split_once("Z-").unwrap().1,
-            &format!("printf XXXX | dd of={file} bs=1 seek=9000 conv=notrunc"),
-        );
-        damaged.push(whole);
+        lab.exec("etcd1", &format!("printf XXXX | dd of={file} bs=1 seek=9000 conv=notrunc"));
+        damaged.push(whole.clone());
         let result = verify("newest", 8);
         assert_eq!(result["source"], damaged[0]);
-        whole = result["newest_whole"].as_str().unwrap().to_owned();
+        result["newest_whole"].as_str().unwrap().clone_into(&mut whole);
     }
     assert!(list()["damaged"].is_null(), "a verification changes nothing");
 

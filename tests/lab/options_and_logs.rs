@@ -24,9 +24,7 @@ fn six_hosts_with_a_sudo_password() {
     course.step("up writes a trace", options::trace);
     course.step("a killed backup does not hinder the next one", backups::killed);
     course.step("an older backup is copied and restored", backups::copied_by_name);
-    course.step("damaged backups are named, and a restore skips them", |lab| {
-        backups::damaged(lab, &backups::MEMBERS)
-    });
+    course.step("damaged backups are named, and a restore skips them", backups::damaged);
     course.step("logs prints one stream without secrets", logs::one_stream);
     course.step("logs leaves no process on the hosts", logs::no_process_stays);
     course.step("status --watch, logs, up --without and backup work while a host is down", |lab| {
