@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::checks::{built, converged, healthy, is_healthy};
 use crate::course::Course;
+use crate::inventory::only_required_keys;
 use crate::lab::{Image, Lab};
 use crate::{monitoring, net};
 
@@ -18,7 +19,7 @@ const LISTS: &str = "/etc/systemd/system/*.service.d/kuboard-ha-access.conf";
 fn only_clients_can_connect() {
     // This machine, number 1 of the network, must not have access here.
     let lab = Lab::boot("access_and_metrics", "10.99.28", Image::Full, "three", |text| {
-        text.replace("  clients: [10.99.28.1]\n", "")
+        only_required_keys(&text)
             .replace("etcd:\n  hosts: [node-1, node-2, node-3]", "etcd:\n  hosts: [node-1]")
             .replace("kuboard:\n  hosts: [node-1, node-2, node-3]", "kuboard:\n  hosts: [node-1, node-2]")
             .replace("  hosts: [node-1, node-2, node-3]", "  hosts: [node-1, node-2]")
