@@ -10,8 +10,12 @@ use crate::resource::HostName;
 
 /// Kubernetes gives these ports to services of type `NodePort`.
 const NODE_PORTS: std::ops::RangeInclusive<u16> = 30000..=32767;
+/// Keepalived's checks try each port once a second. They may open 1024 files, and count ports in an exit code.
+const MOST_CHECKED_PORTS: usize = 250;
 
 pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) {
+    check_number(inventory, balancer, report);
+
     let direct = inventory.direct_ports();
     for (port, machines) in &balancer.forward {
         let path = &format!("load_balancer/forward/{port}");
@@ -70,6 +74,25 @@ pub(super) fn check(inventory: &Inventory, balancer: &LoadBalancer, report: &Rep
             );
         }
     }
+}
+
+fn check_number(inventory: &Inventory, balancer: &LoadBalancer, report: &Report) {
+    let has_failover = !balancer.hosts.is_empty() && !balancer.is_local();
+    let checked =
+        if inventory.uses_plain_vrrp() { inventory.direct_ports().len() } else { balancer.forward.len() };
+    if !has_failover || checked <= MOST_CHECKED_PORTS {
+        return;
+    }
+
+    let message = tr!(
+        "{checked} ports are forwarded, but the failover check can handle at most {MOST_CHECKED_PORTS}",
+        "转发了 {checked} 个端口，但故障切换检查最多只能处理 {MOST_CHECKED_PORTS} 个"
+    );
+    let hint = choose(
+        "forward fewer ports, or move some of them to another inventory with its own balancer hosts",
+        "请减少转发的端口，或者把一部分端口移到另一份清单，由其他负载均衡主机转发",
+    );
+    report.problem("load_balancer/forward", message, hint);
 }
 
 /// The balancer hosts that are also behind this port, with the same port.

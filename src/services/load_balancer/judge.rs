@@ -21,6 +21,8 @@ use crate::template;
 
 /// With more links, a host that loses packets would too often find a perfect one.
 const LINKS: usize = 3;
+/// The most requests to HAProxy in one round. A request can ask about several backends, and fails if one of them is lost.
+const QUESTIONS: usize = 8;
 
 impl Wanted<'_> {
     pub(super) fn has_judge(self) -> bool {
@@ -62,6 +64,7 @@ impl Wanted<'_> {
         }
         ports.extend(inventory.direct_ports());
 
+        let questions = backends.chunks(backends.len().div_ceil(QUESTIONS).max(1));
         let links = links(inventory, own).into_iter();
         let values = context! {
             address => in_full(balancer.address),
@@ -76,7 +79,7 @@ impl Wanted<'_> {
             direct => inventory.direct_ports(),
             links => links.map(|link| format!("{}={}", in_full(link.ip()), link.port())).collect::<Vec<_>>(),
             health_port => HEALTH_PORT,
-            backends,
+            backends => questions.map(|group| group.join(",")).collect::<Vec<_>>(),
             files => format!("{VERDICT_DIRECTORY}/"),
             overdue => OVERDUE,
             perl => include_str!("survey.pl"),

@@ -9,6 +9,8 @@ readonly SETTLED=5 TRUST=15
 readonly ALARM=6
 # A host sends beacons for TALK rounds after the last reason for them. A foreign owner gets an announcement once in PAUSE rounds.
 readonly TALK=10 PAUSE=20
+# The most connections to the floating address in one round. Keepalived's scripts may open only 1024 files.
+readonly PROBES=300
 
 # What a round passes on to the next, with the first values.
 readonly state=(
@@ -73,7 +75,7 @@ survey() {
 	read -r index <"/sys/class/net/$device/ifindex" && read -r mac <"/sys/class/net/$device/address" || return
 	for ((try = 0; try < attempts; try++)); do
 		targets+=("${links[@]}")
-		((held)) || targets+=("${ports[@]/#/$address=}")
+		((held || try >= port_attempts)) || targets+=("${ports[@]/#/$address=}")
 	done
 	((held)) || targets+=("${direct[@]/#/$own=}")
 
@@ -125,7 +127,7 @@ judge_holder() {
 		[[ $answered = 0 || ,$known, = *,$port,* ]] || known+=,$port
 		# This host would do no better on a port that its own service does not serve.
 		[[ " ${direct[*]} " != *" $port "* || -n ${opened[$own=$port]} ]] || continue
-		[[ $answered = "$attempts" || ,$known, != *,$port,* ]] || is_bad=1 has_missed=1
+		[[ $answered = "$port_attempts" || ,$known, != *,$port,* ]] || is_bad=1 has_missed=1
 	done
 
 	steady=$((is_bad ? 0 : steady + 1))
@@ -255,6 +257,7 @@ ask_haproxy
 [ -w "${rank_file%/*}" ] || { hear_haproxy 0.8; exit; }
 
 recall
+port_attempts=$((attempts * ${#ports[@]} > PROBES ? PROBES / ${#ports[@]} : attempts))
 if read_survey < <(survey 2>/dev/null); then is_blind=false; else is_blind=true; fi
 if hear_haproxy 0.3; then has_no_haproxy=0; else has_no_haproxy=1 lost=$poor; fi
 if $is_blind; then rank=$((lost > 0 ? POOR : 0)) is_out=0 verdict=blind; else judge; fi
