@@ -34,9 +34,28 @@ pub struct HealthFacts {
     /// What Keepalived's check finds wrong with this host, or what is wrong with that check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) balancer: Option<BalancerVerdict>,
+    /// The clients of which HAProxy accepts no more connections, or only a few.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) at_limit: Vec<Usage>,
     /// Why the watch cannot insert its rule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) watch_error: Option<String>,
+}
+
+/// The clients of a balancer that share a limit of connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Clients {
+    Kuboard,
+    ForwardedPorts,
+}
+
+/// Their connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Usage {
+    pub clients: Clients,
+    pub open: usize,
+    pub limit: usize,
 }
 
 /// A balancer's verdict about itself.

@@ -52,6 +52,9 @@ pub(crate) struct Balancer {
     /// Whether the installed HAProxy has the Prometheus exporter; observed only for `monitoring`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub haproxy_exporter: Option<bool>,
+    /// The most files that a service can open, if that is few and even root cannot raise it, as in some containers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub most_files: Option<usize>,
     /// Whether a replica behind the floating address has answered with something else than the version page.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_version_page: bool,

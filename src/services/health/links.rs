@@ -21,6 +21,11 @@ pub(super) fn floating_address(inventory: &Inventory, facts: &Facts) -> Option<F
         .clone()
         .find(|(_, balancer)| balancer.holds_address && balancer.answers == Observed::Known(true))?;
     let (other, _) = balancers.find(|(_, balancer)| balancer.answers == Observed::Known(false))?;
+    // A full balancer refuses some requests and answers others.
+    if !facts.host(holder)?.health.at_limit.is_empty() {
+        return None;
+    }
+
     Some(Fault {
         host: holder.clone(),
         breaks: None,

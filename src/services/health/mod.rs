@@ -8,6 +8,7 @@ mod failover_checks;
 pub(crate) mod handshakes;
 mod links;
 mod logins;
+mod peaks;
 mod probe;
 mod public_password;
 mod replica;
@@ -126,6 +127,7 @@ fn observed_faults(inventory: &Inventory, facts: &Facts) -> Vec<Fault> {
     let mut faults = frozen(facts);
     faults.extend(replica::faults(inventory, facts));
     faults.extend(drains::faults(facts));
+    faults.extend(peaks::faults(inventory, facts));
     faults.extend(links::floating_address(inventory, facts));
     faults.extend(links::foreign_holder(inventory, facts));
     faults.extend(links::cut_off_members(inventory, facts));

@@ -21,6 +21,7 @@ use crate::services::access::forward;
 use crate::services::common::names::VERDICT_DIRECTORY;
 use crate::template;
 
+use super::connections::{Limits, has_keepalive_timers};
 use super::place::Placement;
 use super::{HEALTH_PORT, TLS_PORT, generated, strict_audit};
 
@@ -205,6 +206,8 @@ impl<'i> Wanted<'i> {
             is_old => observed.is_some_and(|host| host.has_older("haproxy", FULL_HAPROXY)),
             metrics => self.metrics_address().unwrap_or_default(),
             has_conditions => !observed.is_some_and(|host| host.has_older("haproxy", CONDITIONS)),
+            limits => Serde(Limits::of(inventory, observed)),
+            has_keepalive_timers => !balancer.hosts.is_empty() && has_keepalive_timers(observed),
             digest,
         };
         render(template!("haproxy/haproxy.cfg"), &values)

@@ -16,6 +16,7 @@ mod address;
 mod adverts;
 mod causes;
 mod certificate;
+mod connections;
 mod direct_port;
 mod drain;
 mod external;
@@ -53,6 +54,7 @@ pub use causes::cause;
 pub(crate) use causes::{no_adverts, no_answer, packet_loss, unguarded};
 pub(crate) use certificate::check_served;
 pub use certificate::{NOTICE, check_certificate, is_about_certificate, is_refused_by_clients};
+pub(crate) use connections::full;
 pub(crate) use direct_port::needs_confirmation as closing_needs_confirmation;
 pub(crate) use drain::{
     Drain, begins_drain, can_take_address, drained, end_drains, ends_drain, hand_over_address, holds_address,

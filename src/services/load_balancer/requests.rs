@@ -16,7 +16,7 @@ use crate::resource::HostName;
 use crate::shell::{Procedure, TITLE, perl_or_python};
 
 use super::files::{self, CERTIFICATE, GENERATED_CERTIFICATE, SCRIPT_DIRECTORY, Wanted};
-use super::{HAPROXY, HEALTH_PORT, KEEPALIVED, generated, redirect};
+use super::{HAPROXY, HEALTH_PORT, KEEPALIVED, connections, generated, redirect};
 
 /// The balancer host itself among the machines behind a port.
 pub const SELF: &str = "self";
@@ -76,7 +76,9 @@ pub fn requests(inventory: &Inventory, host: &HostName, requests: &mut FactReque
         requests.probes.push(super::served::probe());
     }
     requests.directories.insert(SCRIPT_DIRECTORY.to_owned());
-    requests.sysctls.insert(files::nonlocal_bind(balancer.address).to_owned());
+    requests
+        .sysctls
+        .extend([files::nonlocal_bind(balancer.address), connections::KEEPALIVE_TIME].map(str::to_owned));
     let wanted = Wanted::anywhere(inventory, balancer);
     requests.units.insert(HAPROXY.to_owned(), wanted.haproxy_stamp());
     requests.units.insert(KEEPALIVED.to_owned(), files::keepalived_stamp(inventory));
@@ -134,7 +136,7 @@ pub(crate) fn uses_replica(name: &'static str, inventory: &Inventory, replica: &
 fn read(output: &str, facts: &mut HostFacts) {
     let mut observed = BalancerFacts::default();
     let (mut adverts, mut listened) = (BTreeSet::new(), false);
-    let mut columns = Vec::new();
+    let (mut columns, mut frontends) = (Vec::new(), Vec::new());
 
     for line in output.lines() {
         match line.split_once(' ') {
@@ -175,6 +177,7 @@ fn read(output: &str, facts: &mut HostFacts) {
                     None => {}
                 },
             },
+            Some(("frontend", row)) => frontends.push(row),
             Some(("serves", value)) => {
                 let Some((port, answers)) = value.split_once(' ') else { continue };
                 let Ok(port) = port.parse() else { continue };
@@ -185,6 +188,7 @@ fn read(output: &str, facts: &mut HostFacts) {
         }
     }
 
+    facts.health.at_limit = connections::at_limit(&columns, &frontends);
     if listened {
         observed.adverts = Observed::Known(adverts.into_iter().collect());
     }

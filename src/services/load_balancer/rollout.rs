@@ -25,8 +25,8 @@ use super::files::{self, SCRIPT_DIRECTORY, Wanted};
 use super::place::{Placement, place};
 use super::requests::{Public, hex};
 use super::{
-    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, foreign, former_hosts,
-    generated, packages, redirect, strict_audit, switch,
+    ALONE, ANSWERS, HAPROXY, HEALTH_PORT, KEEPALIVED, LIVE, TLS_PORT, address, connections, foreign,
+    former_hosts, generated, packages, redirect, strict_audit, switch,
 };
 
 pub(crate) const STAGE: &str = "balancer";
@@ -193,8 +193,12 @@ fn unused(job: &mut JobBuilder<'_, '_>, unit: &str, configuration: &str) {
 }
 
 fn haproxy(job: &mut JobBuilder<'_, '_>, wanted: Wanted<'_>) -> Result<(), RenderError> {
+    let mut settings = Vec::from_iter(connections::keepalive_setting(wanted.observed));
     if !wanted.balancer.is_local() {
-        job.sysctl(files::SYSCTL, &[(files::nonlocal_bind(wanted.balancer.address), "1")]);
+        settings.push((files::nonlocal_bind(wanted.balancer.address), "1"));
+    }
+    if !settings.is_empty() {
+        job.sysctl(files::SYSCTL, &settings);
     }
 
     if let Some(certificate) = wanted.certificate() {

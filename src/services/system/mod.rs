@@ -73,6 +73,8 @@ fn read(output: &str, facts: &mut HostFacts) {
             capabilities.selinux_booleans.insert(name.to_owned(), state == "on");
         } else if name == "exporter" {
             capabilities.balancer.haproxy_exporter = text.parse().ok();
+        } else if name == "most-files" {
+            capabilities.balancer.most_files = text.parse().ok();
         } else if name == "docker-from" {
             let mut words = text.split_whitespace().map(str::to_owned);
             capabilities.kuboard.unpackaged_docker = words.next().map(|path| match path.as_str() {
