@@ -6,7 +6,7 @@ use crate::checks::{built, converged, healthy, is_healthy};
 use crate::course::Course;
 use crate::inventory::only_required_keys;
 use crate::lab::{Image, Lab};
-use crate::{monitoring, net};
+use crate::{monitoring, net, peak};
 
 const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
 const ETCD: u16 = 2379;
@@ -26,6 +26,7 @@ fn only_clients_can_connect() {
     });
     let mut course = Course::new(&lab);
     course.must("up closes the ports for everyone except clients", closed);
+    peak::scenarios(&mut course);
     course.step("the ports are still closed after a reboot", rebooted);
     course.step("new members get access before they join", joined);
     course.step("a client is added and removed without a restart", further_client);

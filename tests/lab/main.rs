@@ -70,6 +70,7 @@ mod options;
 mod options_and_logs;
 mod other_etcd;
 mod parts;
+mod peak;
 mod pgwire;
 mod pipeline;
 mod poison;
