@@ -9,7 +9,9 @@ const NO_TLS: &str = "\n  tls: none\n";
 /// that users get without it.
 pub fn with_this_machine(inventory: &str, network: &str) -> String {
     let clients = format!("\n  clients: [{network}.1]\n  version: ");
-    inventory.replace("\n  version: ", &clients).replace("\netcd:\n", &format!("\netcd:{TLS}"))
+    let members = inventory.split_once("\netcd:\n").and_then(|(_, etcd)| etcd.lines().next()).unwrap();
+    let members = format!("\netcd:\n{members}");
+    inventory.replace("\n  version: ", &clients).replace(&format!("{members}\n"), &format!("{members}{TLS}"))
 }
 
 /// Undoes [`with_this_machine`], for a test whose subject is the default.
