@@ -306,7 +306,9 @@ fn bastion_sample_uses_https_and_ldap() {
 }
 
 /// Invalid cases that the JSON schema accepts, with the reason. Add a new case here only if no schema can reject it.
-const BEYOND_SCHEMA: [(&str, &str); 25] = [
+const BEYOND_SCHEMA: [(&str, &str); 27] = [
+    ("backup-example-key", "needs the published key"),
+    ("forward-too-many-ports", "counts the ports in all keys"),
     ("misplaced-address-of-host", "compares two addresses"),
     ("agent-at-the-balancer", "compares two addresses"),
     ("balancer-at-loopback", "needs the meaning of an address"),

@@ -36,6 +36,7 @@ fn a_healthy_cluster() {
                   kuboard-2  healthy    http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         balancer  10.99.16.20 held by lb-1, answers
         backups   none yet
+                  audit log: none yet
         hosts     8 of 8 reachable; debian 12 amd64
         drift     none
         kuboard is healthy. Nothing to do.
@@ -66,6 +67,7 @@ fn chinese_rows_have_the_same_columns() {
                   kuboard-2  健康       http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         负载均衡  10.99.16.20 由 lb-1 持有，有响应
         备份      能连接的主机上没有
+                  审计日志：有主机无法连接，情况未知
         主机      7/8 台可连接，无法连接：etcd2；debian 12 amd64
         差异      6 处与清单不一致；见 `kuboard-ha plan`
                   etcd2  file:/etc/etcd.env  ETCD_SNAPSHOT_COUNT 10000 -> 50000
@@ -180,6 +182,7 @@ fn two_of_three_members_are_down() {
                   kuboard-2  healthy    http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         balancer  10.99.16.20 held by lb-1, answers
         backups   none on the reachable hosts
+                  audit log: unknown while a host is unreachable
         hosts     6 of 8 reachable, missing etcd2 etcd3; debian 12 amd64
         drift     none on the reachable hosts
         kuboard is degraded. Start etcd2 etcd3, or run:
@@ -206,6 +209,7 @@ fn a_changed_setting_is_drift() {
                   kuboard-2  healthy    http://10.99.16.22:80  eipwork/kuboard:v3.5.2.9
         balancer  10.99.16.20 held by lb-1, answers
         backups   none yet
+                  audit log: none yet
         hosts     8 of 8 reachable; debian 12 amd64
         drift     6 differences from the inventory; see `kuboard-ha plan`
                   etcd2  file:/etc/etcd.env  ETCD_SNAPSHOT_COUNT 10000 -> 50000
@@ -233,6 +237,7 @@ fn one_machine() {
                   box  healthy    http://10.99.16.11:80  eipwork/kuboard:v3.5.2.9
         balancer  none
         backups   none yet
+                  audit log: none yet
         hosts     1 of 1 reachable; debian 12 amd64
         drift     none
         kuboard is healthy. Nothing to do.
