@@ -49,6 +49,9 @@ impl Watched {
         let mut facts: kuboard_ha::facts::Facts = serde_json::from_value(watched.facts).unwrap();
         let backup = kuboard_ha::facts::service::Backup { age: 600, ..Default::default() };
         facts.host_mut(&inventory.etcd.hosts[0]).unwrap().backups.backups = vec![backup];
+        let name = "20261217T023600Z-node-1".to_owned();
+        let audit_log = kuboard_ha::facts::service::AuditLogBackup { name, age: 600, bytes: 1, rows: 1 };
+        facts.host_mut(&inventory.etcd.hosts[0]).unwrap().backups.audit_log = vec![audit_log];
         watched.facts = serde_json::to_value(facts).unwrap();
         watched
     }

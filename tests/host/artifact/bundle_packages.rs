@@ -14,7 +14,7 @@ use crate::executable::script;
 
 const INDEX: &str = "kuboard-ha-bundle.json";
 const MAKE: &str = "bundle --to k.tar --arch amd64,arm64 --packages-from local";
-const NEEDED: [&str; 6] = ["tar", "gzip", "curl", "nftables", "iptables", "default-jre-headless"];
+const NEEDED: [&str; 7] = ["haproxy", "tar", "gzip", "curl", "nftables", "iptables", "default-jre-headless"];
 
 /// Gives apt a source with these packages and `docker.io`. All depend on `dpkg`, which this machine has installed, with `bytes` zeros.
 fn offer(bundler: &Bundler, names: &[&str], docker: &str, bytes: usize) {
@@ -57,7 +57,7 @@ fn index(bundler: &Bundler) -> Value {
 #[ignore = "needs apt"]
 async fn bundle_gets_all_dependencies_and_only_a_suitable_docker() {
     let bundler = Bundler::new().await;
-    for (docker, packages, is_old) in [("20.10.24", 8, false), ("20.10.5", 7, true)] {
+    for (docker, packages, is_old) in [("20.10.24", 9, false), ("20.10.5", 8, true)] {
         offer(&bundler, &NEEDED, docker, 1);
         let said = bundler.run(MAKE, 0);
         assert_says(&said, &format!(": {packages} packages, "));
@@ -81,7 +81,7 @@ async fn bundle_gets_all_dependencies_and_only_a_suitable_docker() {
 #[ignore = "needs apt"]
 async fn failures_of_the_machine_name_their_cause() {
     let bundler = Bundler::new().await;
-    offer(&bundler, &NEEDED[..5], "26.1", 1);
+    offer(&bundler, &NEEDED[..6], "26.1", 1);
     assert_says(&bundler.run(MAKE, 8), "Unable to locate package default-jre-headless");
 
     offer(&bundler, &NEEDED, "26.1", 1);
