@@ -167,7 +167,7 @@ impl World {
         let deleted = &before - &after;
         self.local[index].0.push(taken.clone());
         self.local[index].assert_floor(&deleted, &self.in_use, clock);
-        if [18 * GIB, 50 * GIB].contains(&free) {
+        if self.hosts[0].kind != Kind::AuditLog && [18 * GIB, 50 * GIB].contains(&free) {
             self.local[index].assert_expired(&deleted);
         }
         self.copy(index, taken);

@@ -16,15 +16,28 @@ fn back_up(host: &mut Host, count: usize, interval: i64) -> Names {
 fn a_full_disk_costs_no_backup_in_vain() {
     for kind in KINDS {
         let mut host = Host::new(kind);
-        let before = back_up(&mut host, 4, HOUR);
+        back_up(&mut host, 4, HOUR);
+        let before = host.backups();
         host.free = 500;
         assert_fails(host.run(&[]), "not enough space");
         assert_eq!(host.backups(), before);
         assert!(host.failure().unwrap().contains("MiB are missing"));
         host.free = 18 * GIB;
         host.back_up_after(HOUR);
-        assert_eq!((host.backups().len(), host.failure()), (5, None));
+        assert_eq!(
+            (host.backups().len(), host.failure()),
+            (if kind == Kind::AuditLog { 3 } else { 5 }, None)
+        );
     }
+}
+
+#[test]
+fn a_backup_of_the_audit_log_leaves_room_for_the_services() {
+    let mut host = Host::new(Kind::AuditLog);
+    host.free = GIB;
+    assert_fails(host.run(&[]), "not enough space");
+    host.free = 2 * GIB;
+    host.back_up_after(HOUR);
 }
 
 #[test]
