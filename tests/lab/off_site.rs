@@ -117,7 +117,8 @@ fn copy_to_sftp(lab: &Lab) {
     lab.inventory
         .write(&format!("{text}  copy_to: {{ rclone: \"nas:copies\", config: {{ file: rclone.conf }} }}\n"));
     lab.up();
-    assert_eq!(lab.exec("front", "ls /home/pw/copies").lines().count(), 1);
+    assert_eq!(lab.exec("front", "ls /home/pw/copies").lines().count(), 2, "etcd and the audit log");
+    assert!(lab.status()["backups"]["audit_log_off_site"]["age"].is_u64(), "the first `up` has sent a copy");
     lab.inventory.write(&text);
     lab.run(&["up", "--yes"]).exits(0);
     converged(lab);
@@ -144,9 +145,9 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
         let files = std::fs::read_dir(s3.bucket.join("kuboard")).unwrap();
         files.filter(|file| file.as_ref().unwrap().file_name().to_string_lossy().ends_with(end)).count()
     };
-    assert_eq!((copies(".snapshot.tar.age"), copies("")), (1, 1));
+    assert_eq!((copies(".snapshot.tar.age"), copies("")), (1, 2));
     lab.run(&["backup"]).exits(0).says("copies in s3:backups/kuboard: the newest is 0 min old");
-    assert_eq!((copies(".snapshot.tar.age"), copies(".audit-log.tar.age"), copies("")), (2, 1, 3));
+    assert_eq!((copies(".snapshot.tar.age"), copies(".audit-log.tar.age"), copies("")), (2, 2, 4));
     for (password, files) in [(PASSWORD, 1), (WRONG_PASSWORD, 0)] {
         assert!(!lab.printed().contains(password));
         assert_eq!(private_files(lab, lab.hosts.keys(), password).len(), files);
@@ -155,7 +156,7 @@ fn copy_to_s3(lab: &Lab, s3: &S3) {
     std::fs::write(lab.file("key.txt"), IDENTITY).unwrap();
     let download = "rm -rf backups && newest=$(rclone --config rclone.conf lsf \"$0\" | grep -v audit-log | tail -n 1) &&
         rclone --config rclone.conf copy \"$0/$newest\" backups &&
-        rclone --config rclone.conf copyto \"$0/$(rclone --config rclone.conf lsf \"$0\" | grep audit-log)\" audit.tar.age";
+        rclone --config rclone.conf copyto \"$0/$(rclone --config rclone.conf lsf \"$0\" | grep audit-log | tail -n 1)\" audit.tar.age";
     let folder = lab.file("");
     let downloaded = Command::new("sh")
         .args(["-c", download, FOLDER])
@@ -171,7 +172,6 @@ fn query(lab: &Lab, text: &str) -> Result<(), String> {
 }
 
 fn audit_log(lab: &Lab) {
-    assert!(lab.status()["backups"]["audit_log_off_site"]["age"].is_u64(), "the first `up` has sent a copy");
     query(lab, "create table saved as (select x from long_sequence(700))").unwrap();
     let (name, rows) = back_up_audit_log(lab);
     assert!(rows >= 700, "{rows}");
