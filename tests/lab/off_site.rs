@@ -240,10 +240,10 @@ fn audit_log_without_space(lab: &Lab) {
 
 /// QuestDB skips a table that it cannot read. Without Kuboard's own table, the run fails.
 fn unreadable_audit_log(lab: &Lab) {
-    for (table, code) in [("saved", 0), ("audit_events", 6)] {
+    for table in ["saved", "audit_events"] {
         let select = format!("select * from {table}");
         let file = changed_audit_log(lab, &format!("echo damaged >db/{table}/_meta"));
-        let restore = lab.run(&["up", "--yes", "--restore", &file]).exits(code);
+        let restore = lab.run(&["up", "--yes", "--restore", &file]).exits(6);
         query(lab, &select).unwrap_err();
 
         let start = restore.stdout.find("cd /var/lib/questdb &&");
