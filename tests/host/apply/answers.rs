@@ -49,7 +49,8 @@ async fn timed_out_wait_reports_last_answer_or_error() {
     ];
     let outcome = sandbox.apply(jobs).await;
     let mut errors: Vec<&str> = outcome.failed.iter().map(|failed| failed.error.as_str()).collect();
-    errors.sort_unstable();
+    // Each begins with the seconds that it has waited, which depend on the load.
+    errors.sort_unstable_by_key(|error| error.rsplit(": ").next());
     assert!(
         errors[0].ends_with("no member answers") && errors[1].ends_with("nothing to count"),
         "{errors:?}"
