@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::{built, converged, login_works};
+use crate::checks::{built, converged};
 use crate::lab::Lab;
 use crate::load::{NODES, finish_up, kill_up, up_while_users_log_in};
 use crate::sequences::{MANAGED, back_up};
@@ -44,7 +44,8 @@ pub fn replace_host(lab: &Lab) {
     kill_up(lab, "etcd.join", 1);
     finish_up(lab);
     converged(lab);
-    login_works(new, 80);
+    // With the user's own certificate, only the balancers and root on the host reach a replica.
+    lab.exec("node-4", &format!("curl -fsS -m 30 -o /dev/null http://{new}/"));
 }
 
 /// A check of the user's own Keepalived may be `pidof haproxy`, `pgrep -f haproxy` or `killall -0 haproxy`.
