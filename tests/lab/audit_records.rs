@@ -194,7 +194,11 @@ fn lost_host(lab: &Lab) {
     assert_eq!(records(lab, "node-2"), saved);
 
     lab.hosts_do("start", &["node-1"]);
+    let connect = format!("timeout 2 bash -c ': >/dev/tcp/{}/8812'", lab.address("node-2"));
+    lab.exec("node-3", &connect);
+    assert!(lab.try_exec("node-1", &connect).is_err(), "its packet rules do not protect the new QuestDB");
     finish_up(lab);
+    lab.exec("node-1", &connect);
     converged(lab);
     assert_eq!(records(lab, "node-2"), saved, "the old host must not bring back its own log");
 }

@@ -29,7 +29,7 @@ pub struct AccessList(BTreeMap<String, BTreeSet<Network>>);
 
 impl AccessList {
     /// The list that the service on `host` needs: it admits the joining, the staying and the leaving clients. A leaving or unreachable
-    /// client keeps its addresses from the current list.
+    /// client keeps its addresses from the current list. An unreachable one gets no new access, because its packet rules cannot change.
     pub fn wanted(service: Service, inventory: &Inventory, facts: &Facts, host: &HostName) -> Self {
         Self::of(service, inventory, facts, host, true)
     }
@@ -53,9 +53,11 @@ impl AccessList {
 
         let listens_on = inventory.address(host);
         let observed = facts.host(host);
-        let present = observed.and_then(|observed| Self::present(service, observed)).unwrap_or_default();
+        let present = observed.and_then(|observed| Self::present(service, observed));
         let balancer = inventory.load_balancer.as_ref().filter(|balancer| !balancer.hosts.is_empty());
         let floating = balancer.map(|balancer| balancer.address);
+
+        let before = |name: &str| present.as_ref().and_then(|list| list.0.get(name)).cloned();
 
         let mut list = Self::default();
         for client in &clients {
@@ -63,11 +65,16 @@ impl AccessList {
                 Some(observed) if staying.contains(client) => {
                     source_addresses(observed, listens_on, floating)
                 }
-                _ => present.0.get(client.as_str()).cloned().unwrap_or_default(),
+                _ => before(client.as_str()).unwrap_or_default(),
             };
             list.add(client.as_str(), known);
-            list.add(client.as_str(), [inventory.address(client).into()]);
+
+            let address = inventory.address(client);
+            if facts.host(client).is_some() || present.as_ref().is_none_or(|list| list.admits(address)) {
+                list.add(client.as_str(), [address.into()]);
+            }
         }
+        list.withhold_new_server(service, inventory, facts, host);
 
         // The floating address moves between balancers. The list must not change when it does.
         if let Some(balancer) =
@@ -76,13 +83,13 @@ impl AccessList {
             list.add(FLOATING, [balancer.address.into()]);
         }
 
-        let before = || present.0.get(CONTAINERS).cloned().unwrap_or_default();
+        let containers = before(CONTAINERS);
         if leaving_replicas.contains(&host) {
-            list.add(CONTAINERS, before());
+            list.add(CONTAINERS, containers.unwrap_or_default());
         } else if inventory.kuboard.hosts.contains(host) {
-            let known = observed
-                .filter(|observed| has_bridge(inventory, observed) || !present.0.contains_key(CONTAINERS));
-            list.add(CONTAINERS, known.map_or_else(before, |observed| admitted(inventory, observed)));
+            let known = observed.filter(|observed| has_bridge(inventory, observed) || containers.is_none());
+            let networks = known.map(|observed| admitted(inventory, observed)).or(containers);
+            list.add(CONTAINERS, networks.unwrap_or_default());
         }
 
         for networks in list.0.values_mut() {
@@ -94,6 +101,29 @@ impl AccessList {
         );
         list.0.retain(|_, networks| !networks.is_empty());
         list
+    }
+
+    /// Removes the unreachable hosts if the service on `host` is new, or gets a new address. Their packet rules do not protect that address,
+    /// so all their users and containers could connect. Their services do not know the address either.
+    pub(super) fn withhold_new_server(
+        &mut self,
+        service: Service,
+        inventory: &Inventory,
+        facts: &Facts,
+        host: &HostName,
+    ) {
+        let unreachable: Vec<_> = inventory.hosts.keys().filter(|host| facts.host(host).is_none()).collect();
+        let Some(observed) = facts.host(host).filter(|_| !unreachable.is_empty()) else { return };
+
+        // Each list has the address of its own server.
+        let address = Network::from(inventory.address(host));
+        let is_known = match Self::present(service, observed) {
+            Some(present) => present.0.values().any(|networks| networks.contains(&address)),
+            None => service.is_installed(observed) || service.is_running(observed),
+        };
+        if !is_known {
+            self.0.retain(|name, _| unreachable.iter().all(|host| host.as_str() != name));
+        }
     }
 
     /// The clients that any host of the service admits now, without the containers of that host.
@@ -130,6 +160,11 @@ impl AccessList {
         }
         list.0.retain(|_, networks| !networks.is_empty());
         Some(list)
+    }
+
+    /// Whether a host is listed as a client. Its address may also be admitted through `clients` in the inventory.
+    pub(super) fn names(&self, host: &HostName) -> bool {
+        self.0.contains_key(host.as_str())
     }
 
     pub fn admits(&self, ip: IpAddr) -> bool {

@@ -10,7 +10,7 @@ use super::component::OUTGOING;
 use super::filter_unit::FilterUnit;
 use super::list::AccessList;
 use super::networks;
-use super::outgoing_rules::{HAPROXY_USER, Rules, services_of, sockets};
+use super::outgoing_rules::{HAPROXY_USER, Rules, sockets};
 use super::replica_port::ReplicaRules;
 use crate::codes::Code;
 use crate::facts::network::LocalClient;
@@ -149,17 +149,20 @@ pub(crate) fn close_clients(builder: &mut PlanBuilder<'_>, service: Service) -> 
     clients.filter_map(|host| close(builder, host)).collect()
 }
 
-/// The services whose lists admit a host during this run. They admit a leaving client until it has left.
+/// The services whose lists admit a host during this run. They admit a leaving client until it has left. A host that an interrupted run has
+/// listed stays there until the lists are narrowed.
 fn admitting(inventory: &Inventory, facts: &Facts, host: &HostName) -> Vec<Service> {
     let placement = Placement::of(inventory, facts);
-    let mut services = services_of(inventory, host);
-    for service in Service::RESTRICTED {
-        let is_leaving = |role| placement.presence(role, host) == Presence::Leaving;
-        if is_leaving(Service::Kuboard) || is_leaving(service) {
-            services.push(service);
-        }
-    }
-    services
+    let is_leaving = |role| placement.presence(role, host) == Presence::Leaving;
+    let has_rules = facts.host(host).is_some_and(|observed| observed.has_written(SCRIPT));
+
+    let admits = |service: &Service| {
+        service.client_hosts(inventory).contains(host)
+            || is_leaving(Service::Kuboard)
+            || is_leaving(*service)
+            || has_rules && AccessList::of_all_hosts(*service, inventory, facts).names(host)
+    };
+    Service::RESTRICTED.into_iter().filter(admits).collect()
 }
 
 /// The servers that have lost their role. Their lists admit the old clients and the new members until they have left.

@@ -33,7 +33,7 @@ pub(super) struct Rules {
 }
 
 /// The services whose lists admit a host.
-pub(super) fn services_of(inventory: &Inventory, host: &HostName) -> Vec<Service> {
+fn services_of(inventory: &Inventory, host: &HostName) -> Vec<Service> {
     let all = Service::RESTRICTED.into_iter();
     all.filter(|service| service.client_hosts(inventory).contains(host)).collect()
 }

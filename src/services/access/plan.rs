@@ -86,9 +86,11 @@ fn widened(
     let mut needed = AccessList::wanted(service, inventory, facts, host);
 
     if service.is_running(observed) {
-        return present.filter(|present| !present.admits_all_of(&needed)).map(|present| present.and(needed));
+        needed = present.filter(|present| !present.admits_all_of(&needed))?.and(needed);
+    } else {
+        needed.keep_admitting(present.unwrap_or_else(|| AccessList::of_all_hosts(service, inventory, facts)));
     }
-    needed.keep_admitting(present.unwrap_or_else(|| AccessList::of_all_hosts(service, inventory, facts)));
+    needed.withhold_new_server(service, inventory, facts, host);
     Some(needed)
 }
 

@@ -13,7 +13,7 @@ use crate::language::{Text, tr};
 use crate::plan::builder::PlanBuilder;
 use crate::plan::model::{Finding, JobId, Severity};
 use crate::resource::HostName;
-use crate::services::access;
+use crate::services::access::{self, AccessList};
 use crate::services::common::placement::Placement;
 use crate::services::etcd::state::applied_inventory::{extras_that, has_token};
 use crate::services::etcd::state::assessment::{Assessment, ClusterState, MemberState};
@@ -66,6 +66,10 @@ impl EtcdPlanner<'_, '_> {
                 Some(Repair::Remove(member)) => last = vec![self.remove(&member, &quorum, &last)],
                 Some(Repair::Retire(host, state)) => last = vec![self.retire(&host, &state, &quorum, &last)],
                 Some(Repair::Join(host)) => {
+                    if let Some(member) = self.refused_member(&host, &quorum) {
+                        self.builder.find(cannot_admit(&host, member));
+                        break;
+                    }
                     if !are_admitted && self.is_newcomer(&host) {
                         last.extend(access::admit_new_members(self.builder));
                         are_admitted = true;
@@ -97,6 +101,16 @@ impl EtcdPlanner<'_, '_> {
             |member: &Member| leaving.iter().any(|host| Some(inventory.address(host)) == address(member));
         let mut closed = assessment.extras.iter().filter(|member| !is_ours(member));
         closed.find(|member| quorum.survives_without(member)).cloned().map_or(next, Repair::Remove)
+    }
+
+    /// A member on a left-out host that the access list on `host` does not admit. As the leader, it could send no data there.
+    fn refused_member<'q>(&self, host: &HostName, quorum: &'q VotingMembers) -> Option<&'q HostName> {
+        let list = AccessList::present(Service::Etcd, self.builder.predicted(host)?)?;
+        let members = quorum.urls.iter().map(|(member, _)| member);
+        let mut left_out = members.filter(|member| self.builder.observed.without.contains(*member));
+        left_out.find(|member| {
+            quorum.entry(member).is_some() && !list.admits(self.builder.inventory.address(member))
+        })
     }
 
     /// Whether the lists of leaving members may lack this host.
@@ -295,6 +309,18 @@ fn cannot_join(host: &HostName, down: &str) -> Finding {
     let hint = tr!(
         "start {down}, or remove it from etcd.hosts if it is lost. Then run `up` again",
         "启动 {down}；如果它已丢失，把它从 etcd.hosts 中删除。然后再次执行 `up`"
+    );
+    Finding::on(host, Severity::Warning, Code::EtcdRepairWaits, message).hint(hint)
+}
+
+fn cannot_admit(host: &HostName, left_out: &HostName) -> Finding {
+    let message = tr!(
+        "The member on {host} cannot join while {left_out} is left out. Only new packet rules on {left_out} can keep its users and containers away from a new member.",
+        "跳过 {left_out} 时，{host} 上的成员不能加入。必须先更新 {left_out} 上的包过滤规则，才能阻止它的用户和容器访问新成员。"
+    );
+    let hint = tr!(
+        "make {left_out} reachable, and run `up` again without the --without option",
+        "请恢复与 {left_out} 的连接，然后不带 --without 再执行 `up`"
     );
     Finding::on(host, Severity::Warning, Code::EtcdRepairWaits, message).hint(hint)
 }

@@ -9,6 +9,7 @@ use std::panic::catch_unwind;
 use kuboard_ha::internals::resource::HostName;
 use kuboard_ha::internals::run::RunResult;
 use serde_json::{Value, json};
+use world::cache::Cache;
 use world::edits::catalogue::{self, Values};
 use world::edits::layout::Layout;
 use world::edits::tree;
@@ -103,6 +104,23 @@ fn restore_stops_the_members_that_leave_with_it() {
 
     write_inventory(&mut history, &three, &one);
     succeeds(&mut history, &Command::Up);
+    assert_settled(&mut history);
+}
+
+#[test]
+fn host_of_an_undone_replacement_gets_rules_for_the_member_that_returns() {
+    let (before, mut after) = (first(Layout::Together), first(Layout::Together));
+    after["etcd"]["hosts"] = json!(["node-1", "node-2", "node-4"]);
+    let mut history = built(&before);
+    succeeds(&mut history, &Command::Backup);
+    let restore = Command::Restore(history.site.backups[&HostName::new("node-1")].last().unwrap().clone());
+    succeeds(&mut history, &Command::Uninstall);
+
+    write_inventory(&mut history, &after, &before);
+    history.kill_at("etcd.stop@node-2", &restore);
+
+    write_inventory(&mut history, &before, &after);
+    succeeds(&mut history, &restore);
     assert_settled(&mut history);
 }
 
@@ -233,10 +251,13 @@ fn with_one_member() -> Value {
 }
 
 fn built(tree: &Value) -> History {
-    let mut history = History::of(Site::bare(&load(tree, tree).unwrap()));
-    history.site.observes_as_up = true;
-    succeeds(&mut history, &Command::Up);
-    history
+    static SITES: Cache<Site> = Cache::empty();
+    History::of(SITES.get(tree, || {
+        let mut history = History::of(Site::bare(&load(tree, tree).unwrap()));
+        history.site.observes_as_up = true;
+        succeeds(&mut history, &Command::Up);
+        history.site.clone()
+    }))
 }
 
 fn walks(layout: Layout) {

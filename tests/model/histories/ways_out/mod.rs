@@ -96,6 +96,12 @@ fn urgent_restore_starts_no_member_before_all_hosts_have_packet_rules() {
     );
 }
 
+/// The hints lead through an `up` that leaves out a running host.
+#[test]
+fn new_server_does_not_admit_a_left_out_host() {
+    check(&[Case(CLUSTERS[0], State::HostDown, Edit::QuestdbHost, Request::Exec)]);
+}
+
 fn check(cases: &[Case]) {
     let results = sampling::in_parallel(cases, |case| {
         let mut operator = prepared(case.0, case.1)?;
