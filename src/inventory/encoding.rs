@@ -58,9 +58,13 @@ fn decode_checking(bytes: &[u8], content: fn(&str) -> &str) -> Result<String, No
         return Err(NotText::Der);
     }
 
+    let text = cleaned(&text);
+    if !is_other_encoding && !text.contains('\0') {
+        return Ok(text);
+    }
+
     // Some GBK is also valid UTF-8, with another meaning. So only ASCII can be trusted in such a file.
     let is_garbled = |c: char| is_other_encoding && !c.is_ascii();
-    let text = cleaned(&text);
     match text.lines().position(|line| line.contains('\0') || content(line).contains(is_garbled)) {
         Some(index) => Err(NotText::Encoding { line: index + 1 }),
         None => Ok(text.replace(is_garbled, "?")),

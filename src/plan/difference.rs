@@ -74,10 +74,9 @@ fn changed_certificate(old: &str, new: &str) -> Option<String> {
 
 /// The difference of two texts in a few words: `ETCD_SNAPSHOT_COUNT 10000 -> 50000`, at most three changes.
 fn changed_lines(old: &str, new: &str) -> String {
-    let old = &mask(old);
-    let new = &mask(new);
-    let before = settings(old);
-    let after = settings(new);
+    let (old_settings, new_settings) = (masked_settings(old), masked_settings(new));
+    let before = settings(&old_settings);
+    let after = settings(&new_settings);
 
     let mut changes = Vec::new();
     for (name, value) in &after {
@@ -97,11 +96,23 @@ fn changed_lines(old: &str, new: &str) -> String {
     }
 
     match changes.len() {
-        0 if old == new => tr!("a secret in it changed", "其中的敏感信息有变化"),
+        0 if differ_only_in_secrets(old, new) => tr!("a secret in it changed", "其中的敏感信息有变化"),
         0 => tr!("its content changed", "内容有变化"),
         1..=3 => changes.join(", "),
         more => tr!("{}, and {} more", "{}，另有 {} 处", changes[..3].join(", "), more - 3),
     }
+}
+
+/// Masking is slow, and most lines of a configuration are not shown.
+fn masked_settings(text: &str) -> String {
+    let lines: Vec<&str> = text.lines().filter(|line| setting(line).is_some()).collect();
+    mask(&lines.join("\n"))
+}
+
+fn differ_only_in_secrets(old: &str, new: &str) -> bool {
+    let (old, new) = (old.split('\n'), new.split('\n'));
+    old.clone().count() == new.clone().count()
+        && old.zip(new).all(|(old, new)| old == new || mask(old) == mask(new))
 }
 
 /// The settings of a text by name. If a name occurs more than once, each whole line is a name without a

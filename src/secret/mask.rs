@@ -80,6 +80,10 @@ pub(crate) fn has_secret_address(text: &str) -> bool {
 /// The login and the query in `scheme://LOGIN@host/path?QUERY`, and the password in `user:PASSWORD@host`, in their order.
 pub(crate) fn secrets_in_addresses(text: &[u8]) -> Vec<Range<usize>> {
     let mut spans = Vec::new();
+    if !text.contains(&b'@') && !text.contains(&b'?') {
+        return spans;
+    }
+
     let mut start = 0;
     for word in text.split(|byte| byte.is_ascii_whitespace() || b"\"`".contains(byte)) {
         let found = secrets_in_word(word);

@@ -40,11 +40,13 @@ impl Service {
     /// The hosts that connect to the service: its own hosts, which check its health, and those of the services that use its ports.
     pub fn client_hosts(self, inventory: &Inventory) -> BTreeSet<&HostName> {
         let hosts = self.hosts(inventory);
-        let callers = hosts.iter().flat_map(|host| {
+        let mut clients: BTreeSet<&HostName> = hosts.iter().collect();
+        // All hosts of a service have the same ports.
+        if let Some(host) = hosts.first() {
             let ports = ports_of(self, inventory, host).into_iter();
-            ports.flat_map(|port| port.calling_hosts(inventory, host))
-        });
-        hosts.iter().chain(callers).collect()
+            clients.extend(ports.flat_map(|port| port.calling_hosts(inventory, host)));
+        }
+        clients
     }
 
     /// The port that this client connects to.

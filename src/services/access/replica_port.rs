@@ -68,6 +68,7 @@ impl ReplicaRules {
 }
 
 fn list<T: FromStr + Ord>(script: &str, start: &str) -> BTreeSet<T> {
-    let line = script.lines().find_map(|line| line.strip_prefix(start)).unwrap_or_default();
+    let mut header = script.lines().take_while(|line| line.starts_with('#'));
+    let line = header.find_map(|line| line.strip_prefix(start)).unwrap_or_default();
     line.split(' ').filter_map(|word| word.parse().ok()).collect()
 }
