@@ -54,6 +54,7 @@ pub use published::check_secret_value;
 pub(crate) use read::closest;
 pub use service::Service;
 pub use tree::LARGEST;
+pub(crate) use tree::yaml_scalar;
 pub use validate::is_owned_variable;
 pub(crate) use validate::{callback_url, callback_variable};
 pub(crate) use web_url::{UrlError, WebUrl};

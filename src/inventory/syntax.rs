@@ -1,6 +1,6 @@
 //! Explains the errors of the YAML parser. Its own messages exist only in English and use the terms of the YAML specification.
 
-use serde_saphyr::granit_parser::{ErrorKind, ScanError};
+use granit_parser::{ErrorKind, ScanError};
 
 use super::problem::ValueError;
 use crate::language::{Text, choose, tr};

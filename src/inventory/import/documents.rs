@@ -1,6 +1,6 @@
 //! The YAML or JSON of installers. Unlike an inventory, it may have several documents, anchors, merge keys and tags.
 
-use serde_saphyr::granit_parser::Event;
+use granit_parser::Event;
 
 use super::limits::{LEVELS, NAME, VALUES};
 use crate::inventory::problem::{Problem, ValueError};

@@ -11,6 +11,7 @@ use super::problem::Position;
 use crate::language::choose;
 pub(super) use build::{Dialect, Documents, Limit, ParseError};
 pub use plain::LARGEST;
+pub(crate) use plain::yaml_scalar;
 pub(super) use plain::{parse, parse_up_to};
 
 #[derive(Clone, Debug, Default)]

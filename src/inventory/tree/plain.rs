@@ -1,6 +1,6 @@
 //! The YAML of inventories and kubeconfigs: one document, without anchors or custom tags. So the tree is never larger than the text.
 
-use serde_saphyr::granit_parser::Event;
+use granit_parser::Event;
 
 use super::{Dialect, Documents, Limit, Mapping, Node, ParseError};
 use crate::inventory::problem::{Position, Problem, ValueError};
@@ -13,6 +13,11 @@ const WRONG_FILE: Text = Text("check that this is the right file", "请确认没
 
 pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
     parse_up_to(text, MAX_NODES).map_err(ParseError::into_problem)
+}
+
+/// The text of a single YAML value, without its quotes and its comment.
+pub(crate) fn yaml_scalar(text: &str) -> Option<String> {
+    parse(text).ok()?.text().map(str::to_owned)
 }
 
 /// Parses a document with at most `max_nodes` keys and values.

@@ -10,6 +10,7 @@ use crate::facts::HostFacts;
 use crate::facts::existing::{ExistingContainer, ExistingKuboard, ExistingPod, OtherRuntime};
 use crate::facts::records::manifest::is_word;
 use crate::inventory::WebUrl;
+use crate::inventory::yaml_scalar;
 
 pub(super) fn read(output: &str, facts: &mut HostFacts) {
     let (mut found, mut container) = (ExistingKuboard::default(), ExistingContainer::default());
@@ -95,7 +96,7 @@ fn variable(text: &str) -> Option<(String, String)> {
 /// `NAME VALUE`, with the value as YAML.
 fn pod_variable(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once(' ')?;
-    checked_variable(name, &serde_saphyr::from_str::<String>(value).ok()?)
+    checked_variable(name, &yaml_scalar(value)?)
 }
 
 fn checked_variable(name: &str, value: &str) -> Option<(String, String)> {
