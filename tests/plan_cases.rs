@@ -98,7 +98,7 @@ fn case(path: &Path) -> datatest_stable::Result<()> {
     if *goal == Goal::Converge {
         breaches.extend(wrong_check(path, inventory, facts, planning)?);
     }
-    breaches.extend(exposures(path, goal));
+    breaches.extend(exposures(path, goal, planning));
     breaches.extend(UNUSED.get(inventory, || unused_arguments(inventory)));
     if breaches.is_empty() { Ok(()) } else { Err(breaches.join("\n").into()) }
 }
@@ -128,9 +128,10 @@ fn keep_direct_predecessors(jobs: &mut [Job]) {
 }
 
 /// What the steps of the plan let others reach or read on the simulated hosts, which know nothing of a `patch`.
-fn exposures(path: &Path, goal: &Goal) -> Vec<String> {
+fn exposures(path: &Path, goal: &Goal, planning: &Planning) -> Vec<String> {
     let mut world = world::cases::world(path);
-    let planning = plan(&world.inventory, &world.observe(), goal);
+    let without_patch = has_patch(path).then(|| plan(&world.inventory, &world.observe(), goal));
+    let planning = without_patch.as_ref().unwrap_or(planning);
     let before = world.exposures();
 
     let mut found = BTreeSet::new();
@@ -141,6 +142,10 @@ fn exposures(path: &Path, goal: &Goal) -> Vec<String> {
         found.extend(world.exposures().difference(&before).cloned());
     }
     found.into_iter().collect()
+}
+
+fn has_patch(path: &Path) -> bool {
+    !world::cases::read(path)["patch"].is_null()
 }
 
 /// The rows of the printed plan that do not fit 80 columns. A path or an address stays whole, on a row of its own.
@@ -158,7 +163,7 @@ fn wide_rows(goal: &Goal, inventory: &Inventory, facts: &Facts, planning: &Plann
 
 /// Whether `up --yes` ends blocked. The simulated hosts run its plans, unless the case has facts that only a patch gives.
 fn up_ends_blocked(path: &Path, inventory: &Inventory, facts: &Facts, first: &Planning) -> bool {
-    let mut world = world::cases::read(path)["patch"].is_null().then(|| world::cases::world(path));
+    let mut world = (!has_patch(path)).then(|| world::cases::world(path));
     let (mut facts, mut planning) = (facts.clone(), first.clone());
     for _ in 0..5 {
         if planning.is_blocked() || planning.plan.is_empty() {

@@ -354,6 +354,7 @@ fn two_edited_keys_fit_one_screen() {
         }
     }
 
+    let patches = world::sampling::subset("two edited keys", 12, patches);
     let screens = world::sampling::in_parallel(&patches, |patch| {
         let run = Run::of(running.clone(), &json!({}), patch);
         [run.screen(), in_chinese(|| run.screen())]

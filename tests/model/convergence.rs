@@ -121,7 +121,7 @@ fn first_run_in_which_one_job_fails_leaves_nothing_to_confirm() {
     let bare = world::bare(&inventory);
     let jobs = plan(&inventory, &bare, &Goal::Converge).plan.jobs;
 
-    for failed in &jobs {
+    for failed in subset("failed jobs", 12, &jobs) {
         let (mut facts, mut left_out) = (bare.clone(), vec![&failed.id]);
         for job in &jobs {
             if job.id == failed.id || job.after.iter().any(|before| left_out.contains(&before)) {

@@ -48,8 +48,11 @@ pub fn head_and_plan(path: &Path) -> (String, String) {
 
 /// The keys in the head of a case.
 pub fn read(path: &Path) -> Value {
-    let (head, _) = head_and_plan(path);
-    serde_saphyr::from_str(&head).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
+    static HEADS: Cache<Value> = Cache::empty();
+    HEADS.get(path, || {
+        let (head, _) = head_and_plan(path);
+        serde_saphyr::from_str(&head).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
+    })
 }
 
 /// The world of a case, before its `patch` is applied to the facts.

@@ -87,6 +87,11 @@ pub fn load(text: &str, folder: &Path) -> Result<Inventory, String> {
 /// Facts of freshly installed Debian 12 hosts. Docker, HAProxy and Keepalived are installed only where the inventory
 /// expects them.
 pub fn bare(inventory: &Inventory) -> Facts {
+    static FACTS: cache::Cache<Facts> = cache::Cache::empty();
+    FACTS.get(inventory, || bare_hosts(inventory))
+}
+
+fn bare_hosts(inventory: &Inventory) -> Facts {
     let hosts = inventory
         .hosts
         .keys()

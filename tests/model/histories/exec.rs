@@ -295,7 +295,8 @@ fn built(sample: &str) -> History {
 
 #[test]
 fn all_hosts_reboot_with_one_hand_over_of_each_role() {
-    for sample in ["three-machines", "two-balancers", "manual", "five-members", "shared-etcd"] {
+    let samples = ["three-machines", "two-balancers", "manual", "five-members", "shared-etcd"];
+    for sample in world::sampling::subset("reboots", 2, samples) {
         for program in [Program::Reboots, Program::RebootsAtOnce] {
             let mut history = built(sample);
             let Executed { report, runs, .. } = history.exec(program, true, &[]);

@@ -269,7 +269,8 @@ impl History {
             self.check_stopped(before.as_ref());
         }
         if outcome.is_success() && command.converges() {
-            assert!(self.status().stopped.is_none(), "the cluster still counts as stopped");
+            let status = status(&self.site.world.inventory, &self.site.observe_cluster(), &outcome.planning);
+            assert!(status.stopped.is_none(), "the cluster still counts as stopped");
             if *command == Command::Rotate {
                 self.retired.extend(secrets);
             }
