@@ -40,11 +40,12 @@ fn no_guess_costs_the_site() {
         });
     }
     course.early("without any sign, a replica that cannot connect to etcd fails the run", |lab| {
+        // This is the address of its proxy to etcd.
         lab.exec(
             "node-2",
-            "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) ip route add prohibit 10.99.106.13",
+            "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' kuboard) ip route add prohibit 169.254.79.1",
         );
-        lab.run(&["up"]).exits(6).says(&format!("{} etcd on node-3", wording("cannot connect to")));
+        lab.run(&["up"]).exits(6).finds("kuboard.unreachable-neighbour").says("169.254.79.1");
     });
     course.must("new hosts for the default HTTPS", Lab::renew);
     https::scenarios(&mut course);
