@@ -24,7 +24,7 @@ use crate::render::RenderError;
 use crate::resource::HostName;
 use crate::services::common::jobs::REDIRECT_JOB;
 use crate::services::common::usage::{hosts_that_served, login_type};
-use crate::services::load_balancer::component::GENERATED_CERTIFICATE;
+use crate::services::load_balancer::component::{GENERATED_CERTIFICATE, HAPROXY_CFG};
 use crate::services::load_balancer::config::files::Wanted;
 use crate::services::load_balancer::config::strict_audit;
 use crate::services::load_balancer::jobs::rollout::{STAGE, await_configuration};
@@ -163,7 +163,7 @@ pub(crate) fn turn_on(builder: &mut PlanBuilder<'_>) {
     let settings = tested_settings(inventory, balancer);
     let untested = |host: &&HostName| {
         builder.predicted(host).is_some_and(|predicted| {
-            predicted.has_written(GENERATED_CERTIFICATE)
+            [HAPROXY_CFG, GENERATED_CERTIFICATE].iter().all(|path| predicted.has_written(path))
                 && predicted.manifest.get(REDIRECT) != Some(&settings)
         })
     };
