@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The steps of `make test`, which tests/run sources. README.md says what each one proves.
 
-release_steps=(build lint quick root walks clusters upgrades torture)
+release_steps=(build lint quick root walks labs)
 
 # The same commit always gets the same cases, whatever the caller has set.
 unset "${!KUBOARD_HA_@}" KEEP_LAB
@@ -21,7 +21,8 @@ release_edits=(
     'a taken port of the replicas'
 )
 
-release_clusters=(
+# They run in one step, so that no core is idle while the last lab of a kind ends.
+release_labs=(
     first_hour::
     lifecycle::
     separate_hosts::
@@ -30,10 +31,11 @@ release_clusters=(
     migration::
     edits::three_hosts
     random_edits::three_hosts_a
+    # The oldest version that the lab can run, and the last release.
+    upgrade::cluster_of_format_2_
+    upgrade::cluster_of_format_9_
+    torture::
 )
-
-# The oldest version that the lab can run, and the last release.
-release_upgrades=(upgrade::cluster_of_format_2_ upgrade::cluster_of_format_9_)
 
 # joined SEPARATOR WORD...
 joined() {
@@ -43,7 +45,7 @@ joined() {
 
 release_extras() {
     local test
-    for test in "${release_clusters[@]}" "${release_upgrades[@]}" torture::; do
+    for test in "${release_labs[@]}"; do
         column 3 "${test%%::*}" '\n'
     done | grep . | sort -u | paste -sd ,
 }
@@ -57,10 +59,8 @@ release_step() {
         walks)
             KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
                 cargo test --locked --test model any_inventory ;;
-        clusters)
+        labs)
             KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") KUBOARD_HA_LAB_WALKS=0 KUBOARD_HA_LAB_ROUNDS=8 \
-                run_tests release-clusters "$(joined '|' "${release_clusters[@]}")" ;;
-        upgrades) run_tests release-upgrades "$(joined '|' "${release_upgrades[@]}")" ;;
-        torture) run_tests release-torture torture:: ;;
+                run_tests release-labs "$(joined '|' "${release_labs[@]}")" ;;
     esac
 }
