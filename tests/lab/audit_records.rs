@@ -161,8 +161,9 @@ fn restores(lab: &Lab) {
     assert_eq!(records(lab, "node-1"), saved);
     converged(lab);
 
+    // The unit stays active for a moment after each backup, and `start` would do nothing then.
     for _ in 0..4 {
-        lab.exec("node-1", "systemctl start kuboard-ha-audit-log");
+        lab.exec("node-1", "systemctl restart kuboard-ha-audit-log");
     }
     let count = "grep -lx \"lineage $(stat -c %W /var/lib/questdb/db)\" /var/lib/kuboard-ha/kuboard/backups/audit-log/*/info | wc -l";
     assert_eq!(lab.exec("node-1", count).trim(), "3");
