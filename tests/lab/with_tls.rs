@@ -51,16 +51,14 @@ pub fn replace_host(lab: &Lab) {
 /// A check of the user's own Keepalived may be `pidof haproxy`, `pgrep -f haproxy` or `killall -0 haproxy`.
 pub fn only_the_balancer_is_named_haproxy(lab: &Lab) {
     for host in NODES {
-        let mut units = units_named_haproxy(lab, host);
-        // Our Keepalived may be running its check of the balancer, which has that word in its name.
-        units.remove("keepalived.service");
-        assert_eq!(units, BTreeSet::from(["haproxy.service".to_owned()]), "{host}");
+        assert_eq!(units_named_haproxy(lab, host), BTreeSet::from(["haproxy.service".to_owned()]), "{host}");
     }
 }
 
 pub fn units_named_haproxy(lab: &Lab, host: &str) -> BTreeSet<String> {
     let script = "for id in $(pidof haproxy; pgrep -f haproxy); do grep -so '[^/]*[.]service$' /proc/$id/cgroup; done; true";
-    lab.exec(host, script).lines().map(str::to_owned).collect()
+    // Our Keepalived may be running its check of the balancer, which has that word in its name.
+    lab.exec(host, script).lines().filter(|unit| *unit != "keepalived.service").map(str::to_owned).collect()
 }
 
 /// Members read their certificate for each connection, so all of them refuse new ones at once.
