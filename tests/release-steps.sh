@@ -21,7 +21,7 @@ release_edits=(
     'a taken port of the replicas'
 )
 
-# They run in one step, so that no core is idle while the last lab of a kind ends.
+# They run in one step, so that the short ones fill the gaps beside the long ones.
 release_labs=(
     first_hour::
     lifecycle::
