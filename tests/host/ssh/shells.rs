@@ -139,7 +139,7 @@ async fn missing_tools_and_unusable_disks_are_named() {
         let error = session.lease().await.unwrap_err();
         assert_eq!(error.kind, HostErrorKind::Broken, "{error}");
         assert!(error.message.contains(&format!("{tool} is missing: install {package}")), "{error}");
-        sshd.run_on_host(&format!("umount /usr/bin/{tool}"));
+        sshd.run_on_host(&format!("umount --lazy /usr/bin/{tool}"));
     }
     for (mount, why) in [("size=4k", "no space left on"), ("ro", "Read-only file system")] {
         let site = Sshd::site(sshd.settings(), None);
@@ -151,7 +151,8 @@ async fn missing_tools_and_unusable_disks_are_named() {
         assert_eq!(error.kind, HostErrorKind::Broken, "{error}");
         assert!(error.message.contains(why), "{error}");
         assert!(error.hint.unwrap().contains(&folder), "the hint has no path");
-        sshd.run_on_host(&format!("umount {folder}"));
+        // The shell of the failed session may not have ended yet, and has files open.
+        sshd.run_on_host(&format!("umount --lazy {folder}"));
     }
 }
 
