@@ -83,7 +83,7 @@ fn stopped_at(lab: &Lab, moment: &str, after_boot: fn(&Lab)) -> Running {
         &format!(
             "cat >/root/stop-dpkg <<'END'\n{script}END
              chmod +x /root/stop-dpkg && echo 'status: {moment}' >/run/stop-at
-             echo status-logger=/root/stop-dpkg >/etc/dpkg/dpkg.cfg.d/stop"
+             echo 'status-logger=exec /root/stop-dpkg' >/etc/dpkg/dpkg.cfg.d/stop"
         ),
     );
 
