@@ -36,7 +36,9 @@ pub(super) fn explain_syntax(text: &str, error: Problem) -> Vec<Problem> {
         mark.place != MarkPlace::Value || cause.is_some_and(|cause| cause.number == line.number)
     };
     let mut found = problems(text, &[], &lines, &is_wrong);
-    if cause.is_none() && found.first().is_none_or(|first| first.line > error.line) {
+    // The cause is not named if it is inside a secret.
+    let is_named = cause.is_some_and(|cause| found.iter().any(|problem| problem.line == cause.number));
+    if !is_named && found.first().is_none_or(|first| first.line > error.line) {
         found.insert(0, error);
     }
     found

@@ -38,6 +38,17 @@ fn loaded(text: &str) -> Result<Loaded, Vec<Problem>> {
 }
 
 #[test]
+fn syntax_error_is_reported_if_its_cause_is_inside_a_secret() {
+    for line in ["  password: { env: hunter2 ｝", "  password: [hunter2】"] {
+        let problems = loaded(&edited(4, line)).unwrap_err();
+
+        assert_eq!(problems.len(), 1, "{line}: {problems:?}");
+        assert!(problems[0].message.starts_with("invalid YAML"), "{line}: {problems:?}");
+        assert!(!format!("{problems:?}").contains("hunter2"), "{problems:?}");
+    }
+}
+
+#[test]
 fn character_is_named_and_the_corrected_line_is_valid() {
     for (number, line, name, right) in [
         (3, "  user：root", "full-width colon (U+FF1A)", "  user: root"),
