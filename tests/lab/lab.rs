@@ -450,9 +450,8 @@ impl Lab {
                 return Ok(status);
             }
             crate::backups::hasten_retry(self, &status);
-            let state = format!("{} {}", status["verdict"], status["reasons"]);
-            eprintln!("    {state}");
-            Err(state)
+            eprintln!("    {} {}", status["verdict"], status["reasons"]);
+            Err(crate::checks::brief(&status))
         })
     }
 

@@ -119,6 +119,7 @@ impl Format9Backup {
         let folder = lab.file("");
         let export = ["backup", "--to", folder.to_str().unwrap(), "--plain", "-o", "json"];
         let copy = lab.run_binary(&released, &export).exits(0).document();
+        await_all_services(lab);
         Self { file: copy["file"].as_str().unwrap().to_owned(), identity: identity(lab) }
     }
 
@@ -420,12 +421,19 @@ impl Content {
     }
 }
 
-fn status(lab: &Lab) {
-    // Today's version may report drift until its first `up`.
-    lab.until_status("Kuboard works with three members", |status| {
+/// `up` postpones the new defaults unless every service works. Until that `up`, today's version reports drift.
+fn await_all_services(lab: &Lab) {
+    lab.until_status("every service works", |status| {
+        let replicas = status["kuboard"]["replicas"].as_array().unwrap();
+        let mut services = replicas.iter().chain([&status["questdb"], &status["load_balancer"]]);
         status["etcd"]["quorum"]["healthy"] == 3
+            && services.all(|service| service["healthy"] == true)
             && matches!(status["verdict"].as_str(), Some("healthy" | "degraded"))
     });
+}
+
+fn status(lab: &Lab) {
+    await_all_services(lab);
     let history = lab.run(&["status", "--history", "-o", "json"]).exits(0).document();
     let first = history["runs"].as_array().unwrap().last().unwrap();
     assert!(first["command"] == "up" && first["result"]["exit"] == 0, "{history}");
@@ -436,7 +444,10 @@ fn up(lab: &Lab, command: &[&str]) {
     let cluster = etcd.cluster_id();
     let writer = Writer::start(&etcd, "upgrade");
     let watch = Watch::start(&etcd);
-    lab.run(command).exits(0);
+    // If drift remains afterwards, only the findings of this run show why.
+    let outcome = lab.run(command);
+    eprintln!("{}\n{}", outcome.stdout, outcome.stderr);
+    outcome.exits(0);
     watch.finish();
     writer.finish();
     assert_eq!(etcd.cluster_id(), cluster);
