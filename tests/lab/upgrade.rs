@@ -34,6 +34,8 @@ fn cluster_of_format_2_keeps_working() {
     let released = build_released("e01a0c4d");
     let lab = boot();
     lab.run_binary(&released, &["up"]).exits(0);
+    // This version may start all replicas before QuestDB, and only a replica that starts creates the audit table.
+    lab.exec("node-1", "docker restart kuboard");
 
     continue_cluster(&lab, &released, &["up"]);
 }
