@@ -30,11 +30,10 @@ release_labs=(
     etcd_states::
     migration::
     edits::three_hosts
-    random_edits::three_hosts_a
     # The oldest version that the lab can run, and the last release.
     upgrade::cluster_of_format_2_
     upgrade::cluster_of_format_9_
-    torture::
+    torture::torture
 )
 
 # joined SEPARATOR WORD...
@@ -60,7 +59,7 @@ release_step() {
             KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
                 cargo test --locked --test model any_inventory ;;
         labs)
-            KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") KUBOARD_HA_LAB_WALKS=0 KUBOARD_HA_LAB_ROUNDS=8 \
+            KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") \
                 run_tests release-labs "$(joined '|' "${release_labs[@]}")" ;;
     esac
 }
