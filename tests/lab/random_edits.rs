@@ -43,7 +43,7 @@ fn walk_with_seeds(name: &'static str, network: &'static str, layout: Layout, nu
         Err(_) => numbers.collect(),
     };
     let (lab, mut values) = hosts::boot(name, network, layout);
-    // Many clusters run without TLS, because that is the default of the inventory.
+    // Many clusters run with `tls: none`, so some walks start from there.
     if name.ends_with("/a") {
         lab.inventory.turn_tls_off();
         values.other_tls = "all";
