@@ -7,13 +7,11 @@ use kuboard_ha::internals::inventory::Inventory;
 use kuboard_ha::internals::plan::goal::Goal;
 use kuboard_ha::internals::plan::model::{Job, Plan};
 use kuboard_ha::internals::planner::plan;
+use kuboard_ha::internals::resource::HostName;
 use kuboard_ha::internals::services::effects;
 use serde_json::Value;
 
 use crate::predicted::summary;
-
-/// Maximum number of combinations of steps that are compared.
-const MAX_COMBINATIONS: usize = 512;
 
 /// The first plan of a run, and the steps of it that ran.
 pub struct Prediction {
@@ -69,31 +67,7 @@ impl Prediction {
             let HostState::Reached(observed) = state else { return None };
             let observed = normalize(summary(observed));
             things += observed.len();
-            // A host finishes the current step, and continues with the next ones until it notices that the connection is closed.
-            let open: Vec<(&Job, usize)> = self
-                .plan
-                .jobs
-                .iter()
-                .filter(|job| job.host == *host && self.started.contains(job.id.as_str()))
-                .map(|job| {
-                    (job, (0..job.steps.len()).take_while(|number| self.is_finished(job, *number)).count())
-                })
-                .filter(|(job, done)| *done < job.steps.len())
-                .collect();
-            let mut closest: Option<Vec<String>> = None;
-            for combination in combinations(&open) {
-                let mut facts = predicted.clone();
-                for ((job, done), more) in open.iter().zip(&combination) {
-                    for step in &job.steps[*done..done + more] {
-                        effects(step, &job.host, inventory, &mut facts);
-                    }
-                }
-                let differences = differences(&normalize(summary(facts.host(host)?)), &observed);
-                if closest.as_ref().is_none_or(|known| differences.len() < known.len()) {
-                    closest = Some(differences);
-                }
-            }
-            let differences = closest.unwrap_or_default();
+            let differences = self.closest(host, &predicted, inventory, &observed);
             if !differences.is_empty() {
                 return Some(Err(format!("{host}, after an interrupted plan: {}", differences.join("; "))));
             }
@@ -101,21 +75,52 @@ impl Prediction {
         Some(Ok(things))
     }
 
+    /// The differences that no further steps explain. A host finishes the current step, and continues with the next ones until it notices
+    /// that the connection is closed. One request can hold several jobs, so it may reach a job whose start the run has not reported.
+    fn closest(
+        &self,
+        host: &HostName,
+        predicted: &Facts,
+        inventory: &Inventory,
+        observed: &BTreeMap<String, String>,
+    ) -> Vec<String> {
+        let (mut reachable, mut open) = (self.started.clone(), Vec::new());
+        for job in self.plan.jobs.iter().filter(|job| job.host == *host) {
+            if job.after.iter().all(|before| reachable.contains(before.as_str())) {
+                reachable.insert(job.id.to_string());
+            }
+            if reachable.contains(job.id.as_str()) {
+                let done = (0..job.steps.len()).take_while(|number| self.is_finished(job, *number)).count();
+                open.push(&job.steps[done..]);
+            }
+        }
+        let differences_after = |counts: &[usize]| {
+            let mut facts = predicted.clone();
+            for step in open.iter().zip(counts).flat_map(|(steps, count)| &steps[..*count]) {
+                effects(step, host, inventory, &mut facts);
+            }
+            differences(&normalize(summary(facts.host(host).unwrap())), observed)
+        };
+
+        // There are too many combinations, so each job in turn gets the number of steps that fits best. Jobs can change the same thing,
+        // hence the second pass.
+        let mut counts = vec![0; open.len()];
+        for index in (0..open.len()).chain(0..open.len()) {
+            if differences_after(&counts).is_empty() {
+                break;
+            }
+            let best = (0..=open[index].len()).rev().min_by_key(|count| {
+                counts[index] = *count;
+                differences_after(&counts).len()
+            });
+            counts[index] = best.unwrap();
+        }
+        differences_after(&counts)
+    }
+
     fn is_finished(&self, job: &Job, step: usize) -> bool {
         self.finished.contains(&(job.id.to_string(), step as u64))
     }
-}
-
-/// All combinations of how many more steps each of these jobs may have run.
-fn combinations(open: &[(&Job, usize)]) -> Vec<Vec<usize>> {
-    let mut combinations = vec![Vec::new()];
-    for (job, done) in open {
-        let longer = combinations.iter().flat_map(|combination| {
-            (0..=job.steps.len() - done).map(move |more| combination.iter().copied().chain([more]).collect())
-        });
-        combinations = longer.take(MAX_COMBINATIONS).collect();
-    }
-    combinations
 }
 
 /// Treats a starting unit as started, and leaves out the drains, which a balancer ends by itself when the run is gone.
