@@ -28,6 +28,8 @@ pub trait Cluster {
     async fn observe(&mut self) -> Facts;
     /// Plans from these facts.
     fn plan(&self, facts: &Facts) -> Planning;
+    /// Locks all hosts, which waits for the last steps of a dead run. Returns whether that has succeeded.
+    async fn lock(&mut self) -> bool;
     /// Locks all hosts, applies the plan, and releases them.
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError>;
 }
@@ -71,11 +73,12 @@ pub async fn converge(
 
     loop {
         outcome.rounds += 1;
-        outcome.facts = tokio::select! {
-            facts = cluster.observe() => facts,
+        let planning;
+        (outcome.facts, planning) = tokio::select! {
+            planned = observe_and_plan(cluster) => planned,
             () = cancel.cancelled() => return Ok(outcome),
         };
-        let previous = std::mem::replace(&mut outcome.planning, cluster.plan(&outcome.facts));
+        let previous = std::mem::replace(&mut outcome.planning, planning);
         expects_empty_plan &= https_obstacles(&previous).eq(https_obstacles(&outcome.planning));
         operator.planned(outcome.rounds, &outcome.planning, &outcome.facts);
 
@@ -135,6 +138,18 @@ pub async fn converge(
     }
 }
 
+/// A step that a dead run has left running can make the hosts look as if the plan were blocked, so that is checked again after the step.
+async fn observe_and_plan(cluster: &mut impl Cluster) -> (Facts, Planning) {
+    let mut facts = cluster.observe().await;
+    let mut planning = cluster.plan(&facts);
+    let is_busy = facts.reached().any(|host| host.lease.is_some());
+    if planning.is_blocked() && is_busy && cluster.lock().await {
+        facts = cluster.observe().await;
+        planning = cluster.plan(&facts);
+    }
+    (facts, planning)
+}
+
 /// What is in the way of the default HTTPS. A plan can change that, for example with another image, and one more plan then follows.
 fn https_obstacles(planning: &Planning) -> impl Iterator<Item = &Finding> {
     let codes = [Code::BalancerNoHttps, Code::BalancerNoRedirect];
@@ -159,6 +174,7 @@ impl Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::facts::{HostFacts, HostState};
     use crate::host::{HostError, HostErrorKind};
     use crate::plan::model::Severity;
     use crate::plan::samples::{blocked, fresh, replacing, rolling, waiting};
@@ -172,16 +188,40 @@ mod tests {
         observed: usize,
         /// The application that ends with an error.
         fails_at: usize,
+        other_run: Option<OtherRun>,
+    }
+
+    /// A run that holds the lease of a host.
+    #[derive(Clone, Copy, PartialEq)]
+    enum OtherRun {
+        Alive,
+        Dead,
+    }
+
+    impl Scripted {
+        fn new(plannings: Vec<Planning>, applied: Vec<ApplyOutcome>) -> Self {
+            Self { plannings, applied, observed: 0, fails_at: usize::MAX, other_run: None }
+        }
     }
 
     impl Cluster for Scripted {
         async fn observe(&mut self) -> Facts {
             self.observed += 1;
-            Facts::default()
+            let lease = self.other_run.map(|_| "alice on bastion-1".to_owned());
+            let host = HostFacts { lease, ..HostFacts::default() };
+            Facts {
+                hosts: [(HostName::new("etcd1"), HostState::Reached(host.into()))].into(),
+                ..Facts::default()
+            }
         }
 
         fn plan(&self, _facts: &Facts) -> Planning {
             self.plannings.get(self.observed - 1).cloned().unwrap_or_default()
+        }
+
+        async fn lock(&mut self) -> bool {
+            self.other_run.take_if(|run| *run == OtherRun::Dead);
+            self.other_run.is_none()
         }
 
         async fn apply(&mut self, _plan: &Plan) -> Result<ApplyOutcome, RunError> {
@@ -220,7 +260,7 @@ mod tests {
 
     async fn run(plannings: Vec<Planning>, applied: Vec<ApplyOutcome>, up_to: Risk) -> (Outcome, usize) {
         let mut operator = Confirms { up_to, asked: 0 };
-        let mut cluster = Scripted { plannings, applied, observed: 0, fails_at: usize::MAX };
+        let mut cluster = Scripted::new(plannings, applied);
         let outcome = converge(&mut cluster, &mut operator, &CancellationToken::new()).await.unwrap();
         (outcome, operator.asked)
     }
@@ -302,10 +342,26 @@ mod tests {
     async fn error_includes_earlier_changes() {
         for (fails_at, changed) in [(1, 0), (2, 3)] {
             let applied = vec![disconnected(3)];
-            let mut cluster = Scripted { plannings: vec![fresh(); 2], applied, observed: 0, fails_at };
+            let mut cluster = Scripted { fails_at, ..Scripted::new(vec![fresh(); 2], applied) };
             let mut operator = Confirms { up_to: Risk::None, asked: 0 };
             let error = converge(&mut cluster, &mut operator, &CancellationToken::new()).await.unwrap_err();
             assert_eq!(error.changed, changed);
+        }
+    }
+
+    #[tokio::test]
+    async fn blocked_run_looks_again_after_the_last_step_of_a_dead_run() {
+        for (other_run, second, result, observed) in [
+            (Some(OtherRun::Dead), fresh(), RunResult::Converged, 3),
+            (Some(OtherRun::Dead), blocked(), RunResult::Blocked, 2),
+            (Some(OtherRun::Alive), fresh(), RunResult::Blocked, 1),
+            (None, fresh(), RunResult::Blocked, 1),
+        ] {
+            let mut cluster =
+                Scripted { other_run, ..Scripted::new(vec![blocked(), second], vec![complete(22)]) };
+            let mut operator = Confirms { up_to: Risk::None, asked: 0 };
+            let outcome = converge(&mut cluster, &mut operator, &CancellationToken::new()).await.unwrap();
+            assert_eq!((outcome.result, cluster.observed), (result, observed));
         }
     }
 
@@ -316,7 +372,7 @@ mod tests {
         assert_eq!(run(vec![fresh()], vec![stopped], Risk::None).await.0.result, RunResult::Interrupted);
         let cancel = CancellationToken::new();
         cancel.cancel();
-        let mut cluster = Scripted { plannings: vec![fresh()], applied: vec![], observed: 0, fails_at: 9 };
+        let mut cluster = Scripted::new(vec![fresh()], vec![]);
         let mut operator = Confirms { up_to: Risk::None, asked: 0 };
         let outcome = converge(&mut cluster, &mut operator, &cancel).await.unwrap();
         assert_eq!(outcome.result, RunResult::Interrupted);

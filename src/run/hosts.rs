@@ -346,6 +346,15 @@ impl Cluster for Hosts<'_> {
         planning
     }
 
+    async fn lock(&mut self) -> bool {
+        let events = self.options.events.as_ref();
+        let is_locked = lease(&mut self.sessions, |_| true, events, &self.options.cancel).await.is_ok();
+        if !is_locked {
+            self.sessions.clear();
+        }
+        is_locked
+    }
+
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         if let Some(hosts) = command_hosts(plan) {
             self.given_up.awaited = hosts;

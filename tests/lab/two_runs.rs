@@ -34,6 +34,7 @@ fn two_runs_from_two_machines() {
     course.step("the history names the users, and an old inventory causes a warning", history);
     course.step("a wrong clock on a host is reported and does no harm", wrong_clock);
     course.step("a run waits for the step of a killed run and removes its files", orphan);
+    course.step("it also waits if the host looks unfit during that step", blocked_by_orphan);
     course.step("Ctrl-C ends a run after the current steps, a second Ctrl-C ends it at once", terminal);
     course.step("SIGTERM and SIGHUP end a run after the current steps, and the next run continues", signals);
     course.step("a closed stdout and stderr do not stop a run", closed_outputs);
@@ -129,6 +130,27 @@ fn orphan(lab: &Lab) {
     });
 }
 
+fn blocked_by_orphan(lab: &Lab) {
+    move_leader(lab);
+    block_restart(lab, "30000", "35000");
+    let mut killed = lab.start(&["up", "-o", "json"]);
+    wait_for_restart(lab);
+    killed.kill();
+    lab.record(&killed.finish());
+    // Without this folder, the host seems to have no systemd. That stands for any finding that blocks a run.
+    lab.exec(BLOCKED_HOST, "mv /run/systemd/system /run/systemd/away");
+    lab.run(&["plan", "-o", "json"]).exits(5);
+
+    let mut next = lab.start(&["up", "-o", "json"]);
+    while next.next_event().is_some_and(|event| event["kind"] != "lease-awaited") {}
+    lab.exec(BLOCKED_HOST, "mv -T /run/systemd/away /run/systemd/system");
+    unblock_restart(lab);
+    let next = next.finish();
+    lab.record(&next);
+    assert_eq!(next.exits(0).last_event()["result"], "converged");
+    lab.up_changes_nothing();
+}
+
 /// Makes another member the leader if necessary. The leader restarts last, so the next run would have nothing left to do.
 fn move_leader(lab: &Lab) {
     let etcd = &lab.status()["etcd"];
@@ -147,7 +169,7 @@ fn in_tmp(prefix: &str) -> Vec<String> {
 }
 
 fn terminal(lab: &Lab) {
-    block_restart(lab, "30000", "40000");
+    block_restart(lab, "35000", "40000");
     let screen = Screen::start(lab);
     wait_for_restart(lab);
     screen.interrupt();

@@ -313,6 +313,10 @@ impl<H: Cluster> Cluster for PartHosts<'_, H> {
         planner::exec::part(self.inventory, facts, self.request, self.part)
     }
 
+    async fn lock(&mut self) -> bool {
+        self.hosts.lock().await
+    }
+
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let outcome = self.hosts.apply(plan).await?;
         self.has_waited =

@@ -159,6 +159,10 @@ impl<C: Cluster> Cluster for PhaseHosts<'_, C> {
         planning
     }
 
+    async fn lock(&mut self) -> bool {
+        self.cluster.lock().await
+    }
+
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let outcome = self.cluster.apply(plan).await?;
         self.is_applied = outcome.is_complete();

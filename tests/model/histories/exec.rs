@@ -143,6 +143,10 @@ impl Cluster for Machines<'_> {
         self.hosts.plan(facts)
     }
 
+    async fn lock(&mut self) -> bool {
+        self.hosts.lock().await
+    }
+
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         let earlier = self.hosts.site.jobs.len();
         let mut outcome = self.hosts.apply(plan).await?;

@@ -139,6 +139,10 @@ impl Cluster for Connected<'_> {
         self.site.plan(self.phase, facts)
     }
 
+    async fn lock(&mut self) -> bool {
+        true
+    }
+
     async fn apply(&mut self, plan: &Plan) -> Result<ApplyOutcome, RunError> {
         self.site
             .promises_logins
