@@ -1,6 +1,7 @@
 //! Planning: a pure function from the inventory and the facts to a plan. No I/O, no clock, no random numbers, no values of
 //! secrets; the same input gives the same plan.
 
+mod balancers_first;
 pub(crate) mod bundled;
 pub mod defaults;
 mod empty_manifest;
@@ -106,9 +107,11 @@ fn finish(mut builder: PlanBuilder<'_>) -> Planning {
     let (goal, is_first_part) = (builder.goal, builder.is_first_part);
     let (inventory, observed) = (builder.inventory, builder.observed);
     system::add_stage(&mut builder);
+    let reloads = balancers_first::reloads(&builder);
     let (stages, mut jobs, mut findings) = builder.into_parts();
     system::collect_packages(&mut jobs, inventory, observed);
     bundled::record(&mut jobs, inventory, observed);
+    balancers_first::order(&mut jobs, &reloads);
     if let Goal::Prepare { beside: Some(host) } = goal {
         findings.retain(|finding| !is_conflict(finding, host));
     }

@@ -24,7 +24,7 @@
 //! 6. **The load balancer.** HAProxy and Keepalived start without waiting until Kuboard works. In a new cluster, a host that lacks only their
 //!    packages installs them while the last replicas start. If they already serve users, one host is
 //!    changed after another, and the holder of the floating address last. Then each balancer host waits until Kuboard answers at
-//!    this address.
+//!    this address. A HAProxy that does not repeat failed logins yet is changed before the members restart (`planner::balancers_first`).
 //! 7. **Kubernetes clusters.** One replica at a time restarts and imports the clusters of the inventory that Kuboard does not have.
 //!    Then the other replicas restart in turn.
 //! 8. **Lost roles.** Hosts that have lost a role stop the service, and delete its configuration and secrets. Its other files go with the sweep, after

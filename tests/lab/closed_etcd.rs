@@ -15,6 +15,7 @@ pub fn scenarios(course: &mut Course<'_>) {
     });
     course.must("one up closes etcd and turns TLS on while users log in", |lab| {
         let objects = lab.exec(NODES[0], "etcdctl get --prefix /kind/");
+        members_wait_for_the_balancers(lab);
         while_users_log_in(lab, &["up", "--yes"]).exits(0);
         is_closed(lab, "all");
         assert_eq!(lab.exec(NODES[0], "etcdctl get --prefix /kind/"), objects);
@@ -31,6 +32,18 @@ pub fn scenarios(course: &mut Course<'_>) {
         finish_up(lab);
         is_closed(lab, "all");
     });
+}
+
+/// The balancers of earlier releases do not repeat a login that a stopping member has failed. Users seldom hit that moment.
+fn members_wait_for_the_balancers(lab: &Lab) {
+    let plan = lab.run(&["plan", "-o", "json"]).exits(0).document();
+    for host in NODES {
+        let mut jobs = plan["jobs"].as_array().unwrap().iter();
+        let roll = jobs.find(|job| job["id"] == format!("etcd.roll@{host}")).unwrap();
+        for reload in NODES.map(|balancer| format!("balancer.haproxy@{balancer}")) {
+            assert!(roll["after"].as_array().unwrap().contains(&reload.into()), "{}", roll["after"]);
+        }
+    }
 }
 
 fn postponed(lab: &Lab) {
