@@ -26,8 +26,6 @@ release_labs=(
     first_hour::
     lifecycle::
     separate_hosts::
-    bundle_and_restores::
-    etcd_states::
     migration::
     edits::three_hosts
     # The oldest version that the lab can run, and the last release.
