@@ -57,7 +57,8 @@ release_step() {
             KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
                 cargo test --locked --test model any_inventory ;;
         labs)
+            # Five threads are two labs at once. A third one only prolongs the others, whose clusters and clients also use the CPU while they wait.
             KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") \
-                run_tests release-labs "$(joined '|' "${release_labs[@]}")" ;;
+                run_tests release-labs "$(joined '|' "${release_labs[@]}")" --test-threads 5 ;;
     esac
 }
