@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test soak test-starved test-unsampled test-root test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test soak test-starved test-unsampled test-root lint-and-walks test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -66,6 +66,12 @@ test-root: $(tools)/installed
 	@$(lab) prepare --tests --packages
 	$(ignored_tests)
 	cargo test --locked --quiet --test lab
+
+# The walks are 400 rounds of edits on simulated hosts. Nothing here has a deadline, so other tests get the processor first.
+lint-and-walks:
+	@nice -n 19 $(MAKE) --no-print-directory lint
+	KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
+	    nice -n 19 cargo test --locked --test model any_inventory
 
 # The tests that `cargo test` leaves out. .config/nextest.toml says what runs side by side.
 test-ignored: test-lab

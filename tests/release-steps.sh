@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The steps of `make test`, which tests/run sources. README.md says what each one proves.
 
-release_steps=(build lint quick root walks labs)
+release_steps=(build quick checks labs)
 
 # The same commit always gets the same cases, whatever the caller has set.
 unset "${!KUBOARD_HA_@}" KEEP_LAB
@@ -50,12 +50,9 @@ release_extras() {
 release_step() {
     case $1 in
         build) make --no-print-directory small-lab WITH="$(release_extras)" ;;
-        lint) make --no-print-directory lint ;;
         quick) cargo test --locked --no-fail-fast ;;
-        root) make --no-print-directory test-root ;;
-        walks)
-            KUBOARD_HA_WALKS_BEGIN=broken KUBOARD_HA_MODEL_WALKS=20 KUBOARD_HA_MODEL_ROUNDS=10 \
-                cargo test --locked --test model any_inventory ;;
+        # The tests that need root wait for much of their time, while the others only compute.
+        checks) make --no-print-directory --keep-going --jobs 2 --output-sync=line test-root lint-and-walks ;;
         labs)
             # Five threads are two labs at once. A third one only prolongs the others, whose clusters and clients also use the CPU while they wait.
             KUBOARD_HA_LAB_EDITS=$(joined , "${release_edits[@]}") \
