@@ -52,7 +52,7 @@ test:
 	@names='$(PART)$(LAB)'; if [ -n "$$names" ]; then tests/run $(PART) $(LAB); else tests/run --release; fi
 
 soak:
-	@tests/run $(PART) $(LAB)
+	@tests/run --soak $(PART) $(LAB)
 
 # The simulations plan so often that optimising them saves time.
 test-unsampled:
@@ -111,7 +111,7 @@ upgrade-test:
 
 # The report is in target/torture afterwards.
 torture:
-	@KUBOARD_HA_KILLS=$${KILLS:-200} KUBOARD_HA_CUTS=5 tests/run torture
+	@KUBOARD_HA_KILLS=$${KILLS:-200} KUBOARD_HA_CUTS=5 tests/run --soak torture
 
 # Nothing else may run on the machine meanwhile.
 bench:

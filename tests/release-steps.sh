@@ -3,9 +3,8 @@
 
 release_steps=(build quick checks labs)
 
-# The same commit always gets the same cases, whatever the caller has set.
-unset "${!KUBOARD_HA_@}" KEEP_LAB
-export KUBOARD_HA_SEED=1 KUBOARD_HA_CHINESE_EVERY=1
+# shellcheck source=tests/fixed-seed.sh
+. tests/fixed-seed.sh
 
 # lifecycle has two more edits.
 release_edits=(

@@ -165,7 +165,7 @@ fn restore_without_audit_log(lab: &Lab) {
 fn cold_boot(lab: &Lab) {
     lab.hosts_do("kill", &NODES);
     assert_eq!(lab.status()["verdict"], "down");
-    cold::start_all(lab, "cold boot of three hosts", Duration::from_secs(15));
+    cold::start_all(lab, Duration::from_secs(15));
     cold::wait_for_login(&lab.floating(), 80);
     lab.until_status("healthy after a cold boot", is_healthy);
     shared_port(lab);

@@ -6,11 +6,12 @@ use crate::checks::LOGIN;
 use crate::lab::Lab;
 use crate::net;
 use crate::poll::until;
+use world::sampling;
 use world::seed::Seed;
 
 /// Starts all hosts in random order: the first at once, the last after `spread`, the others at random times in between.
-pub fn start_all(lab: &Lab, what: &str, spread: Duration) {
-    let mut seed = Seed::new(what);
+pub fn start_all(lab: &Lab, spread: Duration) {
+    let mut seed = Seed::from(sampling::seed());
     let mut order: Vec<&str> = lab.hosts.keys().map(String::as_str).collect();
     seed.shuffle(&mut order);
     let spread = usize::try_from(spread.as_millis()).unwrap();

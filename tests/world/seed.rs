@@ -1,6 +1,4 @@
-//! Random numbers from a seed that is printed. `KUBOARD_HA_SEED` repeats them.
-
-use std::time::{SystemTime, UNIX_EPOCH};
+//! Random numbers that depend only on their seed. A test takes that seed from [`crate::sampling::seed`].
 
 /// A stream of random numbers.
 pub struct Seed(u64);
@@ -12,17 +10,6 @@ impl From<u64> for Seed {
 }
 
 impl Seed {
-    /// Takes the seed from `KUBOARD_HA_SEED` or else from the clock, and prints it.
-    #[expect(clippy::print_stderr, reason = "a failed test must show its seed")]
-    pub fn new(what: &str) -> Self {
-        let given = std::env::var("KUBOARD_HA_SEED").ok().and_then(|text| text.parse().ok());
-        let clock =
-            || u64::from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_micros());
-        let seed = given.unwrap_or_else(clock);
-        eprintln!("{what}: KUBOARD_HA_SEED={seed}");
-        Self(seed)
-    }
-
     /// A separate stream for one part of a test, so that parts do not influence each other.
     #[must_use]
     pub fn fork(&self, part: usize) -> Self {

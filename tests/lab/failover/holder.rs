@@ -11,12 +11,13 @@ use crate::lab::Lab;
 use crate::load::NODES;
 use crate::poll::until;
 use crate::wording::wording;
+use world::sampling;
 use world::seed::Seed;
 
 /// Runs a firewall on a standby, and three random cells. `make bench-failover` measures the times of all.
 pub fn sample(course: &mut Course<'_>, layout: Layout) {
     let mut cells = Cell::all(layout);
-    Seed::new("cells").shuffle(&mut cells);
+    Seed::from(sampling::seed()).shuffle(&mut cells);
     cells.truncate(3);
     cells.push(firewall(layout, Host::Higher, Direction::In));
     for cell in cells {

@@ -24,7 +24,7 @@ pub fn boot(lab: &Lab) {
     let plain = lab.run(&["status", "-o", "plain"]).exits(0);
     plain.says("down");
 
-    cold::start_all(lab, "cold boot of eight hosts", Duration::from_mins(1));
+    cold::start_all(lab, Duration::from_mins(1));
     let port = if lab.inventory.text().contains("port: 8080") { 8080 } else { 80 };
     cold::wait_for_login(&lab.floating(), port);
     lab.until_status("healthy after a cold boot", is_healthy);

@@ -37,6 +37,7 @@ use crate::poll::until;
 use crate::predicted;
 use crate::tool::{Outcome, Running};
 use crate::writer::Writer;
+use world::sampling;
 use world::seed::Seed;
 
 const MEMBERS: [&str; 3] = ["node-1", "node-2", "node-3"];
@@ -61,7 +62,7 @@ fn torture() {
     let lab = Lab::boot_on("torture", "10.99.34", Image::Full, Some("2G"), "three", |text| {
         changes::initial_inventory(&text)
     });
-    let seed = Seed::new("torture");
+    let seed = Seed::from(sampling::seed());
     let mut torture = Torture {
         lab: &lab,
         initial_inventory: lab.inventory.text(),
