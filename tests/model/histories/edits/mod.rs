@@ -244,6 +244,38 @@ fn former_member_keeps_copying_its_audit_log() {
     assert_settled(&mut history);
 }
 
+#[test]
+fn replicas_change_their_port_although_a_killed_run_has_not_reloaded_haproxy() {
+    for (layout, balancer) in [(Layout::Together, "node-1"), (Layout::Apart, "lb-1")] {
+        let (before, mut after) = (first(layout), first(layout));
+        after["kuboard"]["http_port"] = 8080.into();
+        let mut history = built(&before);
+
+        write_inventory(&mut history, &after, &before);
+        let kill = format!("run-killed-before balancer.haproxy@{balancer} unit unit:haproxy.service");
+        world::events::apply_event(&mut history.site.world, &kill);
+
+        succeeds(&mut history, &Command::Up);
+        assert_settled(&mut history);
+    }
+}
+
+#[test]
+fn deleted_etcd_watch_is_forgotten_when_the_proxy_replaces_it() {
+    let (mut before, mut after) = (first(Layout::Together), first(Layout::Together));
+    before["etcd"]["tls"] = "none".into();
+    after["etcd"]["tls"] = "all".into();
+
+    for file in ["/etc/systemd/system/kuboard-etcd-watch.service", "/usr/local/libexec/kuboard-etcd-watch"] {
+        let mut history = built(&before);
+        world::events::apply_event(&mut history.site.world, &format!("delete {file} node-2"));
+
+        write_inventory(&mut history, &after, &before);
+        succeeds(&mut history, &Command::Up);
+        assert_settled(&mut history);
+    }
+}
+
 fn with_one_member() -> Value {
     let mut tree = first(Layout::Together);
     tree["etcd"]["hosts"] = json!(["node-2"]);
