@@ -1,6 +1,6 @@
 # Commands for people and CI. The lab has more of its own: examples/lab/lab help
 .POSIX:
-.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test soak test-starved test-unsampled test-root lint-and-walks test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
+.PHONY: help build demo demo-lab demo-build demo-down image-test bench-failover test soak test-starved test-unsampled test-regressions test-root lint-and-walks test-ignored check check-images small-lab test-lab test-images test-build upgrade-test torture bench lint advisories install dist dist-test clean
 
 lab = examples/lab/lab
 target = $${CARGO_TARGET_DIR:-target}
@@ -16,7 +16,7 @@ help:
 	@echo 'make image-test  check the assumptions about Kuboard against KUBOARD_IMAGE'
 	@echo 'make demo-down   remove that lab'
 	@echo 'cargo test       the quick tests, which need only Rust and a C compiler'
-	@echo 'make check       also the tests that need root, and one lab'
+	@echo 'make check       also the cases that have failed before, the tests that need root, and one lab'
 	@echo 'make test        the tests that a release must pass, with a fixed seed; see tests/README.md'
 	@echo 'make soak        all tests, part by part, with a new seed (many hours)'
 	@echo '                 with both, PART=NAME runs a part, and LAB=NAME one lab: see tests/run --list'
@@ -61,6 +61,9 @@ test-unsampled:
 	KUBOARD_HA_TESTS=full cargo test --locked --no-fail-fast --lib --test cli --test host --test lab --test plan_cases
 	cargo test --locked --doc
 
+test-regressions: $(tools)/installed
+	@$(with_tools) tests/regressions
+
 # The ignored tests without a lab, and the tests of the labs' own code.
 test-root: $(tools)/installed
 	@$(lab) prepare --tests --packages
@@ -79,7 +82,7 @@ test-ignored: test-lab
 
 check: small-lab
 	cargo test --locked --no-fail-fast
-	@$(MAKE) --no-print-directory test-root
+	@$(MAKE) --no-print-directory test-regressions test-root
 	@tests/run lifecycle
 
 check-images:

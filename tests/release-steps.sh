@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The steps of `make test`, which tests/run sources. README.md says what each one proves.
 
-release_steps=(build quick checks labs)
+release_steps=(build quick regressions checks labs)
 
 # shellcheck source=tests/fixed-seed.sh
 . tests/fixed-seed.sh
@@ -50,6 +50,7 @@ release_step() {
     case $1 in
         build) make --no-print-directory small-lab WITH="$(release_extras)" ;;
         quick) cargo test --locked --no-fail-fast ;;
+        regressions) make --no-print-directory test-regressions ;;
         # The tests that need root wait for much of their time, while the others only compute.
         checks) make --no-print-directory --keep-going --jobs 2 --output-sync=line test-root lint-and-walks ;;
         labs)

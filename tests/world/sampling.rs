@@ -35,6 +35,16 @@ fn number<T: FromStr>(variable: &str) -> Option<T> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} must be a number, not `{text}`")))
 }
 
+/// The text in `KUBOARD_HA_CASE`, which limits a test to the cases that have it in their names.
+pub fn selection() -> Option<String> {
+    env::var("KUBOARD_HA_CASE").ok()
+}
+
+/// Whether [`selection`] includes the case with this name.
+pub fn is_selected(name: &str) -> bool {
+    selection().is_none_or(|text| name.contains(&text))
+}
+
 /// The seed of this test program, which only `KUBOARD_HA_SEED` changes.
 #[expect(clippy::print_stderr, reason = "a failed test must show its seed")]
 pub fn seed() -> u64 {

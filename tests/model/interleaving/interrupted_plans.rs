@@ -1,5 +1,5 @@
 //! Interrupts the plans of `plan_cases/` after their steps. The same command must then end like a run without interruption.
-//! `KUBOARD_HA_INTERRUPTIONS=N` sets the number of interruptions for each plan.
+//! `KUBOARD_HA_INTERRUPTIONS=N` sets the number of interruptions for each plan, and `KUBOARD_HA_CASE=TEXT` selects cases by name.
 //! Cases with a `patch` on the facts have no simulated hosts; there `effects` predicts the facts.
 
 use std::path::{Path, PathBuf};
@@ -23,35 +23,28 @@ const ROUNDS: usize = 5;
 
 #[test]
 fn next_run_finishes_interrupted_plans_of_up() {
-    let paths = sampling::subset("up", 16, cases::all());
+    let paths = sampling::subset("up", 16, selected_cases());
     let interruptions = interrupt_cases(&paths, |_| Goal::Converge);
 
-    // A sample can consist of blocked and empty plans.
-    assert!(!sampling::is_full() || interruptions > 100, "{interruptions} interruptions");
-}
-
-#[test]
-fn interrupted_rescue_of_a_full_etcd_may_wait_for_the_dead_host() {
-    let mut paths = cases::all();
-    paths.retain(|path| path.to_string_lossy().contains("nospace-with-a-larger-quota-and-a-dead-host"));
-
-    assert!(interrupt_cases(&paths, |_| Goal::Converge) > 0);
-}
-
-#[test]
-fn replica_leaves_while_others_are_left_out() {
-    let mut paths = cases::all();
-    paths.retain(|path| path.to_string_lossy().contains("kuboard-replica-removed-while"));
-
-    assert!(interrupt_cases(&paths, |_| Goal::Converge) > 0);
+    assert_enough(interruptions, 100);
 }
 
 #[test]
 fn next_run_finishes_interrupted_plans_of_other_goals() {
-    let with_goal = cases::all().into_iter().filter(|path| cases::goal(path) != Goal::Converge);
+    let with_goal = selected_cases().filter(|path| cases::goal(path) != Goal::Converge);
     let interruptions = interrupt_cases(&sampling::subset("goals", 2, with_goal), cases::goal);
 
-    assert!(!sampling::is_full() || interruptions > 10, "{interruptions} interruptions");
+    assert_enough(interruptions, 10);
+}
+
+fn selected_cases() -> impl Iterator<Item = PathBuf> {
+    cases::all().into_iter().filter(|path| sampling::is_selected(cases::name(path)))
+}
+
+fn assert_enough(interruptions: usize, in_all_cases: usize) {
+    // A sample can consist of blocked and empty plans.
+    let least = if sampling::selection().is_some() { 1 } else { sampling::by_tier(0, in_all_cases) };
+    assert!(interruptions >= least, "{interruptions} interruptions");
 }
 
 /// Returns the number of interruptions.

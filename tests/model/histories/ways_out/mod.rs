@@ -36,12 +36,11 @@ struct Case(&'static str, State, Edit, Request);
 
 #[test]
 fn every_hint_leads_out() {
-    let filter = std::env::var("KUBOARD_HA_CASE").unwrap_or_default();
     let all = CLUSTERS.into_iter().flat_map(|cluster| STATES.map(|state| (cluster, state)));
     let all = all.flat_map(|(cluster, state)| EDITS.map(|edit| (cluster, state, edit)));
     let all =
         all.flat_map(|(cluster, state, edit)| REQUESTS.map(|request| Case(cluster, state, edit, request)));
-    let selected = all.filter(|case| format!("{case:?}").contains(&filter));
+    let selected = all.filter(|case| sampling::is_selected(&format!("{case:?}")));
 
     check(&sampling::choose("ways out", sampling::count("KUBOARD_HA_CASES", 16, usize::MAX), selected));
 }
