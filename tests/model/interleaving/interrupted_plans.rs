@@ -41,10 +41,11 @@ fn selected_cases() -> impl Iterator<Item = PathBuf> {
     cases::all().into_iter().filter(|path| sampling::is_selected(cases::name(path)))
 }
 
-fn assert_enough(interruptions: usize, in_all_cases: usize) {
+fn assert_enough(interruptions: usize, floor_of_all_cases: usize) {
+    let floor = if sampling::selection().is_some() { 0 } else { floor_of_all_cases };
+
     // A sample can consist of blocked and empty plans.
-    let least = if sampling::selection().is_some() { 1 } else { sampling::by_tier(0, in_all_cases) };
-    assert!(interruptions >= least, "{interruptions} interruptions");
+    assert!(!sampling::is_full() || interruptions > floor, "{interruptions} interruptions");
 }
 
 /// Returns the number of interruptions.
